@@ -3,7 +3,7 @@ import type { Configuration } from '../config/configuration.js';
 import { NODE_CONFIGURATION_TOKEN, SERVER_VERSION_TOKEN } from './tokens.js';
 
 /**
- * The lifecycle state of a node. A `drained` node still replicates, but at an operator's request it
+ * The lifecycle state of a node. A `drained` node still replicates, but it
  * leads no partition and accepts no new requests.
  */
 export type NodeLifecycleState = 'starting' | 'serving' | 'draining' | 'drained' | 'stopping';

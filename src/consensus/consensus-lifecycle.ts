@@ -53,9 +53,7 @@ export class ConsensusLifecycle {
   ) {}
 
   onServing(listener: (partition: PartitionId, serving: boolean) => void): void {
-    this.raft.node.onLeaderChange(({ partition, serving }) => {
-      if (partition !== SYSTEM_PARTITION) listener(partition, serving);
-    });
+    this.raft.node.onLeaderChange(({ partition, serving }) => listener(partition, serving));
   }
 
   async start(): Promise<void> {

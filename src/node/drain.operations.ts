@@ -18,6 +18,7 @@ export class DrainOperations {
   @MutatingAdminOperation('node.undrain', EMPTY_BODY_SCHEMA)
   undrain(): object {
     this.lifecycle.undrain();
-    return { state: this.lifecycle.state };
+    const { state, drainReasons: reasons } = this.lifecycle;
+    return { state, ...(reasons.length > 0 && { reasons }) };
   }
 }

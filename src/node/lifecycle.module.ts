@@ -2,24 +2,16 @@ import { Global, Module, type OnModuleInit } from '@nestjs/common';
 import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { DrainOperations } from './drain.operations.js';
-import { FullDiskDrain } from './full-disk-drain.js';
+import { FaultMonitor } from './fault-monitor.js';
 import { NodeLifecycle } from './node-lifecycle.js';
 import { QueueGroupKeeper } from './queue-group/queue-group-keeper.js';
 import { ServiceDiscovery } from './service-discovery.js';
-import { SlowNodeBypass } from './slow-node-bypass.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [
-    NodeLifecycle,
-    DrainOperations,
-    FullDiskDrain,
-    QueueGroupKeeper,
-    SlowNodeBypass,
-    ServiceDiscovery,
-  ],
+  providers: [NodeLifecycle, DrainOperations, FaultMonitor, QueueGroupKeeper, ServiceDiscovery],
   exports: [NodeLifecycle],
 })
 export class LifecycleModule implements OnModuleInit {

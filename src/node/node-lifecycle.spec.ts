@@ -1,5 +1,6 @@
 import { pino } from 'pino';
 import { describe, expect, it } from '@jest/globals';
+import { systemClock } from '@metad/client';
 import { NodeLifecycle } from './node-lifecycle.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 
@@ -39,6 +40,7 @@ async function linesOfOneLife(level: string): Promise<string[]> {
     strategy,
     membership,
     monitor,
+    systemClock,
   ];
   const lifecycle: NodeLifecycle = new NodeLifecycle(...(given as unknown as Parts));
   const listens = { http: 'http://127.0.0.1:8080', probes: 'http://127.0.0.1:9080' };

@@ -1,17 +1,17 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
-import { delay, type PartitionId } from '@metad/foundation';
+import { delay, type Clock, type PartitionId } from '@metad/foundation';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ConsensusLifecycle } from '../consensus/consensus-lifecycle.js';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
+import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { LocalNodeInfo, type NodeLifecycleState } from '../common/local-node-info.js';
 import { LifecycleHooks, type LifecycleHook } from '../common/lifecycle-hooks.js';
 import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
-import { systemClock } from '@metad/client';
-import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
+import { CLOCK, NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
 import { STOP_SIGNALS } from './stop-signals.js';
 
 const drainTimeoutMs = 10_000;
@@ -34,6 +34,26 @@ const pendingPollMs = 20;
 /** A starting node waits this long for the lease with which it joins a numbered queue group. */
 const queueGroupWaitMs = 5_000;
 const neededAfterMs = 3_000;
+/** A handover makes the node reject commands, so one that found no successor is repeated only rarely. */
+const handOverRetryMs = 5_000;
+
+/**
+ * What a node gives up for each reason that takes it out of service. A node that gives up both for
+ * one reason is drained.
+ */
+const GIVES_UP = {
+  operator: { leaderships: true, subjects: true },
+  // The other nodes continue without this one, so it could not answer with current data.
+  disk: { leaderships: true, subjects: true },
+  // Leaders stop replicating to a removed node, so requests to it would stall.
+  removal: { leaderships: true, subjects: true },
+  clock: { leaderships: true, subjects: false },
+  // A lookup waits until the node has applied the latest entries, even if the node leads nothing.
+  // The Raft node moves the leaderships of a slow node by itself.
+  slowness: { leaderships: false, subjects: true },
+} as const;
+
+type OutOfServiceReason = keyof typeof GIVES_UP;
 
 /** The URLs on which the node serves the HTTP API and the health probes. */
 interface ListenUrls {
@@ -45,6 +65,10 @@ interface ListenUrls {
  * Starts, drains and stops the node. Startup recovers the log, joins the cluster and begins to
  * serve. Shutdown stops accepting work, transfers leaderships, finishes in-flight requests and
  * flushes the projections. A second signal exits at once.
+ *
+ * In between, the node keeps the set of reasons for which it is out of service. Its state, its
+ * subscriptions and its willingness to lead follow from the whole set, so the end of one reason
+ * cannot cancel another.
  */
 @Injectable()
 export class NodeLifecycle {
@@ -52,7 +76,13 @@ export class NodeLifecycle {
   signal: NodeJS.Signals | undefined;
   private stopRequested!: (reason: string) => void;
   private readonly stopReason: Promise<string>;
-  private draining: Promise<void> | null = null;
+  private readonly reasons = new Set<OutOfServiceReason>();
+  /** Counts the changes of `reasons`. The work for one change ends when the next one is made. */
+  private changes = 0;
+  /** Resolves when the latest change has taken effect. */
+  private latestChange = Promise.resolve();
+  /** When this node last returned to service because no other node could take over. */
+  private resumedAt = -Infinity;
   private exitCode = 0;
   private readonly failureCallbacks: (() => void)[] = [];
 
@@ -65,6 +95,7 @@ export class NodeLifecycle {
     private readonly strategy: NatsServerStrategy,
     private readonly membership: MembershipReconciler,
     private readonly natsConnectionMonitor: NatsConnectionMonitor,
+    @Inject(CLOCK) private readonly clock: Clock,
   ) {
     this.stopReason = new Promise((resolve) => (this.stopRequested = resolve));
   }
@@ -81,38 +112,48 @@ export class NodeLifecycle {
     return this.nodeInfo.state;
   }
 
+  /** The reasons for which this node is draining or drained. */
+  get drainReasons(): OutOfServiceReason[] {
+    return [...this.reasons].filter((one) => GIVES_UP[one].leaderships && GIVES_UP[one].subjects);
+  }
+
   /**
    * Transfers this node's leaderships and unsubscribes from the shared subjects, so that it can be
    * stopped without affecting clients. The node stays drained until `undrain` or a restart. Throws
    * RULE_VIOLATED if no other node can take over, or if the node is starting or stopping.
    */
   async drain(): Promise<void> {
-    if (this.state === 'drained') return;
     if (this.state === 'starting' || this.state === 'stopping') {
       throw ruleViolated('node-serving', `a node that is ${this.state} cannot be drained`);
     }
-    this.draining ??= this.retire().finally(() => (this.draining = null));
-    await this.draining;
-    if (this.state !== 'draining') return;
-    if (this.consensus.countLedPartitions() === 0) {
-      this.nodeInfo.state = 'drained';
-      return;
-    }
-    this.undrain();
+    const { resumedAt } = this;
+    this.setReason('operator', true);
+    await this.latestChange;
+    if (this.resumedAt === resumedAt) return;
     const message =
       'cannot drain: no other node can take over the partitions that this node leads, so it goes on serving';
     throw ruleViolated('drain-needs-successor', message);
   }
 
-  /**
-   * Lets a drained node lead partitions and accept requests again. Does nothing in other states.
-   */
+  /** Ends an operator's drain. The node stays out of service while it has another reason. */
   undrain(): void {
-    if (this.state !== 'draining' && this.state !== 'drained') return;
-    this.consensus.undrain();
-    this.strategy.openShared();
-    this.nodeInfo.state = 'serving';
-    this.logger.info('undrained');
+    this.setReason('operator', false);
+  }
+
+  /**
+   * Adds or removes a reason, and returns true if that changed the set. The source of a lasting
+   * condition must repeat the call, because a node that starts or has to lead ignores the reason.
+   */
+  setReason(reason: OutOfServiceReason, applies: boolean): boolean {
+    if (this.state === 'starting' || this.isStopping) return false;
+    if (this.reasons.has(reason) === applies) return false;
+    const isTooSoon =
+      reason !== 'operator' && this.clock.monotonic() - this.resumedAt < handOverRetryMs;
+    if (applies && GIVES_UP[reason].leaderships && isTooSoon) return false;
+    if (applies) this.reasons.add(reason);
+    else this.reasons.delete(reason);
+    this.onReasonsChanged();
+    return true;
   }
 
   /** Stops the node after a fatal error. */
@@ -158,13 +199,7 @@ export class NodeLifecycle {
     if (this.isStopping) return;
     this.strategy.openShared();
     this.nodeInfo.state = 'serving';
-    // Drain this node when it is being removed from the cluster. Leaders stop replicating to a
-    // removed node, so client requests to it would stall.
-    this.membership.onLeaving(() => {
-      this.drain().catch((error: unknown) =>
-        this.logger.debug({ err: error }, 'this node is leaving the cluster but cannot drain yet'),
-      );
-    });
+    this.membership.onLeaving(() => this.setReason('removal', true));
     // A request that follows the `ready` line must find this node's subscriptions at the broker.
     await this.untilInQueueGroup();
     await this.natsConnectionMonitor.waitForBroker();
@@ -176,7 +211,7 @@ export class NodeLifecycle {
 
   private async stop(atOnce: boolean): Promise<void> {
     if (!atOnce) {
-      await (this.draining ??= this.retire());
+      await this.retire(() => false);
       await this.eachHook((hook) => hook.flush?.(hookTimeoutMs));
     }
     await this.eachHook((hook) => hook.stop(atOnce ? 0 : hookTimeoutMs));
@@ -184,17 +219,56 @@ export class NodeLifecycle {
     await this.consensus.stop();
   }
 
+  private givesUp(what: 'leaderships' | 'subjects'): boolean {
+    return [...this.reasons].some((reason) => GIVES_UP[reason][what]);
+  }
+
+  private onReasonsChanged(): void {
+    this.changes += 1;
+    this.latestChange = this.applyReasons(this.changes);
+    this.latestChange.catch((err: unknown) =>
+      this.logger.warn({ err }, 'failed to take this node out of service'),
+    );
+  }
+
+  /** Every step may be repeated, so a later change can take over from any point. */
+  private async applyReasons(change: number): Promise<void> {
+    const isSuperseded = (): boolean => change !== this.changes || this.isStopping;
+    const drains = this.drainReasons.length > 0;
+    if (!this.givesUp('leaderships')) this.consensus.undrain();
+    if (drains) {
+      if (this.state === 'serving') this.nodeInfo.state = 'draining';
+      await this.retire(isSuperseded);
+    } else {
+      if (this.state !== 'serving') this.logger.info('undrained');
+      this.nodeInfo.state = 'serving';
+      if (this.givesUp('subjects')) void this.strategy.closeShared();
+      else this.strategy.openShared();
+      if (!this.givesUp('leaderships')) return;
+      await this.handOver();
+    }
+    if (this.isStopping) return;
+    if (isSuperseded()) await this.latestChange;
+    else if (this.consensus.countLedPartitions() > 0) this.resume();
+    else if (drains) this.nodeInfo.state = 'drained';
+  }
+
   /**
    * Stops accepting new requests, transfers leaderships and waits for in-flight requests to finish.
    */
-  private async retire(): Promise<void> {
-    if (this.state !== 'stopping') this.nodeInfo.state = 'draining';
-    const startedAt = systemClock.monotonic();
+  private async retire(isSuperseded: () => boolean): Promise<void> {
+    const startedAt = this.clock.monotonic();
     await this.strategy.closeShared();
-    await this.consensus.drain(drainTimeoutMs);
-    await this.untilAnswered();
-    const ms = Math.round(systemClock.monotonic() - startedAt);
-    this.logger.info({ ms, leads: this.consensus.countLedPartitions() }, 'drained');
+    if (!isSuperseded()) await this.handOver();
+    if (!isSuperseded()) await this.untilAnswered();
+    if (isSuperseded()) return;
+    const ms = Math.round(this.clock.monotonic() - startedAt);
+    const leads = this.consensus.countLedPartitions();
+    this.logger.info({ ms, leads, reasons: this.drainReasons }, 'drained');
+  }
+
+  private handOver(): Promise<void> {
+    return this.consensus.drain(drainTimeoutMs);
   }
 
   /**
@@ -213,16 +287,16 @@ export class NodeLifecycle {
   }
 
   private async untilInQueueGroup(): Promise<void> {
-    const giveUpAt = systemClock.monotonic() + queueGroupWaitMs;
-    while (!this.strategy.groups.hasJoined && systemClock.monotonic() < giveUpAt) {
-      await delay(systemClock, pendingPollMs);
+    const giveUpAt = this.clock.monotonic() + queueGroupWaitMs;
+    while (!this.strategy.groups.hasJoined && this.clock.monotonic() < giveUpAt) {
+      await delay(this.clock, pendingPollMs);
     }
   }
 
   private async untilAnswered(): Promise<void> {
-    const giveUpAt = systemClock.monotonic() + drainTimeoutMs;
-    while (this.strategy.pending() > 0 && systemClock.monotonic() < giveUpAt) {
-      await delay(systemClock, pendingPollMs);
+    const giveUpAt = this.clock.monotonic() + drainTimeoutMs;
+    while (this.strategy.pending() > 0 && this.clock.monotonic() < giveUpAt) {
+      await delay(this.clock, pendingPollMs);
     }
   }
 
@@ -232,19 +306,29 @@ export class NodeLifecycle {
    */
   private follow(): void {
     this.consensus.onServing((partition: PartitionId, serving: boolean) => {
+      if (serving && this.givesUp('leaderships')) this.resumeLaterIfLeading();
+      if (partition === SYSTEM_PARTITION) return;
       if (serving) this.strategy.openLeader(partition);
       else this.strategy.closeLeader(partition);
-      if (serving && this.state === 'drained')
-        systemClock.after(neededAfterMs, () => this.undrainIfNeeded());
     });
   }
 
-  /**
-   * Returns a drained node to service if it still leads a partition. A drained node gives up its
-   * leaderships, so a remaining one suggests that no other node is available to take over.
-   */
-  private undrainIfNeeded(): void {
-    if (this.state === 'drained' && this.consensus.countLedPartitions() > 0) this.undrain();
+  /** Gives a node that has won an election the time to hand the partition over again. */
+  private resumeLaterIfLeading(): void {
+    const { changes } = this;
+    this.clock.after(neededAfterMs, () => {
+      const isSettled = this.state === 'drained' || this.state === 'serving';
+      if (isSettled && changes === this.changes && this.consensus.countLedPartitions() > 0)
+        this.resume();
+    });
+  }
+
+  /** Drops the reasons that forbid leading, because no other node can take over a partition. */
+  private resume(): void {
+    for (const reason of this.reasons)
+      if (GIVES_UP[reason].leaderships) this.reasons.delete(reason);
+    this.resumedAt = this.clock.monotonic();
+    this.onReasonsChanged();
   }
 
   private get isStopping(): boolean {

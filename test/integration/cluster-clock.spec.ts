@@ -16,18 +16,12 @@ function clusterOf(...names: string[]) {
   const network = { replyAfterMs: 0 };
 
   function start(name: string, aheadMs = 0) {
-    const node = { aheadMs, isDraining: false };
+    const node = { aheadMs };
     const clock = new ClusterClock({
       ...time.clock,
       now: () => time.clock.now() + node.aheadMs,
       monotonic: () => time.clock.monotonic() + name.charCodeAt(1) * 1_000_000,
     });
-    const raft = {
-      self: asNodeName(name),
-      drain: async () => void (node.isDraining = true),
-      undrain: () => void (node.isDraining = false),
-      stats: () => ({ leaders: 0 }) as never,
-    };
     const peers = {
       askOrNull: (peer: string) => {
         const reading = (running.get(peer)?.reading() ?? null) as never;
@@ -37,8 +31,7 @@ function clusterOf(...names: string[]) {
       },
     };
     const directory = { known: true, members: () => names.map(asNodeName) };
-    const facts = { state: 'serving' } as const;
-    const monitor = new ClockSkewMonitor(raft, directory, peers, facts, clock, logger);
+    const monitor = new ClockSkewMonitor(name, directory, peers, clock, logger);
     monitor.start();
     running.set(name, clock);
     const stop = () => {
@@ -58,8 +51,8 @@ describe('the clock of a node', () => {
     await time.pass(1_000);
     const others = [start('n2'), start('n3')];
     await time.pass(500);
-    expect([n1.errorMs(), n1.monitor.offsetMs, n1.isDraining]).toEqual([0, aheadMs, true]);
-    for (const node of others) expect([node.errorMs(), node.isDraining]).toEqual([0, false]);
+    expect([n1.errorMs(), n1.monitor.offsetMs, n1.monitor.isOff]).toEqual([0, aheadMs, true]);
+    for (const node of others) expect([node.errorMs(), node.monitor.isOff]).toEqual([0, false]);
   });
 
   it('is corrected from the moment it jumps, and is used again once it is right', async () => {
@@ -71,10 +64,10 @@ describe('the clock of a node', () => {
     n1.aheadMs = TWO_DAYS_MS;
     expect(n1.errorMs()).toBe(0);
     await time.pass(500);
-    expect([n1.errorMs(), n1.isDraining]).toEqual([0, true]);
+    expect([n1.errorMs(), n1.monitor.isOff]).toEqual([0, true]);
     n1.aheadMs = 30;
     await time.pass(500);
-    expect([n1.errorMs(), n1.isDraining]).toEqual([30, false]);
+    expect([n1.errorMs(), n1.monitor.isOff]).toEqual([30, false]);
   });
 
   it('stays corrected when one of the other two nodes is down, also after a restart', async () => {
@@ -83,20 +76,11 @@ describe('the clock of a node', () => {
     await time.pass(1_000);
     n3.stop();
     await time.pass(20_000);
-    expect([n1.errorMs(), n1.isDraining, n2.isDraining]).toEqual([0, true, false]);
+    expect([n1.errorMs(), n1.monitor.isOff, n2.monitor.isOff]).toEqual([0, true, false]);
     n1.stop();
     const restarted = start('n1', TWO_DAYS_MS);
     await time.pass(500);
-    expect([restarted.errorMs(), restarted.isDraining]).toEqual([0, true]);
-  });
-
-  it('keeps the node drained if an operator ends the drain', async () => {
-    const { time, start } = clusterOf('n1', 'n2', 'n3');
-    const [n1] = [start('n1', TWO_DAYS_MS), start('n2'), start('n3')];
-    await time.pass(1_000);
-    n1.isDraining = false;
-    await time.pass(5_500);
-    expect(n1.isDraining).toBe(true);
+    expect([restarted.errorMs(), restarted.monitor.isOff]).toEqual([0, true]);
   });
 
   it.each([[['n1']], [['n1', 'n2']], [['n1', 'n2', 'n3']]])(
@@ -108,7 +92,7 @@ describe('the clock of a node', () => {
       for (const node of nodes) node.aheadMs = TWO_DAYS_MS;
       await time.pass(500);
       for (const node of nodes) {
-        expect([node.errorMs(), node.isDraining]).toEqual([TWO_DAYS_MS, false]);
+        expect([node.errorMs(), node.monitor.isOff]).toEqual([TWO_DAYS_MS, false]);
       }
     },
   );
@@ -118,6 +102,6 @@ describe('the clock of a node', () => {
     const [n1] = [start('n1'), start('n2'), start('n3')];
     network.replyAfterMs = 30_000;
     await time.pass(31_000);
-    expect([n1.errorMs(), n1.isDraining]).toEqual([0, false]);
+    expect([n1.errorMs(), n1.monitor.isOff]).toEqual([0, false]);
   });
 });

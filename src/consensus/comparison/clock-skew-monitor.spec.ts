@@ -25,63 +25,33 @@ describe('the offset of a clock', () => {
 /** Creates one node of three, whose clock is ahead of the others by `ahead`. */
 function nodeOfThree() {
   const said: string[] = [];
-  const node = { ahead: 0, leaders: 4, successor: true, silent: false, serving: true };
+  const node = { ahead: 0, silent: false };
   const clock = new ClusterClock({
     now: () => 1e12 + node.ahead,
     monotonic: () => 7,
     after: () => () => undefined,
   });
   const log = (_about: object, text: string): void => void said.push(text);
-  const raft = {
-    self: asNodeName('n1'),
-    drain: async () => void (node.leaders = node.successor ? 0 : node.leaders),
-    undrain: () => void said.push('leads again'),
-    stats: () => ({ leaders: node.leaders }) as never,
-  };
   const directory = { known: true, members: () => ['n1', 'n2', 'n3'].map(asNodeName) };
   const peers = { askOrNull: async () => (node.silent ? null : { now: 1e12 }) as never };
-  const facts = {
-    get state() {
-      return node.serving ? 'serving' : 'drained';
-    },
-  } as const;
   const logger = { error: log, info: log } as unknown as Logger;
-  return { node, said, watch: new ClockSkewMonitor(raft, directory, peers, facts, clock, logger) };
+  return { node, said, watch: new ClockSkewMonitor('n1', directory, peers, clock, logger) };
 }
 
 describe('a node whose clock is skewed', () => {
-  it('logs it, transfers its leaderships, and leads again once the clock is correct', async () => {
+  it('logs it once, and logs when the clock is correct again', async () => {
     const { node, said, watch } = nodeOfThree();
     await watch.round();
-    expect([watch.isOff, node.leaders, said]).toEqual([false, 4, []]);
+    expect([watch.isOff, said]).toEqual([false, []]);
     node.ahead = YEAR_MS;
     await watch.round();
     await watch.round();
-    expect([watch.isOff, watch.offsetMs, node.leaders]).toEqual([true, YEAR_MS, 0]);
+    expect([watch.isOff, watch.offsetMs]).toEqual([true, YEAR_MS]);
     expect(said).toHaveLength(1);
     node.ahead = 4_000;
     await watch.round();
     expect(watch.isOff).toBe(false);
-    expect(said.slice(1)).toEqual([
-      expect.stringContaining('agrees with the cluster again'),
-      'leads again',
-    ]);
-  });
-
-  it('keeps the leaderships that no other node can take', async () => {
-    const { node, said, watch } = nodeOfThree();
-    Object.assign(node, { ahead: YEAR_MS, successor: false });
-    await watch.round();
-    expect([node.leaders, said.at(-1)]).toEqual([4, 'leads again']);
-  });
-
-  it('does not interfere with a drain by an operator', async () => {
-    const { node, said, watch } = nodeOfThree();
-    node.ahead = YEAR_MS;
-    await watch.round();
-    Object.assign(node, { ahead: 0, serving: false });
-    await watch.round();
-    expect(said).not.toContain('leads again');
+    expect(said.slice(1)).toEqual([expect.stringContaining('agrees with the cluster again')]);
   });
 
   it('cannot detect the skew with fewer than three clocks', async () => {

@@ -1,17 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type NodeName } from '@metad/foundation';
-import type { RaftNode } from '@metad/raft';
 import {
   clockOffsetMsMax,
   type ClockReading,
   type ClusterClock,
 } from '../../common/cluster-clock.js';
 import type { Logger } from '../../common/logger.js';
-import { LocalNodeInfo } from '../../common/local-node-info.js';
-import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { CLOCK, LOGGER, NODE_NAME } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { PeerAdminClient } from '../membership/peer-admin-client.js';
-import { RAFT_NODE } from '../raft-node-resources.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { clockOffsetFromCluster } from './clock-offset.js';
 
@@ -20,7 +17,6 @@ const urgentRoundMs = 250;
 /** Interval at which the monitor checks whether a round is due. */
 const checkMs = 100;
 const askMs = 1_000;
-const drainMs = 5_000;
 
 /** A peer's `ClockReading`, as the times at which this node's monotonic clock read 0. */
 interface PeerClock {
@@ -31,7 +27,7 @@ interface PeerClock {
 /**
  * Monitors clock skew between the nodes. Leases do not depend on wall clocks, but timestamps and
  * deadlines do. A node whose clock is skewed therefore uses the time of the other nodes (see
- * `ClusterClock`) and gives up its leaderships.
+ * `ClusterClock`), and `NodeLifecycle` makes it give up its leaderships.
  */
 @Injectable()
 @RunsInBackground()
@@ -41,19 +37,14 @@ export class ClockSkewMonitor implements BackgroundTask {
    * tell which clock is right.
    */
   offsetMs: number | null = null;
-  private hasRetired = false;
-  private isStopped = false;
   private comparedAt = -Infinity;
   private readonly rounds: PeriodicTask;
 
   constructor(
-    @Inject(RAFT_NODE)
-    private readonly raft: Pick<RaftNode, 'self' | 'drain' | 'undrain' | 'stats'>,
+    @Inject(NODE_NAME) private readonly self: string,
     @Inject(PartitionDirectory)
     private readonly directory: Pick<PartitionDirectory, 'known' | 'members'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
-    @Inject(LocalNodeInfo)
-    private readonly facts: Pick<LocalNodeInfo, 'state'>,
     @Inject(CLOCK) private readonly clock: ClusterClock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
@@ -74,14 +65,10 @@ export class ClockSkewMonitor implements BackgroundTask {
   }
 
   stop(): void {
-    this.isStopped = true;
     void this.rounds.stop();
   }
 
-  /**
-   * Compares this node's clock with the other nodes' clocks once. If the clock is skewed, transfers
-   * this node's Raft leaderships away. Once the clock is correct again, allows the node to lead.
-   */
+  /** Compares this node's clock with the other nodes' clocks once. */
   async round(): Promise<void> {
     const wasOff = this.isOff;
     await this.compare();
@@ -93,9 +80,6 @@ export class ClockSkewMonitor implements BackgroundTask {
     }
     if (wasOff && !isOff)
       this.logger.info({ offsetMs }, "this node's clock agrees with the cluster again");
-    if (!this.mayMoveLeaderships()) return;
-    if (isOff) await this.retire();
-    else if (this.hasRetired) this.leadAgain();
   }
 
   /** Rounds are frequent until the cluster's time is known, and after the wall clock has jumped. */
@@ -126,30 +110,9 @@ export class ClockSkewMonitor implements BackgroundTask {
     else if (others.length === 0) clock.agreedOrigin = null;
   }
 
-  /** False while this node is starting, stopping or drained by an operator. */
-  private mayMoveLeaderships(): boolean {
-    return this.facts.state === 'serving' && !this.isStopped;
-  }
-
   private otherMembers(): readonly NodeName[] {
     const members = this.directory.known ? this.directory.members() : [];
-    return members.filter((member) => member !== this.raft.self);
-  }
-
-  /**
-   * Transfers this node's Raft leaderships away because its clock is skewed. If no other node can
-   * take over a partition, this node keeps leading it, with the time of the other nodes.
-   */
-  private async retire(): Promise<void> {
-    const { raft } = this;
-    this.hasRetired = true;
-    await raft.drain(drainMs);
-    if (raft.stats().leaders > 0 && this.mayMoveLeaderships()) this.leadAgain();
-  }
-
-  private leadAgain(): void {
-    this.hasRetired = false;
-    this.raft.undrain();
+    return members.filter((member) => member !== this.self);
   }
 
   /** Reads another node's clock. Returns null if the node does not reply in time. */
