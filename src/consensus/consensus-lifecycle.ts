@@ -162,8 +162,8 @@ export class ConsensusLifecycle {
    * Transfers this node's Raft leaderships to other nodes where possible. The node does not seek
    * leadership again until `undrain` is called.
    */
-  drain(timeoutMs: number): Promise<void> {
-    return this.raft.node.drain(timeoutMs);
+  drain(timeoutMs: number, isFaulty: boolean): Promise<void> {
+    return this.raft.node.drain(timeoutMs, isFaulty);
   }
 
   undrain(): void {

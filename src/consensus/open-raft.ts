@@ -149,6 +149,11 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
       if (slowness === null) logger.info('this node is no longer slow');
       else logger.warn({ ...slowness }, 'this node is much slower than its peers');
     },
+    onProbation: (peer, ms) =>
+      logger.warn(
+        { peer, seconds: Math.round(ms / 1_000) },
+        'a peer has failed repeatedly; giving it no leadership for a while',
+      ),
     onFatal,
     onServiceFrame: (...request) => serviceFrameHandler?.(...request),
     onPartitionStopped: (partition, error) => handlePartitionStop(options, partition, error),

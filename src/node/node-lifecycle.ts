@@ -268,7 +268,8 @@ export class NodeLifecycle {
   }
 
   private handOver(): Promise<void> {
-    return this.consensus.drain(drainTimeoutMs);
+    const isFaulty = this.reasons.has('disk') || this.reasons.has('clock');
+    return this.consensus.drain(drainTimeoutMs, isFaulty);
   }
 
   /**

@@ -22,15 +22,16 @@ const REASONS = Object.keys(STATUS_WITH) as Reason[];
 async function startNode() {
   const clock = new ManualClock();
   const faults = { disk: false, clock: false, slowness: false };
-  const node = { mayLead: true, isSubscribed: false, leads: 4, hasSuccessor: true, drains: 0 };
+  const node = { mayLead: true, isSubscribed: false, leads: 4, hasSuccessor: true };
+  const faultyDrains: boolean[] = [];
   const listeners = { leaving: () => {}, serving: (_id: number, _is: boolean) => {} };
   const consensus = {
     start: async () => undefined,
     waitUntilServing: async () => undefined,
     onServing: (listener) => (listeners.serving = listener),
-    drain: async () => {
+    drain: async (_ms: number, isFaulty: boolean) => {
+      faultyDrains.push(isFaulty);
       node.mayLead = false;
-      node.drains += 1;
       await new Promise<void>((resolve) => clock.after(100, resolve));
       if (node.hasSuccessor && !node.mayLead) node.leads = 0;
     },
@@ -72,7 +73,7 @@ async function startNode() {
     await clock.advance(1_500);
     return status();
   };
-  return { clock, node, listeners, lifecycle, status, set };
+  return { clock, node, faultyDrains, listeners, lifecycle, status, set };
 }
 
 afterEach(() => {
@@ -129,11 +130,11 @@ describe('the reasons for which a node is out of service', () => {
   });
 
   it.each(['disk', 'clock'] as const)('%s waits for a successor', async (reason) => {
-    const { clock, node, status, set } = await startNode();
+    const { clock, node, faultyDrains, status, set } = await startNode();
     node.hasSuccessor = false;
     expect(await set(reason, true)).toEqual(SERVING);
     await clock.advance(3_000);
-    expect(node.drains).toBe(1);
+    expect(faultyDrains).toEqual([true]);
     node.hasSuccessor = true;
     await clock.advance(4_000);
     expect(status()).toEqual(STATUS_WITH[reason]);

@@ -47,7 +47,9 @@ it('keeps the frames and the report about slow nodes', async () => {
 it('keeps the flags that release 0.7 adds to the header of a round frame', async () => {
   const mark = new Uint8Array(DURABILITY_MARK_BYTES);
   const plain = { boot: 1, slow: false, draining: false, diskSpace: 'enough', leaders: 2, load: 3 };
-  const beats = [{ standby: true }, { memoryFull: true }].map((flags) => ({ ...plain, ...flags }));
+  const beats = [{ standby: true }, { memoryFull: true }, { draining: true, faulty: true }].map(
+    (flags) => ({ ...plain, ...flags }),
+  );
   const current = beats.map((beat) => {
     const header = new ByteWriter();
     writeFrameHeader(header, { ...beat, mark }, { kept: null, checked: 0 });

@@ -68,6 +68,8 @@ export interface RaftNodeOptions {
   readonly isStarting?: () => boolean;
   /** Called when this node becomes slow, and with null when it is no longer slow. */
   readonly onSlownessChange?: (slowness: Slowness | null) => void;
+  /** Called when a peer that has failed repeatedly begins its probation. See `PeerProbation`. */
+  readonly onProbation?: (peer: NodeName, durationMs: number) => void;
   /**
    * Applies some of the committed log entries in another thread to speed up startup. Without a
    * replayer, the node applies all entries in the main thread.
@@ -179,7 +181,7 @@ export interface NodeLimits {
   readonly trimIntervalMs: number;
   /** The lasting delay from which a node can count as slow. See `SlownessDetector`. */
   readonly slowMs: number;
-  /** How long a slow node must work normally before it leads again. */
+  /** How long a slow node must work normally before it leads again. Relapses lengthen it. */
   readonly slowReturnMs: number;
   /** How long a slow node keeps a leadership that was transferred to it on purpose. */
   readonly slowLeaderMs: number;

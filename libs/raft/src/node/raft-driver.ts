@@ -293,8 +293,8 @@ class RaftDriver implements RaftNode {
     return this.engine.statsSnapshot(this.admission.inFlight);
   }
 
-  async drain(timeoutMs: number): Promise<void> {
-    this.engine.drain();
+  async drain(timeoutMs: number, isFaulty = false): Promise<void> {
+    this.engine.drain(isFaulty);
     await this.transfers.giveAllAway(this.deadline(timeoutMs), () => this.admission.inFlight);
   }
 

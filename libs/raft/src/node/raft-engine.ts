@@ -188,13 +188,17 @@ export class RaftEngine {
   /**
    * Starts draining: the node rejects new proposals, and peers stop transferring leadership to it.
    */
-  drain(): void {
+  drain(isFaulty: boolean): void {
     this.draining = true;
+    this.heartbeatBuilder.setFaulty(isFaulty);
     this.heartbeatBuilder.declineLeadership(true, this.isSlow);
+    // The peers must learn of the drain before this node stops, or they count a failure.
+    for (const link of this.peers.all()) link.announce();
   }
 
   undrain(): void {
     this.draining = false;
+    this.heartbeatBuilder.setFaulty(false);
     this.heartbeatBuilder.declineLeadership(false, this.isSlow);
   }
 
@@ -301,6 +305,7 @@ export class RaftEngine {
   private peerEvents(): ConstructorParameters<typeof PeerLinks>[2] {
     return {
       beat: () => this.heartbeatBuilder.current,
+      members: () => this.members(),
       onMessage: (id, message) => {
         const partition = this.partitions.get(id);
         if (partition !== undefined) this.onMessage(partition, message);

@@ -188,9 +188,10 @@ export interface RaftNode {
   /**
    * Rejects new proposals, waits for those in flight, and transfers this node's leaderships to
    * other nodes. Any leadership that the node wins later is also transferred, until `undrain` is
-   * called. The node keeps leading the partitions that no other node can take over.
+   * called. The node keeps leading the partitions that no other node can take over. If
+   * `isFaulty` is true, the peers count the drain as a failure of this node.
    */
-  drain(timeoutMs: number): Promise<void>;
+  drain(timeoutMs: number, isFaulty?: boolean): Promise<void>;
   /** Ends draining, so that the node accepts proposals and leadership again. */
   undrain(): void;
   /**

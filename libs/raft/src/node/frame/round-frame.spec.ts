@@ -108,6 +108,7 @@ type Item = typeof item extends fc.Arbitrary<infer T> ? T : never;
 const beat: NodeHeartbeat = {
   boot: 0xdeadbeef,
   draining: true,
+  faulty: false,
   slow: false,
   standby: false,
   gathers: true,

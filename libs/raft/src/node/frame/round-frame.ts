@@ -36,6 +36,8 @@ export interface NodeHeartbeat {
   /** A random id chosen at process start. A new value shows that the node has restarted. */
   readonly boot: number;
   readonly draining: boolean;
+  /** True if the node drains because of a fault, such as a wrong clock. */
+  readonly faulty: boolean;
   /** True if the node is much slower than its peers and wants no leadership. False while it drains. */
   readonly slow: boolean;
   /**
@@ -94,10 +96,12 @@ const TAG = { message: 1, quiet: 2, awake: 3, stopped: 4 } as const;
 
 /**
  * The flags of a frame header. Every release ignores the flags that it does not know. A slow node
- * sets both `draining` and `slow`, so that releases before 0.6 give it no leadership either. A
- * standby node sets `standby` in addition to both, so that release 0.6 treats it as slow.
+ * sets both `draining` and `slow`, so that releases before 0.6 give it no leadership either.
+ *
+ * `variant` makes a distinction that release 0.6 does not need. A standby node is a variant of a slow
+ * one, and a faulty node is a variant of a draining one.
  */
-const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8, standby: 16, memoryFull: 32 } as const;
+const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8, variant: 16, memoryFull: 32 } as const;
 const DISK_FLAG: Readonly<Record<DiskSpace, number>> = { enough: 0, low: 64, exhausted: 128 };
 
 function diskSpaceOf(flags: number): DiskSpace {
@@ -115,7 +119,8 @@ export function writeFrameHeader(
   writer.u8(
     (beat.draining ? FLAG.draining : 0) |
       (beat.slow ? FLAG.draining | FLAG.slow : 0) |
-      (beat.standby ? FLAG.draining | FLAG.slow | FLAG.standby : 0) |
+      (beat.standby ? FLAG.draining | FLAG.slow | FLAG.variant : 0) |
+      (beat.faulty ? FLAG.draining | FLAG.variant : 0) |
       (beat.gathers ? FLAG.gathers : 0) |
       (beat.memoryFull ? FLAG.memoryFull : 0) |
       DISK_FLAG[beat.diskSpace] |
@@ -180,9 +185,11 @@ export function readFrameHeader(reader: ByteReader): {
   if (reader.u8() !== FRAME_KIND.round) reader.fail('not a round frame');
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const flags = reader.u8();
-  const standby = (flags & FLAG.standby) !== 0;
-  const slow = (flags & FLAG.slow) !== 0 && !standby;
+  const isVariant = (flags & FLAG.variant) !== 0;
+  const standby = (flags & FLAG.slow) !== 0 && isVariant;
+  const slow = (flags & FLAG.slow) !== 0 && !isVariant;
   const draining = (flags & FLAG.draining) !== 0 && !slow && !standby;
+  const faulty = draining && isVariant;
   const gathers = (flags & FLAG.gathers) !== 0;
   const diskSpace = diskSpaceOf(flags);
   const memoryFull = (flags & FLAG.memoryFull) !== 0;
@@ -193,7 +200,19 @@ export function readFrameHeader(reader: ByteReader): {
   const checked = reader.u32();
   const kept = (flags & FLAG.marked) === 0 ? null : reader.rawCopy(DURABILITY_MARK_BYTES);
   return {
-    beat: { boot, draining, slow, standby, gathers, diskSpace, memoryFull, leaders, load, mark },
+    beat: {
+      boot,
+      draining,
+      faulty,
+      slow,
+      standby,
+      gathers,
+      diskSpace,
+      memoryFull,
+      leaders,
+      load,
+      mark,
+    },
     witness: { kept, checked },
   };
 }

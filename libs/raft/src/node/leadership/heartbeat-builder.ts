@@ -30,6 +30,7 @@ export class HeartbeatBuilder {
     this.current = {
       boot,
       draining: false,
+      faulty: false,
       slow: false,
       standby: isStandby,
       gathers,
@@ -70,6 +71,10 @@ export class HeartbeatBuilder {
     const isIdle = coreUse !== null && this.leisure.sample(coreUse(), leaders > 0, areTogether);
     const gathers = isIdle && this.placement() === null;
     this.current = { ...this.current, gathers, leaders, load };
+  }
+
+  setFaulty(faulty: boolean): void {
+    if (faulty !== this.current.faulty) this.current = { ...this.current, faulty };
   }
 
   /** Sets the flags that stop peers from transferring leadership to this node. */

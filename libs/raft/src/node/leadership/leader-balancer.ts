@@ -117,7 +117,7 @@ export class LeaderBalancer {
     const { role, term, transferTarget } = partition.replica.status();
     if (role !== 'leader' || transferTarget !== null) return true;
     if (this.handOverTerms.get(partition) === term) return false;
-    const { candidates } = this.asLed(partition);
+    const candidates = caughtUpVoters(partition);
     const staying = this.shares([])
       .filter(({ node }) => candidates.includes(node) && !isLeaving(node))
       .sort((a, b) => a.leaders - b.leaders);
@@ -199,13 +199,18 @@ export class LeaderBalancer {
   }
 
   private asLed(partition: Partition): LocallyLedPartition {
-    const { confInForce, progress, lastIndex, transferTarget } = partition.replica.status();
-    const candidates = confInForce.voters.filter((voter) => {
-      const match = progress.get(voter)?.match ?? 0;
-      return transferTarget === null && match + lagEntriesMax >= lastIndex;
-    });
+    const candidates = caughtUpVoters(partition).filter((one) => !this.peers.isOnProbation(one));
     return { partition: partition.id, load: partition.load, candidates };
   }
+}
+
+/** Returns the voters that could take over at once. There are none while a transfer is running. */
+function caughtUpVoters(partition: Partition): NodeName[] {
+  const { confInForce, progress, lastIndex, transferTarget } = partition.replica.status();
+  return confInForce.voters.filter((voter) => {
+    const match = progress.get(voter)?.match ?? 0;
+    return transferTarget === null && match + lagEntriesMax >= lastIndex;
+  });
 }
 
 const transfersPerStep = (led: readonly Partition[]): number =>

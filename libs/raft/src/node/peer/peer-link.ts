@@ -7,6 +7,7 @@ import type { NodeHeartbeat } from '../frame/round-frame.js';
 import type { FrameSenderAndReceiver } from '../frame/message-codec.js';
 import type { AppendBatch } from '../round/append-batch.js';
 import { PeerLiveness } from './peer-liveness.js';
+import { PeerProbation } from './peer-probation.js';
 import { PartitionsInSentFrame, PeerMessageQueue } from './outbox.js';
 
 /** The settings and callbacks that a peer link needs from its node. */
@@ -19,7 +20,9 @@ export interface PeerLinkDependencies {
   readonly silenceTicks: number;
   /** Maximum ticks for which a reply waits for a log write. */
   readonly holdTicksMax: number;
+  readonly slowReturnMs: number;
   beat(): NodeHeartbeat;
+  onProbation(peer: NodeName, durationMs: number): void;
   onReply(link: PeerLink, frame: Uint8Array): void;
   onLost(link: PeerLink, failure: SendFailure, contents: PartitionsInSentFrame): void;
   onAppendDropped(partition: PartitionId, peer: NodeName): void;
@@ -60,6 +63,7 @@ const writer = new ByteWriter(256 * 1024);
 export class PeerLink {
   readonly ends: FrameSenderAndReceiver;
   readonly liveness: PeerLiveness;
+  readonly probation: PeerProbation;
   /**
    * The header fields that this node sends in every frame to the peer, so that either node can
    * detect a rollback of its own disk. See `DiskRollbackHeaderFields`.
@@ -86,6 +90,7 @@ export class PeerLink {
     this.witness = { kept, checked: 0 };
     this.ends = { from: peer, to: host.self };
     this.liveness = new PeerLiveness(host.silenceTicks);
+    this.probation = new PeerProbation(host.slowReturnMs, (ms) => host.onProbation(peer, ms));
     this.outbox = new PeerMessageQueue(peer, host.gatheredBytesMax, (partition, name) =>
       host.onAppendDropped(partition, name),
     );
@@ -212,6 +217,11 @@ export class PeerLink {
   probe(): void {
     if (this.probed) return;
     this.probed = true;
+    this.request();
+  }
+
+  /** Sends this node's status at once, even if the peer has been probed in this tick. */
+  announce(): void {
     this.request();
   }
 

@@ -1,4 +1,4 @@
-import type { NodeName, PartitionId } from '@metad/foundation';
+import type { Clock, NodeName, PartitionId } from '@metad/foundation';
 import { ByteReader, DecodeError } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import type { DiskSpace } from '../../storage/log-port.js';
@@ -25,6 +25,7 @@ const separateReportValidMs = 3_000;
 /** Callbacks through which peer traffic reaches the rest of the node. */
 interface PeerEvents {
   beat(): NodeHeartbeat;
+  members(): readonly NodeName[];
   onMessage(partition: PartitionId, message: Message): void;
   onQuiet(from: NodeName, notice: QuiesceNotice): void;
   onAwake(partition: PartitionId): void;
@@ -68,15 +69,17 @@ export class PeerLinks {
   private readonly reader = new ByteReader(new Uint8Array(0));
   readonly self: NodeName;
   private readonly transport: Transport;
+  private readonly clock: Clock;
   private readonly tickMs: number;
 
   constructor(
-    { self, transport }: RaftNodeOptions,
+    { self, transport, clock, onProbation }: RaftNodeOptions,
     limits: NodeLimits,
     private readonly events: PeerEvents,
   ) {
     this.self = self;
     this.transport = transport;
+    this.clock = clock;
     const { tickMs, electionTicks } = computeTickTiming(limits);
     this.tickMs = tickMs;
     this.host = {
@@ -87,7 +90,9 @@ export class PeerLinks {
       requestTimeoutMs: limits.electionMs,
       silenceTicks: Math.ceil(electionTicks * 1.5),
       holdTicksMax: Math.ceil(electionTicks / 4),
+      slowReturnMs: limits.slowReturnMs,
       beat: () => events.beat(),
+      onProbation: (peer, durationMs) => onProbation?.(peer, durationMs),
       onReply: (link, frame) => this.onReply(link, frame),
       onLost: (link, failure, contents) => this.onLost(link, failure, contents),
       onAppendDropped: (partition, peer) => events.onUnreachable(partition, peer),
@@ -183,10 +188,18 @@ export class PeerLinks {
     return this.beatOf(node)?.standby === true;
   }
 
+  /** Returns true if the peer is failing, or has recently failed more than once. */
+  isOnProbation(peer: NodeName): boolean {
+    return this.links.get(peer)?.probation.isActive(this.clock.monotonic()) ?? false;
+  }
+
   /** Returns those of `nodes` that are best suited to take over a leadership. */
   bestSuited(nodes: readonly NodeName[]): NodeName[] {
-    const rankOf = (node: NodeName): number =>
-      this.isSlow(node) ? 2 : this.isStandby(node) ? 1 : 0;
+    const rankOf = (node: NodeName): number => {
+      if (this.isSlow(node)) return 3;
+      if (this.isOnProbation(node)) return 2;
+      return this.isStandby(node) ? 1 : 0;
+    };
     const best = Math.min(...nodes.map(rankOf));
     return nodes.filter((node) => rankOf(node) === best);
   }
@@ -240,11 +253,19 @@ export class PeerLinks {
   tick(isIdle: boolean): void {
     const idleTicks = Math.floor(this.host.silenceTicks / idleProbesPerSilence);
     const probeTicks = Math.max(busyProbeTicks, isIdle ? idleTicks : 0);
+    const now = this.clock.monotonic();
     for (const link of this.links.values()) {
       this.changed(link.peer, link.liveness.tick());
+      link.probation.tick(link.liveness, now, this.reachesMajority);
       link.tick(probeTicks);
     }
   }
+
+  private readonly reachesMajority = (): boolean => {
+    const members = this.events.members();
+    const reached = members.filter((member) => member === this.self || this.isAlive(member));
+    return reached.length > members.length / 2;
+  };
 
   private beatOf(node: NodeName): NodeHeartbeat | null | undefined {
     return node === this.self ? this.events.beat() : this.links.get(node)?.liveness.beat;

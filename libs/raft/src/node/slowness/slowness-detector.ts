@@ -18,6 +18,7 @@ import { decodeDelayRequest, encodeDelayReply } from '../frame/delay-frame.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { PeerLinks } from '../peer/peer-links.js';
 import { DelaySurvey } from './delay-survey.js';
+import { nextReturnFactor } from './return-factor.js';
 import type { Slowness } from './slowness.js';
 import { WriteTimer } from './write-timer.js';
 
@@ -43,10 +44,6 @@ const recoveredPart = 0.5;
  * loop and on its connection, as they would on any other leader, so those delays count half.
  */
 const busyProposalsPerSecond = 1_000;
-/** Maximum factor by which relapses lengthen `slowReturnMs`. */
-const returnFactorMax = 16;
-/** Slowness is a relapse if it follows a return within this multiple of `slowReturnMs`. */
-const relapseFactor = 20;
 
 interface DetectorHost {
   readonly peers: PeerLinks;
@@ -150,8 +147,11 @@ export class SlownessDetector {
     const hasLasted = isDelayed(latest) && this.samples.filter(isDelayed).length >= slowSamplesMin;
     if (hasLasted && peerDelayMs !== null) {
       if (this.slowness === null) {
-        const isRelapse = now - this.returnedAt < relapseFactor * slowReturnMs;
-        this.returnFactor = isRelapse ? Math.min(returnFactorMax, 2 * this.returnFactor) : 1;
+        this.returnFactor = nextReturnFactor(
+          this.returnFactor,
+          now - this.returnedAt,
+          slowReturnMs,
+        );
       }
       this.slowness = { cause: latest.cause, delayMs: latest.delayMs, peerDelayMs };
       this.delayedAt = now;
