@@ -50,3 +50,5 @@ export {
 export { openBrokerConnection } from './broker-connection.js';
 export { BROKER_PING_OPTIONS } from './broker-failover.js';
 export { RunningWrites } from './running-writes.js';
+export { TransferWindow, TransferWindows } from './transfer-window.js';
+export type { TransferPiece } from './transfer-window.js';
