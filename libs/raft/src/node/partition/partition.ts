@@ -57,6 +57,11 @@ export class Partition {
    */
   holds: Map<string, LogIndex> | null = null;
   /**
+   * The index of the snapshot from which each peer is catching up. The snapshot sender adds a peer,
+   * and the snapshot writer removes it once the peer needs nothing that compaction would remove.
+   */
+  sentSnapshots: Map<NodeName, LogIndex> | null = null;
+  /**
    * Moving average of the entries applied per second. Followers track it too, so that a new leader
    * knows the partition's load immediately.
    */

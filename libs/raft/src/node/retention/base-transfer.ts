@@ -1,4 +1,4 @@
-import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
+import { TransferWindow, type LogIndex, type NodeName, type PartitionId } from '@metad/foundation';
 import { DecodeError } from '../../codec/index.js';
 import type { ConfState } from '../../core/index.js';
 import { SnapshotCorruption } from '../../storage/snapshot-port.js';
@@ -20,7 +20,7 @@ export interface BaseOffer {
   readonly head: BaseChunk;
 }
 
-/** Copies base snapshots between nodes. The node that lacks a base requests it chunk by chunk. */
+/** Copies base snapshots between nodes. The node that lacks a base requests its chunks. */
 export class BaseTransfer {
   constructor(
     private readonly options: RaftNodeOptions,
@@ -63,11 +63,17 @@ export class BaseTransfer {
 
   private async *chunksOf({ peer, partition, index, head }: BaseOffer): AsyncGenerator<Uint8Array> {
     yield head.bytes;
-    for (let chunk = 1; chunk < head.chunks; chunk += 1) {
+    const fetch = async (chunk: number): Promise<Uint8Array> => {
       const next = await this.ask(peer, { partition, index, chunk });
       if (next?.checksum !== head.checksum) throw new TransferInterrupted();
-      yield next.bytes;
+      return next.bytes;
+    };
+    const bytes = this.limits.snapshotChunkBytes;
+    function* requests() {
+      for (let chunk = 1; chunk < head.chunks; chunk += 1)
+        yield { bytes, send: () => fetch(chunk) };
     }
+    yield* new TransferWindow(this.options.clock).pipeline(requests());
   }
 
   private async readChunk({

@@ -10,7 +10,7 @@ import { FRAME_KIND, FRAME_VERSION } from '../frame/round-frame.js';
  * receiver to install the snapshot.
  *
  * Because each step is a separate request, an interrupted transfer can resume with a new `offer`,
- * and other traffic waits for at most one chunk.
+ * and other traffic passes between the chunks.
  */
 export type SnapshotTransferRequest =
   | { readonly op: 'offer'; readonly partition: PartitionId; readonly snapshot: StoredSnapshot }
@@ -34,6 +34,11 @@ export type SnapshotTransferRequest =
 export interface SnapshotTransferReply {
   readonly status: 'next' | 'refused';
   readonly next: number;
+  /**
+   * The number of chunks that the sender may have in flight. Releases up to 0.6 ignore this field
+   * and do not send it. They refuse a request while they handle another, so their limit is 1.
+   */
+  readonly chunksInFlightMax?: number;
 }
 
 const OPS = ['offer', 'chunk', 'finish'] as const;
@@ -95,6 +100,7 @@ export function encodeSnapshotTransferReply(answer: SnapshotTransferReply): Uint
   writer.u8(FRAME_VERSION);
   writer.u8(answer.status === 'next' ? 0 : 1);
   writer.varint(answer.next);
+  if (answer.chunksInFlightMax !== undefined) writer.varint(answer.chunksInFlightMax);
   return writer.view();
 }
 
@@ -104,5 +110,7 @@ export function decodeSnapshotTransferReply(frame: Uint8Array): SnapshotTransfer
   if (reader.u8() !== FRAME_KIND.snapshot) reader.fail('not a snapshot answer');
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const status = reader.u8() === 0 ? 'next' : 'refused';
-  return { status, next: reader.varint() };
+  const next = reader.varint();
+  if (reader.remaining === 0) return { status, next };
+  return { status, next, chunksInFlightMax: reader.varint() };
 }

@@ -58,6 +58,17 @@ describe('a snapshot receiver', () => {
     expect(await offer(5, 10)).toBe('refused');
   });
 
+  it('queues as many chunks as it announces, and refuses further ones', async () => {
+    const partition = asPartitionId(1);
+    const snapshot = snapshotAt(10, 100);
+    const { chunksInFlightMax = 1 } = await ask({ op: 'offer', partition, snapshot });
+    const chunks = Array.from({ length: chunksInFlightMax + 1 }, (_, chunk) => put(1, 10, chunk));
+    expect((await Promise.all(chunks)).slice(-2)).toMatchObject([
+      { status: 'next', next: 64 },
+      { status: 'refused' },
+    ]);
+  });
+
   it('abandons transfers whose replicas have caught up from the log', async () => {
     for (const partition of [1, 2, 3, 4]) await offer(partition, 10);
     applied = 10;
@@ -77,7 +88,7 @@ describe('a snapshot receiver', () => {
     for (let turn = 0; turn < 10; turn += 1) await offer(5, 20);
     await put(1, 10, 0);
     while ((await offer(5, 20)) === 'refused');
-    expect(await put(1, 10, 1)).toEqual({ status: 'next', next: 2 });
+    expect(await put(1, 10, 1)).toMatchObject({ status: 'next', next: 2 });
     expect((await put(2, 10, 0)).status).toBe('refused');
   });
 

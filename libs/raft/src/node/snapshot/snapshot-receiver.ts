@@ -16,6 +16,17 @@ const receiptsMax = 4;
  * such offers arrive while the transfer receives no chunk.
  */
 const passedOverMax = 16;
+/**
+ * Maximum number of unanswered requests per partition. Further ones are refused. The sender also
+ * limits their total size.
+ */
+const requestsMax = 64;
+
+interface RequestQueue {
+  length: number;
+  /** Resolves when the last request in the queue has been answered. */
+  answered: Promise<void>;
+}
 
 interface OpenReceipt {
   readonly snapshot: StoredSnapshot;
@@ -43,11 +54,11 @@ interface ReceiverHost {
 
 const REFUSED: SnapshotTransferReply = { status: 'refused', next: 0 };
 
-/** Receives snapshots from leaders, handling one request at a time for each partition. */
+/** Receives snapshots from leaders, and handles the requests of each partition in order. */
 export class SnapshotReceiver {
   private readonly open = new Map<PartitionId, OpenReceipt>();
-  /** For each partition with a request in progress, resolves when the request has been answered. */
-  private readonly busy = new Map<PartitionId, Promise<void>>();
+  /** The queues of the partitions that have unanswered requests. */
+  private readonly busy = new Map<PartitionId, RequestQueue>();
 
   constructor(
     private readonly store: SnapshotStore,
@@ -55,27 +66,27 @@ export class SnapshotReceiver {
   ) {}
 
   onFrame(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void {
-    const request = decodeSnapshotTransferRequest(frame);
+    // The transport may reuse the frame's buffer while the request waits.
+    const request = decodeSnapshotTransferRequest(new Uint8Array(frame));
     const { partition } = request;
-    // Reject this request if another snapshot request for the same partition is still being
-    // handled. A sender waits for each reply before it sends again, so this request is either a
-    // duplicate or comes from a different sender.
-    if (this.busy.has(partition)) {
+    const queue = this.busy.get(partition) ?? { length: 0, answered: Promise.resolve() };
+    if (queue.length >= requestsMax) {
       respond(encodeSnapshotTransferReply(REFUSED));
       return;
     }
-    const answered = this.handle(from, request)
-      .catch(() => this.giveUp(partition))
-      .then((answer) => {
-        this.busy.delete(partition);
-        respond(encodeSnapshotTransferReply(answer));
-      });
-    this.busy.set(partition, answered);
+    this.busy.set(partition, queue);
+    queue.length += 1;
+    queue.answered = queue.answered.then(async () => {
+      const answer = await this.handle(from, request).catch(() => this.giveUp(partition));
+      queue.length -= 1;
+      if (queue.length === 0) this.busy.delete(partition);
+      respond(encodeSnapshotTransferReply(answer));
+    });
   }
 
   /** Discards the incoming transfer of a partition for which the host accepts no more snapshots. */
   async abandon(partition: PartitionId): Promise<void> {
-    while (this.busy.has(partition)) await this.busy.get(partition);
+    while (this.busy.has(partition)) await this.busy.get(partition)?.answered;
     await this.giveUp(partition);
   }
 
@@ -112,7 +123,7 @@ export class SnapshotReceiver {
     const opened = this.open.get(request.partition);
     if (opened?.snapshot.checksum !== request.checksum) return REFUSED;
     if (request.chunk !== opened.next) return nextOf(opened);
-    await opened.receipt.put(request.chunk, new Uint8Array(request.bytes));
+    await opened.receipt.put(request.chunk, request.bytes);
     opened.next += 1;
     opened.passedOver = 0;
     return nextOf(opened);
@@ -159,4 +170,5 @@ export class SnapshotReceiver {
 const nextOf = (opened: OpenReceipt): SnapshotTransferReply => ({
   status: 'next',
   next: opened.next,
+  chunksInFlightMax: requestsMax,
 });

@@ -7,8 +7,8 @@ import { pinnedSnapshots } from '../retention/snapshot-pins.js';
 import type { StateSnapshot } from '../state-machine-port.js';
 
 /**
- * Number of snapshots kept on disk per partition. The previous snapshot is kept so that a running
- * transfer of it to a follower can finish.
+ * Number of snapshots kept on disk per partition. The previous snapshot is kept so that a backup
+ * can finish copying it.
  */
 const snapshotsKept = 2;
 
@@ -22,8 +22,8 @@ const isRunning = ({ state }: Partition): boolean => state === 'running' || stat
 
 /**
  * Takes snapshots of partitions that have applied enough entries, a few at a time, and then
- * compacts their logs. Compaction keeps trailing entries for slow followers, and the entries that
- * subscribers still need, up to `lagEntriesMax`.
+ * compacts their logs. Compaction keeps trailing entries for slow followers. Up to `lagEntriesMax`,
+ * it also keeps what subscribers still need, and what a peer needs to catch up from a snapshot.
  */
 export class SnapshotWriter {
   private readonly queue: (() => Promise<void>)[] = [];
@@ -142,10 +142,32 @@ export class SnapshotWriter {
     // Skip compaction if a newer snapshot from the leader was installed while this snapshot was
     // being written.
     if (meta.index <= partition.snapshotIndex) return;
-    log.compact(partition.id, meta, this.compactableTo(partition, meta.index));
+    const catchingUp = this.reviewCatchUps(partition, meta.index);
+    log.compact(partition.id, meta, this.compactableTo(partition, meta.index, catchingUp));
     partition.snapshotIndex = meta.index;
     partition.replica.compacted();
-    await snapshots.prune(partition.id, snapshotsKept, pinnedSnapshots(partition, this.options));
+    const pinned = [...pinnedSnapshots(partition, this.options), ...catchingUp];
+    await snapshots.prune(partition.id, snapshotsKept, pinned);
+  }
+
+  /**
+   * Returns the index from which each peer in `sentSnapshots` continues: that of its snapshot, and
+   * later that of its last entry. Forgets the peers that have caught up, do not respond or lag by
+   * more than `lagEntriesMax`, and all peers if the disk is full.
+   */
+  private reviewCatchUps(partition: Partition, snapshotAt: LogIndex): LogIndex[] {
+    const { sentSnapshots, replica } = partition;
+    const { trailingEntries, lagEntriesMax } = this.limits;
+    const indexes: LogIndex[] = [];
+    for (const [peer, sent] of sentSnapshots ?? []) {
+      const { match = 0, recentActive = false } = replica.status().progress.get(peer) ?? {};
+      const index = asLogIndex(Math.max(sent, match));
+      const isBehind = match < Math.max(sent, snapshotAt - trailingEntries);
+      const isAffordable = index >= snapshotAt - lagEntriesMax && !this.options.log.isStorageFull();
+      if (recentActive && isBehind && isAffordable) indexes.push(index);
+      else sentSnapshots?.delete(peer);
+    }
+    return indexes;
   }
 
   private capture(partition: Partition): Capture {
@@ -158,10 +180,14 @@ export class SnapshotWriter {
     return { meta: { index, term, conf }, image };
   }
 
-  private compactableTo(partition: Partition, snapshotAt: LogIndex): LogIndex {
+  private compactableTo(
+    partition: Partition,
+    snapshotAt: LogIndex,
+    catchingUp: readonly LogIndex[],
+  ): LogIndex {
     const { trailingEntries, lagEntriesMax, snapshotEntries } = this.limits;
     const compacted = partition.stored.firstIndex() - 1;
-    let upTo = snapshotAt - trailingEntries;
+    let upTo = Math.min(snapshotAt - trailingEntries, ...catchingUp);
     for (const held of partition.holds?.values() ?? []) upTo = Math.min(upTo, held - 1);
     upTo = Math.max(upTo, snapshotAt - lagEntriesMax, compacted);
     // Snapshots at future horizons can follow each other closely. Compacting after each one would
