@@ -57,6 +57,24 @@ describe('the members of a partition', () => {
     expect(cluster.appliedOn(n4, p1).at(-1)).toBe('of the new ones');
   });
 
+  it('can gain a distant voter, which always lags by the entries of a round trip', async () => {
+    await cluster.stopAll();
+    ({ cluster, hub } = await startVirtualCluster({
+      partitions: 1,
+      limits: { lateEntriesMax: 1 },
+    }));
+    const leader = await cluster.leader(p1);
+    hub.route = (from, to) => [from === n4 || to === n4 ? 75 : 0];
+    await cluster.start(n4, true);
+    const { node } = cluster.member(leader);
+    await cluster.eventually(async () => {
+      void cluster.proposeOnly(leader, p1, 'load');
+      void node.moveTowards(p1, { voters: [n1, n2, n3, n4], learners: [] });
+      await cluster.pass(10);
+      return node.status(p1)?.conf.voters.includes(n4) ? true : null;
+    });
+  });
+
   it('can rejoin under the same name with an empty disk', async () => {
     await writeMany(p1, 'a', 30);
     await cluster.kill(n3);

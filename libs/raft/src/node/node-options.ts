@@ -148,10 +148,14 @@ export interface NodeLimits {
   readonly trailingEntries: number;
   /**
    * Maximum number of entries by which a learner may lag and still be promoted to voter. A learner
-   * can fetch this many entries in one round trip.
+   * can fetch this many entries in one round trip. In a busy partition, it may instead lag by the
+   * entries of half an election timeout.
    */
   readonly lateEntriesMax: number;
-  /** Maximum entries before the latest snapshot that the log retains for a slow subscriber. */
+  /**
+   * Maximum entries before the latest snapshot that the log retains for a slow subscriber, or for
+   * a peer that is catching up from an earlier snapshot.
+   */
   readonly lagEntriesMax: number;
   /**
    * Maximum number of snapshots that the node writes at the same time. Further snapshots are

@@ -20,6 +20,8 @@ export async function planMembershipStep(
   transport: Transport,
   limits: NodeLimits,
 ): Promise<MembershipChangeStep> {
+  // A distant learner always lags by the entries of a round trip, however well it keeps up.
+  const lateMax = Math.max(limits.lateEntriesMax, (partition.load * limits.electionMs) / 2_000);
   const stepWhere = (isWhole: (node: NodeName) => boolean): MembershipChangeStep => {
     const { confInForce, progress, commit } = partition.replica.status();
     return nextMembershipStep(confInForce, wanted, {
@@ -28,7 +30,7 @@ export async function planMembershipStep(
         if (node === partition.leader) return true;
         const { recentActive = false, match = 0 } = progress.get(node) ?? {};
         const isHere = recentActive && match > 0 && peers.isAlive(node);
-        const isNear = match + limits.lateEntriesMax >= commit;
+        const isNear = match + lateMax >= commit;
         return isHere && isNear && (confInForce.voters.includes(node) || isWhole(node));
       },
     });
