@@ -11,8 +11,8 @@ import {
   transaction,
 } from '../../test/fixtures/transacting-nodes.js';
 
-const { lockWaitMs, decisionWaitMs, openPartsMax, namespaceShare, runningPerKeyMax } =
-  TRANSACTION_LIMITS;
+const { lockWaitMs, decisionWaitMs, preparationMsMax } = TRANSACTION_LIMITS;
+const { openPartsMax, namespaceShare, runningPerKeyMax } = TRANSACTION_LIMITS;
 
 const get = (id: string) => ({ command: 'get', data: { kind: 'machine', id } });
 const failing = (machine: string) => ({ ...put(machine), expect: { version: 999 } });
@@ -161,8 +161,9 @@ describe('a transaction that meets a failure', () => {
   });
 
   it('releases its other parts if its coordinator is deposed before the decision', async () => {
-    const { start, finish, openParts, node } = createTransactingNodes();
+    const { start, finish, clock, openParts, node } = createTransactingNodes();
     const pending = start(both);
+    await clock.advance(commitMs);
     node(1).state.isLeader = false;
     expect(await finish(pending)).toMatchObject({ code: 'NO_LEADER' });
     expect(openParts()).toEqual([1, 0, 0]);
@@ -198,6 +199,96 @@ describe('a transaction that meets a failure', () => {
     node(1).driver.stop();
     expect(await finish(pending)).toMatchObject({ retryable: true, ms: 2 * commitMs });
     expect(openParts()).toEqual(NONE);
+  });
+});
+
+describe('a transaction over many distant partitions', () => {
+  const roundTripMs = 150;
+  const count = 30;
+  const createDistantNodes = (ms = roundTripMs) =>
+    createTransactingNodes(undefined, { count, roundTripMs: ms });
+  const wide = transaction(...times(count, (at) => put(`m-${at + 1}`)), get('m-2'));
+  const none = times(count, () => 0);
+
+  it('commits, and later answers a retry in one round trip', async () => {
+    const { send, clock, records } = createDistantNodes();
+    const reply = await send(wide, once);
+    expect([reply['outcome'], records()]).toEqual(['applied', times(count, () => 1)]);
+    expect(reply['ms']).toBeGreaterThan(decisionWaitMs);
+    await clock.advance(1_000);
+    expect(await send(wide, once)).toMatchObject({
+      outcome: 'duplicate',
+      position: expect.stringMatching(/,29\.\d+,30\.\d+$/),
+      ms: commitMs + 2 * roundTripMs,
+    });
+  });
+
+  it('is joined by its retries, which get the whole reply and log nothing', async () => {
+    const { start, finish, clock, node } = createDistantNodes();
+    const attempts = [start(wide, once)];
+    await clock.advance(2_500);
+    attempts.push(start(wide, once));
+    expect(await finish(Promise.all(attempts))).toMatchObject([
+      applied,
+      { outcome: 'duplicate', reads: [{ id: 'm-2' }] },
+    ]);
+    expect(node(1).log.filter((type) => type === 'prepare')).toHaveLength(1);
+  });
+
+  it('is not joined by another command with its id', async () => {
+    const { start, finish } = createTransactingNodes();
+    const attempts = [start(both, once), start(transaction(put('x-1'), put('x-2')), once)];
+    expect(await finish(Promise.all(attempts))).toMatchObject([
+      applied,
+      { code: 'COMMAND_ID_REUSED' },
+    ]);
+  });
+
+  it('is joined by its retries if it is a command with a unique value', async () => {
+    const { start, finish, clock, node } = createDistantNodes(1_000);
+    const attempts = [start(putUser('ann-2', 'a'), once)];
+    await clock.advance(1_100);
+    attempts.push(start(putUser('ann-2', 'a'), once));
+    expect(await finish(Promise.all(attempts))).toMatchObject([applied, { outcome: 'duplicate' }]);
+    expect(node(2).log.filter((type) => type === 'command')).toHaveLength(1);
+  });
+
+  it('is aborted, with its retries, once it has made no progress for a while', async () => {
+    const { start, finish, clock, lost, openParts } = createDistantNodes();
+    lost.requests.add('prepare@3');
+    const replies = await finish(Promise.all([start(wide, once), start(wide, once)]));
+    const aborted = { code: 'OVERLOADED', details: { max: decisionWaitMs } };
+    expect(replies).toMatchObject([aborted, aborted]);
+    expect(replies[0]['ms']).toBeLessThan(2 * decisionWaitMs);
+    await clock.advance(1_000);
+    expect(openParts()).toEqual(none);
+  });
+
+  it('is aborted after the overall limit, although it makes progress', async () => {
+    const { start, finish, clock, openParts } = createDistantNodes(1_200);
+    const pending = start(wide);
+    await clock.advance(preparationMsMax);
+    expect(await finish(pending)).toMatchObject({
+      code: 'OVERLOADED',
+      details: { limit: 'transactionWait', max: preparationMsMax },
+    });
+    expect(openParts()).toEqual(none);
+  });
+
+  it('prepares no further part once its coordinator is deposed', async () => {
+    const { start, finish, clock, node } = createDistantNodes();
+    const pending = start(wide);
+    await clock.advance(1_000);
+    node(1).state.isLeader = false;
+    expect(await finish(pending)).toMatchObject({ code: 'NO_LEADER' });
+    expect(node(5).log).toEqual([]);
+  });
+
+  it('evaluates all other parts of a dry run at once', async () => {
+    const { send } = createDistantNodes();
+    const reply = await send(wide, { dryRun: true });
+    expect(reply['changes']).toHaveLength(count);
+    expect(reply['ms']).toBeLessThan(4 * roundTripMs);
   });
 });
 

@@ -82,7 +82,7 @@ export interface CommandReply {
   readonly resent?: true;
   readonly events: readonly EventBody[];
   readonly record: RecordBody | null;
-  /** The record, or null, for each `get` step of a `Transaction`. A duplicate has no reads. */
+  /** The record, or null, for each `get` step of a `Transaction`. A duplicate may have no reads. */
   readonly reads?: readonly (RecordBody | null)[];
   /** Problems with the command that did not prevent it. Absent if there are none. */
   readonly warnings?: readonly CommandWarning[];

@@ -61,7 +61,7 @@ function checkTransaction(steps: readonly TransactionStep[], options: Transactio
   }
 }
 
-/** Repeats a transaction that writes nothing until its reply has `reads`, which a duplicate lacks. */
+/** Repeats a transaction that writes nothing until its reply has `reads`, which a duplicate may lack. */
 async function sendReadOnly(
   core: ClientCore,
   client: RecordAccess,

@@ -17,7 +17,9 @@ export const TRANSACTION_LIMITS = {
   targetIdCharsMax: 2_048,
   /** Time for which a command or a part waits for a locked key. */
   lockWaitMs: 2_000,
-  /** Time after which the leader of the home aborts an undecided transaction. */
+  /** Time without a newly prepared part after which the leader of the home aborts a transaction. */
   decisionWaitMs: 5_000,
+  /** Time after which a transaction is aborted instead of preparing a further part. */
+  preparationMsMax: 60_000,
   sweepIntervalMs: 250,
 } as const;

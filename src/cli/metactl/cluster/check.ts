@@ -73,7 +73,7 @@ export function findHealthProblems({
 export const findHealthWarnings = (reports: ClusterOverview['reports']): string[] =>
   reports.flatMap(({ node, facts }) => describeSlowness(facts).map((text) => `${node} ${text}`));
 
-/** Twice the time after which a coordinator gives up on an undecided transaction. */
+/** Twice the time after which a coordinator gives up on a transaction that makes no progress. */
 const transactionOpenMsMax = 10_000;
 
 /** Describes the oldest of the overdue transactions that wait for the same partitions. */

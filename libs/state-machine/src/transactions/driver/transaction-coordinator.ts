@@ -9,18 +9,23 @@ import {
   type EntryReference,
   type ResolveEntryPayload,
 } from '../transaction-entries.js';
-import { TRANSACTION_LIMITS } from '../transaction-limits.js';
 import {
   mergePartOutcomes,
   type PreparedResult,
   type ResolveResult,
 } from '../transaction-results.js';
 import type { CommitRecord } from '../transactions-view.js';
+import { DecisionDeadline } from './decision-deadline.js';
 import type { DecisionHold } from './decision-hold.js';
 import type { LeaderCaller } from './leader-caller.js';
 import type { PartLeader } from './part-leader.js';
 import type { ReferenceProber } from './reference-prober.js';
-import { leaveToSweep, notLeaderError, unconfirmedCommitError } from './transaction-errors.js';
+import {
+  leaveToSweep,
+  notLeaderError,
+  preparationTimeError,
+  unconfirmedCommitError,
+} from './transaction-errors.js';
 import { planOtherParts, type DrivenCommand } from './transaction-plan.js';
 import type { TransactionPorts } from './transaction-ports.js';
 
@@ -45,14 +50,26 @@ interface Agreed {
 /** The attempt was aborted and is not remembered, because no leader of a partition answered. */
 export interface Interruption {
   readonly leaderless: PartitionId;
-  /** The monotonic time by which a further attempt must be decided. */
-  readonly dueAt: number;
+  /** The time limits that a further attempt inherits. */
+  readonly deadline: DecisionDeadline;
 }
 
 type Commit = Pick<CommitRecord, 'decision' | 'others'>;
 
 export const partName = (partition: PartitionId, index: LogIndex): string =>
   `${partition}.${index}`;
+
+/** Runs a step for a committed transaction, and reports its failure as OUTCOME_UNKNOWN. */
+async function afterCommit<Value>(
+  partition: PartitionId,
+  step: () => Promise<Value>,
+): Promise<Value> {
+  try {
+    return await step();
+  } catch (error) {
+    throw error instanceof MetadError ? unconfirmedCommitError(partition) : error;
+  }
+}
 
 /**
  * Takes a transaction from its prepared home to its reply.
@@ -86,17 +103,18 @@ export class TransactionCoordinator {
   async drive(
     driven: DrivenCommand,
     home: PreparedResult,
-    dueAt: number = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs,
+    deadline = new DecisionDeadline(this.ports.clock),
   ): Promise<ApplyResult | Interruption> {
     const name = partName(driven.partition, home.part.index);
     const parts: PreparedParts = [home];
     try {
-      const result = await this.prepareOthers(driven, name, parts, dueAt);
+      const result = await this.prepareOthers(driven, name, parts, deadline);
       this.awaited.set(name, driven.partition);
       if ('needs' in result) {
         // A transaction whose home has all steps changes the tables with a single entry, so it
         // needs no hold.
-        const holdEnded = (driven.parts?.length ?? 1) > 1 ? this.hold.endBefore(dueAt) : null;
+        const holdEnded =
+          (driven.parts?.length ?? 1) > 1 ? this.hold.endBefore(deadline.dueAt) : null;
         if (holdEnded !== null) await holdEnded;
         return await this.commit(driven, parts, result);
       }
@@ -116,25 +134,22 @@ export class TransactionCoordinator {
     const { partition: home, namespace, request, parts } = driven;
     if (parts === undefined || !result.outcome.accepted) return result;
     driven.onWait?.('parts');
-    let awaited = home;
-    try {
+    const record = await afterCommit(home, async () => {
       const id = request.commandId.toLowerCase();
-      const record = this.ports
+      const found = this.ports
         .machine(home)
         .transactions.commitRecords()
         .find((one) => one.namespace === namespace && one.commandId.toLowerCase() === id);
-      if (record !== undefined) await this.commitOthers(record);
-      const indexes: PartitionIndex[] = [[home, result.outcome.index]];
-      for (const [at, { partition }] of parts.slice(1).entries()) {
-        awaited = asPartitionId(partition);
-        const other = record?.others[at];
-        const index = other ? this.acknowledgedIndex(other) : await this.ports.readIndex(awaited);
-        indexes.push([awaited, index]);
-      }
-      return { ...result, indexes };
-    } catch (error) {
-      throw error instanceof MetadError ? unconfirmedCommitError(awaited) : error;
-    }
+      if (found !== undefined) await this.commitOthers(found);
+      return found;
+    });
+    const others = parts.slice(1).map(async (part, at): Promise<PartitionIndex> => {
+      const partition = asPartitionId(part.partition);
+      const other = record?.others[at];
+      if (other !== undefined) return [partition, this.acknowledgedIndex(other)];
+      return [partition, await afterCommit(partition, () => this.ports.readIndex(partition))];
+    });
+    return { ...result, indexes: [[home, result.outcome.index], ...(await Promise.all(others))] };
   }
 
   /** Commits the parts that have not acknowledged yet. Returns their results, or null for each other. */
@@ -166,7 +181,7 @@ export class TransactionCoordinator {
     driven: DrivenCommand,
     name: string,
     parts: PreparedParts,
-    dueAt: number,
+    deadline: DecisionDeadline,
   ): Promise<Agreed | Rejected | Interruption> {
     try {
       driven.onWait?.('parts');
@@ -176,24 +191,28 @@ export class TransactionCoordinator {
         parts,
         this.ports,
       )) {
+        // A deposed coordinator cannot commit, and its locks would delay the retry.
+        if (!this.ports.leads(driven.partition)) throw notLeaderError(driven.partition);
+        if (!deadline.allowsFurtherPart) throw preparationTimeError(partition);
         this.awaited.set(name, partition);
-        const result = await this.leaderCaller.callOnce(partition, dueAt, (leader) =>
+        const result = await this.leaderCaller.callOnce(partition, deadline.dueAt, (leader) =>
           leader.prepare(partition, payload),
         );
-        if (result === null) return { leaderless: partition, dueAt };
+        if (result === null) return { leaderless: partition, deadline };
         if (result.status === undefined) {
           invariant(!result.outcome.accepted, 'a part must be either prepared or rejected');
           return { partition: 'commands' in payload ? partition : null, outcome: result.outcome };
         }
         parts.push(result);
+        deadline.recordPrepared(parts.length);
       }
       const probing = parts.map(({ part: { partition }, references }) => ({
         partition,
         references,
       }));
-      const verdict = await this.referenceProber.check(driven, probing, dueAt, false);
+      const verdict = await this.referenceProber.check(driven, probing, deadline.dueAt, false);
       if ('needs' in verdict) return verdict;
-      if ('leaderless' in verdict) return { ...verdict, dueAt };
+      if ('leaderless' in verdict) return { ...verdict, deadline };
       const { index, time } = parts[0].outcome;
       return {
         partition: null,

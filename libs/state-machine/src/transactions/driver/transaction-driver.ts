@@ -11,12 +11,14 @@ import {
   type LockedResult,
 } from '../transaction-results.js';
 import { ContentionGate, type GatedKey } from './contention-gate.js';
+import type { DecisionDeadline } from './decision-deadline.js';
 import { DecisionHold } from './decision-hold.js';
 import { dryRunOtherParts } from './dry-run-parts.js';
 import type { QueuedEntry } from './key-queue.js';
 import { LeaderCaller } from './leader-caller.js';
 import { PartLeader } from './part-leader.js';
 import { ReferenceProber, type ProbeOrigin } from './reference-prober.js';
+import { RunningTransactions } from './running-transactions.js';
 import { TransactionCoordinator, type Interruption } from './transaction-coordinator.js';
 import { partitionFullError } from './transaction-errors.js';
 import { homePrepareOf, type DrivenCommand } from './transaction-plan.js';
@@ -41,6 +43,7 @@ export class TransactionDriver {
   private readonly coordinator: TransactionCoordinator;
   private readonly contentionGate: ContentionGate;
   private readonly sweeper: TransactionSweeper;
+  private readonly running = new RunningTransactions();
 
   constructor(private readonly ports: TransactionPorts) {
     this.partLeader = new PartLeader(ports);
@@ -66,7 +69,11 @@ export class TransactionDriver {
     driven: DrivenCommand,
     propose: ProposeCommand = () => this.append(driven),
   ): Promise<ApplyResult> {
-    if (driven.parts !== undefined) return this.executeParts(driven, driven.parts);
+    const joined = this.running.join(driven);
+    if (joined !== null) return joined;
+    if (driven.parts !== undefined) {
+      return this.running.track(driven, this.executeParts(driven, driven.parts));
+    }
     const queue = this.partLeader.queueOf(driven.partition);
     const ticket = queue.takeTicket();
     let result = queue.isIdle ? await propose(false) : null;
@@ -74,12 +81,7 @@ export class TransactionDriver {
       result = await queue.run(this.queuedEntryOf(driven, propose), ticket, result?.by);
     }
     if (result.status === undefined) return result;
-    const first = await this.finishAttempt(driven, result);
-    if (!('leaderless' in first)) return first;
-    const entry = this.queuedEntryOf(driven, () => propose(true));
-    return this.repeatWithLeaders(first, async (dueAt) =>
-      this.finishAttempt(driven, await this.proposeInTurn(driven.partition, entry), dueAt),
-    );
+    return this.running.track(driven, this.executeWithClaims(driven, result, propose));
   }
 
   /** Evaluates a command, all its parts and its claims on current state, and logs nothing. */
@@ -123,6 +125,20 @@ export class TransactionDriver {
     this.leaderCaller.stop();
   }
 
+  /** Continues a command that its claims or references have made a transaction. */
+  private async executeWithClaims(
+    driven: DrivenCommand,
+    home: UnlockedResult,
+    propose: ProposeCommand,
+  ): Promise<ApplyResult> {
+    const first = await this.finishAttempt(driven, home);
+    if (!('leaderless' in first)) return first;
+    const entry = this.queuedEntryOf(driven, () => propose(true));
+    return this.repeatWithLeaders(first, async (deadline) =>
+      this.finishAttempt(driven, await this.proposeInTurn(driven.partition, entry), deadline),
+    );
+  }
+
   private async executeParts(
     driven: DrivenCommand,
     parts: readonly ValidatedPart[],
@@ -131,18 +147,22 @@ export class TransactionDriver {
     const home = homePrepareOf(driven, parts[0] as ValidatedPart);
     const isRemembered = this.isRemembered(driven);
     const keys = isRemembered ? [] : this.gatedKeysOf(driven, parts);
-    const attempt = (dueAt?: number): Promise<AttemptResult> =>
+    const attempt = (deadline?: DecisionDeadline): Promise<AttemptResult> =>
       this.contentionGate.run(
         keys,
         async () =>
-          this.finishAttempt(driven, await this.partLeader.prepare(partition, home, onWait), dueAt),
+          this.finishAttempt(
+            driven,
+            await this.partLeader.prepare(partition, home, onWait),
+            deadline,
+          ),
         onWait,
       );
     const leaderless = parts.map((part) => asPartitionId(part.partition)).filter(this.lacksLeader);
     if (leaderless.length > 0 && !isRemembered) {
       onWait?.();
       const dueAt = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs;
-      for (const one of leaderless) await this.leaderCaller.awaitLeader(one, dueAt);
+      await Promise.all(leaderless.map((one) => this.leaderCaller.awaitLeader(one, dueAt)));
     }
     return this.repeatWithLeaders(await attempt(), attempt);
   }
@@ -151,22 +171,22 @@ export class TransactionDriver {
   private finishAttempt(
     driven: DrivenCommand,
     home: UnlockedResult,
-    dueAt?: number,
+    deadline?: DecisionDeadline,
   ): Promise<AttemptResult> {
     if (home.status === undefined) return this.coordinator.answerRetry(driven, home);
     if (home.status === 'full') throw partitionFullError(driven.partition);
-    return this.coordinator.drive(driven, home, dueAt);
+    return this.coordinator.drive(driven, home, deadline);
   }
 
   /** Waits without locks, so that an unavailable partition does not block keys of the others. */
   private async repeatWithLeaders(
     first: AttemptResult,
-    attempt: (dueAt: number) => Promise<AttemptResult>,
+    attempt: (deadline: DecisionDeadline) => Promise<AttemptResult>,
   ): Promise<ApplyResult> {
     let result = first;
     while ('leaderless' in result) {
-      await this.leaderCaller.awaitLeader(result.leaderless, result.dueAt);
-      result = await attempt(result.dueAt);
+      await this.leaderCaller.awaitLeader(result.leaderless, result.deadline.dueAt);
+      result = await attempt(result.deadline);
     }
     return result;
   }

@@ -2,7 +2,8 @@ import { MetadError } from '@metad/contract';
 import { formatByteSize, type PartitionId } from '@metad/foundation';
 import { TRANSACTION_LIMITS } from '../transaction-limits.js';
 
-const { lockWaitMs, decisionWaitMs, openPartsMax, openPartBytesMax } = TRANSACTION_LIMITS;
+const { lockWaitMs, decisionWaitMs, preparationMsMax, openPartsMax, openPartBytesMax } =
+  TRANSACTION_LIMITS;
 const retryAfterMs = 100;
 
 export const lockWaitError = (partition: PartitionId): MetadError =>
@@ -17,6 +18,13 @@ export const decisionWaitError = (partition: PartitionId): MetadError =>
     'OVERLOADED',
     `the transaction was aborted after ${decisionWaitMs} ms while it waited for partition ${partition}; retry later`,
     { limit: 'transactionWait', max: decisionWaitMs, partition, retryAfterMs },
+  );
+
+export const preparationTimeError = (partition: PartitionId): MetadError =>
+  new MetadError(
+    'OVERLOADED',
+    `the transaction was aborted after ${preparationMsMax} ms, before it reached partition ${partition}; retry later, or use fewer partitions`,
+    { limit: 'transactionWait', max: preparationMsMax, partition, retryAfterMs },
   );
 
 export const referenceBusyError = (partition: PartitionId): MetadError =>

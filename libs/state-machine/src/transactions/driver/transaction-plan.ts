@@ -56,13 +56,26 @@ export function* planOtherParts(
   evaluated: readonly EvaluatedPart[],
   ports: Pick<TransactionPorts, 'partitionOf' | 'stamp'>,
 ): Generator<PlannedPart> {
-  for (const part of driven.parts?.slice(1) ?? []) {
-    yield {
-      partition: asPartitionId(part.partition),
-      payload: Object.assign(stepsOf(driven, part), { home }),
-    };
+  for (const part of planStepParts(driven, home)) {
+    yield part;
     checkReadBytes(evaluated);
   }
+  yield* planClaimParts(driven, home, evaluated, ports);
+}
+
+export const planStepParts = (driven: DrivenCommand, home: EntryReference): PlannedPart[] =>
+  (driven.parts?.slice(1) ?? []).map((part) => ({
+    partition: asPartitionId(part.partition),
+    payload: Object.assign(stepsOf(driven, part), { home }),
+  }));
+
+/** `evaluated` has the results of all parts with steps. Throws TOO_LARGE. */
+export function* planClaimParts(
+  driven: DrivenCommand,
+  home: EntryReference,
+  evaluated: readonly EvaluatedPart[],
+  ports: Pick<TransactionPorts, 'partitionOf' | 'stamp'>,
+): Generator<PlannedPart> {
   if (evaluated.every(({ claims }) => claims.length === 0)) return;
   const all = sumClaimChanges(evaluated.flatMap(({ claims }) => claims));
   checkClaimCount(all);
@@ -100,7 +113,7 @@ const stepsOf = (
 });
 
 /** Each leader limits the work of its part, but the reads of all parts must fit into one reply. */
-function checkReadBytes(evaluated: readonly EvaluatedPart[]): void {
+export function checkReadBytes(evaluated: readonly EvaluatedPart[]): void {
   const reads = evaluated.flatMap(({ outcome }) => (outcome.accepted ? (outcome.reads ?? []) : []));
   const bytes = reads.reduce((sum, read) => sum + (read === null ? 0 : recordHash(read).bytes), 0);
   const max = maxRecordBytesPerCommand;
