@@ -33,10 +33,15 @@ import {
 
 /** Minimum interval between two background requests for the leaders of remote partitions. */
 const leaderRefreshMs = 1_000;
-/** Time limit for a replica's reply, in addition to any time that the replica is asked to wait. */
+/** Time limit for a replica's status. */
 const replyMs = 1_000;
-/** Maximum time that one replica waits for its leader to confirm a read index. */
-const confirmMsMax = 500;
+/**
+ * Maximum time that one replica waits for its leader to confirm a read index. A follower needs two
+ * round trips, and a leader that cannot confirm in this time loses its leadership anyway.
+ */
+const confirmMsMax = 1_000;
+/** Time limit for the reply with a read index. It leaves time to ask a second replica. */
+const confirmReplyMs = 1_500;
 const retryMs = 50;
 
 const leaderHintSchema = z.object({ partition: z.number().int(), leader: z.string().max(64) });
@@ -162,13 +167,12 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
       const reports = Promise.resolve().then(() => {
         this.batch = null;
         const body = { waitMs: confirmMsMax };
-        const timeoutMs = confirmMsMax + replyMs;
         return this.locator.askEach<ReadIndexReport>(
           [...partitions],
           'replica',
           'read-index',
           body,
-          timeoutMs,
+          confirmReplyMs,
         );
       });
       this.batch = { partitions, reports };
