@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { asLogIndex, asPartitionId, type Clock } from '@metad/foundation';
+import { ManualClock } from '@metad/client/testing';
+import { asLogIndex, asPartitionId, delay, type Clock } from '@metad/foundation';
 import { ArchiveCorruption, entryToJson, openArchive } from '@metad/raft';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { entriesFrom, readAll, runs } from '../../../test/contract/archive.suite.js';
@@ -111,6 +112,34 @@ describe('the backfill of the archive', () => {
     await n2.fill();
     expect(await n3.copies()).toBe(3);
     expect(warnings).toEqual([]);
+  });
+
+  it.each([
+    ['one request', 2, [1]],
+    ['requests for several partitions', 150, [5, 6, 7, 8]],
+  ])('has %s in flight at a round trip of %d ms', async (_, roundTripMs, expected) => {
+    const { n1, n3 } = createCluster();
+    await n1.hold(1, 100);
+    const clock = new ManualClock();
+    const requests = { open: 0, openMax: 0 };
+    const ask = async (_peer, _noun, _verb, { from }) => {
+      requests.openMax = Math.max(requests.openMax, (requests.open += 1));
+      await delay(clock, roundTripMs);
+      requests.open -= 1;
+      const entries = entriesFrom(from, 10).map(entryToJson);
+      return { entries, writtenAt: null, expiredThrough: 0, source: n1.raft.source() };
+    };
+    const partitions = Array.from({ length: 10 }, (_, at) => asPartitionId(at + 1));
+    const own = n3.surveyor.holdingsOf(p1);
+    const surveyor = { holdingsOf: () => own, retentionMs: 0 };
+    const backfill = new ArchiveBackfill(n3.raft, surveyor, { ask }, clock, { debug: () => null });
+    const held = new Map(partitions.map((one) => [one, n1.surveyor.holdingsOf(p1)]));
+    const members = [{ node: 'n1', hasAnswered: true, partitions: held }];
+    let isDone = false;
+    void backfill.fill({ partitions, members }).finally(() => (isDone = true));
+    while (!isDone) await clock.advance(1_000);
+    expect(partitions.map((one) => n3.archive.lastIndex(one))).toEqual(partitions.map(() => 100));
+    expect(expected).toContain(requests.openMax);
   });
 
   it('starts at the highest horizon of any member, and counts no gap before it', async () => {

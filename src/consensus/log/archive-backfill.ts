@@ -2,8 +2,8 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import {
   asPartitionId,
-  delay,
   PeriodicTask,
+  TransferWindows,
   type Clock,
   type LogIndex,
   type PartitionId,
@@ -42,6 +42,12 @@ const fileEntriesMax = 10_000;
 const fileBytesMax = 16 * 1024 * 1024;
 /** After each request, the copying pauses for as long as the request took, up to this limit. */
 const pauseMsMax = 100;
+/**
+ * Number of partitions that are copied at once. A partition has one request in flight, because each
+ * reply determines the next request. The peer's `TransferWindow` limits the requests of all
+ * partitions together, to one on a local network.
+ */
+const partitionsAtOnceMax = 8;
 
 interface HistoryRequest {
   readonly partition: PartitionId;
@@ -107,6 +113,7 @@ export async function readHistory(
 export class ArchiveBackfill implements BackgroundTask {
   private readonly surveys: PeriodicTask;
   private readonly copying: PeriodicTask;
+  private readonly windows: TransferWindows;
   /** The latest survey, if no round of copying has used it yet. */
   private pending: HistorySurvey | null = null;
   private nextSurveyAt = -Infinity;
@@ -120,6 +127,7 @@ export class ArchiveBackfill implements BackgroundTask {
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
+    this.windows = new TransferWindows(clock);
     const survey = async (): Promise<void> => {
       await raft.closeDeletedArchiveFiles();
       if (clock.monotonic() < this.nextSurveyAt) return;
@@ -156,8 +164,8 @@ export class ArchiveBackfill implements BackgroundTask {
   async fill(survey: HistorySurvey): Promise<void> {
     const { self } = this.raft.node;
     const failures = new Map<string, { partition: number; err: unknown }>();
-    for (const partition of survey.partitions.map(asPartitionId)) {
-      if (survey.holders?.get(partition)?.includes(self) === false) continue;
+    const fillPartition = async (partition: PartitionId): Promise<void> => {
+      if (survey.holders?.get(partition)?.includes(self) === false) return;
       const sources = holdersOf(survey, partition).filter(
         (one) => one.hasAnswered && one.node !== self,
       );
@@ -169,7 +177,12 @@ export class ArchiveBackfill implements BackgroundTask {
           failures.set(source.node, { partition, err });
         }
       }
-    }
+    };
+    const remaining = survey.partitions.map(asPartitionId).values();
+    const fillRemaining = async (): Promise<void> => {
+      for (const partition of remaining) await fillPartition(partition);
+    };
+    await Promise.all(Array.from({ length: partitionsAtOnceMax }, fillRemaining));
     if (this.isStopped) return;
     for (const [peer, failure] of failures) {
       this.logger.warn(
@@ -213,6 +226,7 @@ export class ArchiveBackfill implements BackgroundTask {
     }
     // The peer has pruned the entries since the survey.
     if (head.entries.length === 0) return last + 1;
+    const { log } = this.raft;
     let next = first;
     async function* runs(): AsyncGenerator<readonly Entry[]> {
       let bytes = 0;
@@ -222,6 +236,7 @@ export class ArchiveBackfill implements BackgroundTask {
         next += batch.entries.length;
         for (const { data } of batch.entries) bytes += data.length;
         if (next > last || next - first >= fileEntriesMax || bytes >= fileBytesMax) return;
+        if (log.isStorageFull()) return;
         batch = await fetch(next);
       }
     }
@@ -252,12 +267,12 @@ export class ArchiveBackfill implements BackgroundTask {
   }
 
   private async askForHistory(peer: string, body: object): Promise<z.infer<typeof historyReply>> {
-    const { clock } = this;
-    const askedAt = clock.monotonic();
-    const reply = historyReply.parse(await this.peers.ask(peer, 'log', 'history', body, askMs));
-    const tookMs = clock.monotonic() - askedAt;
-    if (tookMs > 0) await delay(clock, Math.min(tookMs, pauseMsMax));
+    const send = (): Promise<unknown> =>
+      this.isStopped ? Promise.resolve(null) : this.peers.ask(peer, 'log', 'history', body, askMs);
+    const pauseMs = (tookMs: number): number => Math.min(tookMs, pauseMsMax);
+    const answer = await this.windows.of(peer).send({ bytes: readBytesMax, send, pauseMs });
     if (this.isStopped) throw new Error('the node is stopping');
+    const reply = historyReply.parse(answer);
     if (!this.raft.isMemberSource(peer, reply.source)) {
       throw new Error(`${peer} answered from a disk that does not belong to this cluster`);
     }
