@@ -91,6 +91,11 @@ export interface StreamPage {
   readonly text: string;
   /** The stream from which the next page is fetched. The last page has none. */
   readonly stream?: string;
+  /**
+   * The number of further pages that the caller may request at once. Only the first page has this
+   * field. Nodes before 0.7 omit it, and must be asked for one page at a time.
+   */
+  readonly pagesInFlightMax?: number;
 }
 
 /** The state of a replica, with the entries that a read or a poll has found. */

@@ -1,7 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { MetadError } from '@metad/contract';
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
-import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
+import {
+  asLogIndex,
+  TransferWindows,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import type { ChangeSelection } from '../change-selection.js';
 import { isExemptFromHorizon, type LogReader, type PartitionImage } from '../event-source.js';
 import { NO_HORIZON, type RetentionHorizon } from '../replay-ports.js';
@@ -43,6 +49,7 @@ interface ReaderSession {
 export class RemoteEntrySource {
   readonly chooser: ReplicaChooser;
   private readonly cache: RemoteBatchCache;
+  private readonly windows: TransferWindows;
   private readonly logs = new Map<PartitionId, KnownLog>();
   private readonly reports = new Map<PartitionId, FreshnessReport>();
   private readonly sessions = new WeakMap<LogReader, ReaderSession>();
@@ -55,6 +62,7 @@ export class RemoteEntrySource {
   ) {
     this.chooser = new ReplicaChooser(access, clock);
     this.cache = new RemoteBatchCache(clock);
+    this.windows = new TransferWindows(clock);
   }
 
   head(partition: PartitionId): LogIndex {
@@ -149,7 +157,8 @@ export class RemoteEntrySource {
   lowestCursor(partition: PartitionId): Promise<LogIndex> {
     return this.chooser.askAny(partition, async (node) => {
       const request = { type: 'lowestCursor', partition } as const;
-      for await (const line of fetchLines(this.access, node, request)) return parseLine(line);
+      for await (const line of fetchLines(this.access, this.windows.of(node), node, request))
+        return parseLine(line);
       throw partitionUnavailableError(partition, `node ${node} sent an empty answer`);
     });
   }
@@ -160,7 +169,7 @@ export class RemoteEntrySource {
     // Like those of a local replica, the current records are never older than the head.
     const minimumIndex = request.type === 'currentRecords' ? this.head(partition) : 0;
     return this.chooser.askAny(partition, async (node) => {
-      const lines = fetchLines(this.access, node, request);
+      const lines = fetchLines(this.access, this.windows.of(node), node, request);
       const close = (): void => void lines.return();
       try {
         const first = await lines.next();
@@ -194,7 +203,7 @@ export class RemoteEntrySource {
     selectionOf: (partition: PartitionId) => ChangeSelection | null,
   ): Promise<EntryBatch[]> {
     const batches: EntryBatch[] = [];
-    for await (const line of fetchLines(this.access, node, request)) {
+    for await (const line of fetchLines(this.access, this.windows.of(node), node, request)) {
       const batch = parseLine<EntryBatch>(line);
       const { partition, after, entries } = batch;
       // A watch filter matches the changes of a new kind only once this node knows that kind.

@@ -1,3 +1,4 @@
+import type { TransferWindow } from '@metad/foundation';
 import { PositionCompacted } from '../event-source.js';
 import type { ReplicaAccess } from '../replica-ports.js';
 import { pageTimeoutMs } from './protocol.js';
@@ -5,31 +6,55 @@ import type { CompactedAnswer, EntryRequest, StreamPage } from './protocol.js';
 
 type PeerAccess = Pick<ReplicaAccess, 'self' | 'ask'>;
 
+/** The size of a full page with the broker's default `max_payload`. */
+const pageBytesUsual = 170 * 1024;
+
 /**
- * Sends a request to a node and yields the lines of its answer, fetching one page at a time.
- * Throws the `MetadError` of the request that failed.
+ * Sends a request to a node and yields the lines of its answer. `window` limits the pages that are
+ * requested ahead. Throws the `MetadError` of the request that failed.
  */
 export async function* fetchLines(
   access: PeerAccess,
+  window: TransferWindow,
   node: string,
   request: EntryRequest,
 ): AsyncGenerator<string, void> {
   const ask = (verb: string, body: object): Promise<StreamPage> =>
     access.ask(node, verb, body, pageTimeoutMs);
-  let page = await ask('open', { caller: access.self, request });
+  const first = await ask('open', { caller: access.self, request });
+  const { stream, pagesInFlightMax = 1 } = first;
+  let lastPage = stream === undefined ? 0 : Infinity;
+  const fetchPage = async (page: number): Promise<StreamPage> => {
+    try {
+      const reply = await ask('next', { stream, page });
+      if (reply.stream === undefined) lastPage = Math.min(lastPage, page);
+      return reply;
+    } catch (error) {
+      if (page <= lastPage) throw error;
+      // The page was requested ahead, and lies beyond the end. A rejection would shrink the window.
+      return { text: '' };
+    }
+  };
+  function* requests() {
+    for (let page = 1; ; page += 1) yield { bytes: pageBytesUsual, send: () => fetchPage(page) };
+  }
+  let unfinishedLine = '';
+  const linesOf = ({ text }: StreamPage): string[] => {
+    const lines = text.split('\n');
+    lines[0] = unfinishedLine + lines[0];
+    unfinishedLine = lines.pop() ?? '';
+    return lines;
+  };
   try {
-    let unfinishedLine = '';
-    for (let number = 1; ; number += 1) {
-      const lines = page.text.split('\n');
-      lines[0] = unfinishedLine + lines[0];
-      unfinishedLine = lines.pop() ?? '';
-      yield* lines;
+    yield* linesOf(first);
+    if (stream === undefined) return;
+    for await (const page of window.pipeline(requests(), pagesInFlightMax)) {
+      yield* linesOf(page);
       if (page.stream === undefined) return;
-      page = await ask('next', { stream: page.stream, page: number });
     }
   } finally {
     // Ignore a failure to close the stream, because the stream expires anyway.
-    if (page.stream !== undefined) ask('close', { stream: page.stream }).catch(() => undefined);
+    if (lastPage === Infinity) ask('close', { stream }).catch(() => undefined);
   }
 }
 

@@ -5,6 +5,8 @@ import { idleMsMax, pageWaitMs, type StreamPage } from './protocol.js';
 
 /** Maximum number of answers that a node is producing or sending to other nodes at once. */
 export const openStreamsMax = 1_024;
+/** Maximum number of unanswered requests for the pages of one answer. */
+const pagesInFlightMax = 16;
 
 /**
  * A character of JSON text takes at most three bytes when it is embedded in a JSON string. Control
@@ -19,6 +21,9 @@ export type Answer = (signal: AbortSignal) => AsyncIterator<string>;
 class OpenStream {
   /** The number of pages that have been requested. */
   pages = 0;
+  unanswered = 0;
+  /** Resolves when every page that has been requested is cut or has failed. */
+  previous: Promise<unknown> = Promise.resolve();
   cancelExpiry: () => void = () => undefined;
   private readonly closing = new AbortController();
   private readonly lines: AsyncIterator<string>;
@@ -79,32 +84,28 @@ export class StreamServer {
     }
     const id = randomUUID();
     this.streams.set(id, new OpenStream(answer));
-    return this.next(id, 0);
+    const first = await this.next(id, 0);
+    return first.stream === undefined ? first : { ...first, pagesInFlightMax };
   }
 
   /** Returns a further page. Throws NO_LEADER if the stream has expired or a page was lost. */
   async next(id: string, page: number): Promise<StreamPage> {
     const stream = this.streams.get(id);
-    if (stream?.pages !== page) throw expiredError();
+    if (stream?.pages !== page || stream.unanswered >= pagesInFlightMax) throw expiredError();
     stream.pages += 1;
+    stream.unanswered += 1;
     stream.cancelExpiry();
     let cancelDeadline = (): void => undefined;
     const deadline = new Promise<void>((resolve) => {
       cancelDeadline = this.clock.after(pageWaitMs, resolve);
     });
+    const cut = (): Promise<StreamPage> => this.cutPage(id, stream, deadline);
+    const pending = stream.unanswered === 1 ? cut() : stream.previous.then(cut);
+    stream.previous = pending.catch(() => this.close(id));
     try {
-      const text = await stream.take(Math.floor(this.pageBytesMax() / bytesPerCharMax), deadline);
-      if (stream.isFinished) {
-        this.close(id);
-        return { text };
-      }
-      if (!this.streams.has(id)) throw expiredError();
-      stream.cancelExpiry = this.clock.after(idleMsMax, () => this.close(id));
-      return { text, stream: id };
-    } catch (error) {
-      this.close(id);
-      throw error;
+      return await pending;
     } finally {
+      stream.unanswered -= 1;
       cancelDeadline();
     }
   }
@@ -116,6 +117,22 @@ export class StreamServer {
 
   closeAll(): void {
     for (const id of [...this.streams.keys()]) this.close(id);
+  }
+
+  private async cutPage(
+    id: string,
+    stream: OpenStream,
+    deadline: Promise<void>,
+  ): Promise<StreamPage> {
+    const text = await stream.take(Math.floor(this.pageBytesMax() / bytesPerCharMax), deadline);
+    if (stream.isFinished) {
+      this.close(id);
+      return { text };
+    }
+    if (!this.streams.has(id)) throw expiredError();
+    stream.cancelExpiry();
+    stream.cancelExpiry = this.clock.after(idleMsMax, () => this.close(id));
+    return { text, stream: id };
   }
 }
 
