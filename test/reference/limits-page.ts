@@ -243,8 +243,13 @@ function requestRows(): Row[] {
       error('OVERLOADED', 'transactionWait'),
     ],
     [
-      'Time from the first lock of a transaction to its decision',
+      'Time in which a transaction must lock its keys in a further partition, or be decided',
       seconds(TRANSACTION_LIMITS.decisionWaitMs),
+      error('OVERLOADED', 'transactionWait'),
+    ],
+    [
+      'Time in which a transaction must reach its last partition',
+      seconds(TRANSACTION_LIMITS.preparationMsMax),
       error('OVERLOADED', 'transactionWait'),
     ],
     [
@@ -758,6 +763,16 @@ function clusterRows(): Row[] {
       'Namespaces with a quota of their own',
       machine('system/quota-rules.ts', 'namespacesMax'),
       `${error('RULE_VIOLATED')}, rule \`few-quotas\``,
+    ],
+    [
+      'Bytes that snapshot transfers have in flight to one node',
+      `${bytes(sourceConstant('libs/foundation/src/transfer-window.ts', 'bytesMax'))}; fewer on a short or congested link`,
+      'The transfer waits',
+    ],
+    [
+      'Log entries that a leader keeps, with their snapshot, for a node that is catching up',
+      `${count(sourceConstant('libs/raft/src/node/node-options.ts', 'lagEntriesMax'))} per partition; none before the retention horizon, or on a full disk`,
+      'The node gets a newer snapshot',
     ],
     ['Shortest retention period', seconds(RETENTION_MINIMUMS.keepMs), INVALID],
     [
