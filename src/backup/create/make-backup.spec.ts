@@ -1,4 +1,7 @@
+import { Readable } from 'node:stream';
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@metad/client/testing';
+import { asLogIndex, asPartitionId, delay } from '@metad/foundation';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { openBackup } from '../read/open-backup.js';
 import { verifyBackup } from '../read/verify-backup.js';
@@ -35,6 +38,40 @@ describe('a backup', () => {
     });
     expect(Object.keys(files)).toContain('snapshots/p1.000000000000120.snap');
     await expect(verify()).resolves.toMatchObject({ partitions });
+  });
+
+  it('requests the chunks of a distant snapshot ahead, however many a reply has', async () => {
+    cluster.write(120);
+    await cluster.snapshot();
+    const partition = asPartitionId(1);
+    const { meta } = cluster.snapshots.latest(partition)!;
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of cluster.snapshots.read(partition, meta.index)) {
+      for (let at = 0; at < chunk.length; at += 100) chunks.push(chunk.subarray(at, at + 100));
+    }
+    await cluster.snapshots.write(partition, meta, Readable.from(chunks));
+    const clock = new ManualClock();
+    const requests = { open: 0, openMax: 0 };
+    cluster.chunks = async (asked, index, first) => {
+      if (asked !== partition)
+        return [(await cluster.snapshots.readChunk(asked, asLogIndex(index), first))!];
+      requests.openMax = Math.max(requests.openMax, (requests.open += 1));
+      await delay(clock, 150);
+      requests.open -= 1;
+      return chunks.slice(first, first + 1 + (first % 5));
+    };
+    let isDone = false;
+    const made = make({
+      clock: {
+        ...cluster.clock,
+        monotonic: () => clock.monotonic(),
+        after: (ms, callback) => clock.after(ms, callback),
+      },
+    }).finally(() => (isDone = true));
+    while (!isDone) await clock.advance(150);
+    await made;
+    expect(requests.openMax).toBeGreaterThan(4);
+    await verify();
   });
 
   it('can be updated, and merges its small files', async () => {

@@ -1,4 +1,11 @@
-import { delay, asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
+import {
+  TransferWindow,
+  type TransferPiece,
+  asLogIndex,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import { readEntryTime } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
 import { BackupFault, type BackedUpPartition, type EarlierRange } from '../manifest.js';
@@ -69,6 +76,8 @@ const pauseShare = 2;
  */
 const pauseMsMin = 20;
 const pauseMsMax = 100;
+/** The usual size of a node's reply with entries or snapshot chunks. */
+const replyBytesUsual = 256 * 1024;
 /**
  * Default minimum number of log entries between two snapshots in a backup. A closer snapshot is not
  * worth copying, because replaying the entries is faster than fetching the snapshot.
@@ -80,6 +89,12 @@ const snapshotEntriesUsual = 200_000;
  * take about half as much space as the snapshot.
  */
 const snapshotBytesPerEntry = 512;
+
+/** Consecutive chunks of a snapshot, of which the first has the number `first`. */
+interface ChunkRun {
+  readonly first: number;
+  readonly chunks: readonly Uint8Array[];
+}
 
 /**
  * Thrown when a node deletes log entries or a snapshot before the backup has finished reading them.
@@ -100,12 +115,15 @@ function rethrowUnlessDeleted(fault: unknown): void {
  * snapshot's header. Later formats must keep these in place.
  */
 export class PartitionCopier {
+  private readonly entryWindow: TransferWindow;
   private owedMs = 0;
 
   constructor(
     private readonly folder: BackupFolder,
     private readonly options: PartitionCopyOptions,
-  ) {}
+  ) {
+    this.entryWindow = new TransferWindow(options.clock);
+  }
 
   /**
    * Copies a partition into the backup. `first` is the log position that the first attempt copies
@@ -311,7 +329,8 @@ export class PartitionCopier {
   }
 
   private async read(partition: PartitionId, from: number, to: number): Promise<readonly Entry[]> {
-    const run = await this.paced((source) => source.entries(partition, asLogIndex(from)));
+    const request = this.paced((source) => source.entries(partition, asLogIndex(from)));
+    const run = await this.entryWindow.send(request);
     if (run.every(({ index }, at) => index === from + at)) return run.slice(0, to - from + 1);
     const message = `partition ${partition}: the backup requested consecutive log entries starting at index ${from}, but the node returned other entries`;
     throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
@@ -320,17 +339,48 @@ export class PartitionCopier {
   private async takeSnapshot(partition: PartitionId, snapshot: StoredSnapshot): Promise<void> {
     const receipt = await this.folder.snapshots.receive(partition, snapshot);
     try {
-      for (let at = receipt.held; at < snapshot.chunks;) {
-        const { index } = snapshot.meta;
-        const chunks = await this.paced((source) => source.chunks(partition, index, at));
-        if (chunks.length === 0) throw new SourceDataDeleted();
-        for (const bytes of chunks) await receipt.put(at++, bytes);
-      }
+      let at = receipt.held;
+      for await (const bytes of this.readChunks(partition, snapshot, at))
+        await receipt.put(at++, bytes);
       await receipt.finish();
     } catch (fault) {
       await receipt.abandon(!isSourceDataDeleted(fault));
       throw fault;
     }
+  }
+
+  /**
+   * Yields a snapshot's chunks from `start` on. The node decides how many chunks a reply has, so the
+   * requests that are sent ahead assume as many as in the last reply. Any gap is filled afterwards.
+   */
+  private async *readChunks(
+    partition: PartitionId,
+    { meta, chunks: count }: StoredSnapshot,
+    start: number,
+  ): AsyncGenerator<Uint8Array> {
+    // Each partition may come from another node, so the measurements of other copies do not apply.
+    const window = new TransferWindow(this.options.clock);
+    let [next, stride] = [start, 1];
+    const request = (first: number) =>
+      this.paced(async (source) => ({
+        first,
+        chunks: await source.chunks(partition, meta.index, first),
+      }));
+    function* requests() {
+      for (let first = start; first < count; first = Math.max(first + stride, next))
+        yield request(first);
+    }
+    function take({ first, chunks }: ChunkRun): Uint8Array[] {
+      if (chunks.length === 0) throw new SourceDataDeleted();
+      const unseen = chunks.slice(next - first);
+      [next, stride] = [next + unseen.length, chunks.length];
+      return unseen;
+    }
+    for await (const reply of window.pipeline(requests())) {
+      while (next < reply.first) yield* take(await window.send(request(next)));
+      yield* take(reply);
+    }
+    while (next < count) yield* take(await window.send(request(next)));
   }
 
   private async join(partition: PartitionId, span: ContiguousLogSpan): Promise<ContiguousLogSpan> {
@@ -398,15 +448,14 @@ export class PartitionCopier {
     return null;
   }
 
-  private async paced<Piece>(ask: (source: BackupSource) => Promise<Piece>): Promise<Piece> {
-    const { source, clock } = this.options;
-    const askedAt = clock.monotonic();
-    const piece = await ask(source);
-    this.owedMs += (clock.monotonic() - askedAt) * pauseShare;
-    if (this.owedMs < pauseMsMin) return piece;
-    const pauseMs = Math.min(pauseMsMax, this.owedMs);
-    this.owedMs = 0;
-    await delay(clock, pauseMs);
-    return piece;
+  private paced<Reply>(ask: (source: BackupSource) => Promise<Reply>): TransferPiece<Reply> {
+    const pauseMs = (tookMs: number): number => {
+      this.owedMs += tookMs * pauseShare;
+      if (this.owedMs < pauseMsMin) return 0;
+      const ms = Math.min(pauseMsMax, this.owedMs);
+      this.owedMs = 0;
+      return ms;
+    };
+    return { bytes: replyBytesUsual, send: () => ask(this.options.source), pauseMs };
   }
 }
