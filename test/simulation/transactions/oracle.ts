@@ -77,7 +77,9 @@ export class Oracle {
     if (outcome.accepted) {
       check(reads !== undefined, 'atomicity: an accepted request took no effect', steps);
       const replied = outcome.reads?.map(describeRecord) ?? [];
-      check(isDeepStrictEqual(replied, duplicate ? [] : reads), 'serializability: wrong reads', {
+      // Of the duplicates, only a retry that has joined the running transaction has reads.
+      const expected = duplicate && outcome.reads === undefined ? [] : reads;
+      check(isDeepStrictEqual(replied, expected), 'serializability: wrong reads', {
         steps,
         replied,
         reads,
