@@ -6,6 +6,7 @@ import { RequireHistory1790000000101 } from './1790000000101-require-history.js'
 import { WholeReads1790000000105 } from './1790000000105-whole-reads.js';
 import { ShareFunctions1790000000120 } from './1790000000120-share-functions.js';
 import { LetReadViews1790000000130 } from './1790000000130-let-read-views.js';
+import { ReplacedViews1790000000140 } from './1790000000140-replaced-views.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -25,4 +26,5 @@ export const MIGRATIONS = [
   WholeReads1790000000105,
   ShareFunctions1790000000120,
   LetReadViews1790000000130,
+  ReplacedViews1790000000140,
 ] as const;

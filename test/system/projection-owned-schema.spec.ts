@@ -116,6 +116,15 @@ describe('a schema that its owner created from the output of `metad schema print
     await expect(letRead(`'{resource}'`)).rejects.toThrow('may already read all views');
   });
 
+  it('answers `is_whole` for a view that the owner of the function may not read', async () => {
+    const node = begin(ofRole(), await printed());
+    await node.settled();
+    await node.sql(`GRANT USAGE, CREATE ON SCHEMA ${node.schema} TO reporting;
+      GRANT SELECT ON projection_version, projection_checkpoint TO reporting;
+      ALTER FUNCTION is_whole OWNER TO reporting`);
+    expect(await node.sql(`SELECT is_whole('tenant', 'change')`)).toEqual([{ is_whole: true }]);
+  });
+
   it('is identical to the schema that a node creates itself', async () => {
     const byHand = begin(ofRole(), await printed());
     const byItself = begin(postgres.url, schemaName());

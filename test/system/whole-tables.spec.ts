@@ -1,5 +1,6 @@
-import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
+import { Client } from 'pg';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually } from '../fixtures/eventually.js';
 import {
@@ -145,6 +146,58 @@ describe('is_whole', () => {
     await expect(node.sql(`SELECT is_whole('tenants')`)).rejects.toThrow(
       'no projection has a view called tenants',
     );
+  });
+});
+
+describe('a REPEATABLE READ report', () => {
+  let report: Client;
+  const ask = async (text: string) => (await report.query(text)).rows[0];
+  const readView = (view: string) =>
+    ask(`SELECT is_whole('${view}') AS whole, EXISTS (SELECT FROM ${view}) AS found`);
+
+  beforeEach(async () => {
+    await start();
+    report = new Client({ connectionString: postgres.url });
+    await report.connect();
+    await report.query(`SET search_path = ${node.schema};
+      BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT FROM tenant`);
+  });
+  afterEach(() => report.end());
+
+  it.each([
+    ['resource', 'resource'],
+    ['change', 'history'],
+  ])('is not whole in %s if the table was replaced after its snapshot', async (view, name) => {
+    await rebuild(name);
+    expect(await readView(view)).toEqual({ whole: false, found: false });
+    expect(await ask(`SELECT is_whole('tenant') AS whole`)).toEqual({ whole: true });
+    await report.query('COMMIT');
+    expect(await readView(view)).toEqual({ whole: true, found: true });
+  });
+
+  it('is not whole in a view that was dropped and created again', async () => {
+    await node.sql('DROP VIEW resource CASCADE');
+    await rebuild('resource');
+    expect(await readView('resource')).toEqual({ whole: false, found: false });
+  });
+
+  it('keeps a view from being replaced once is_whole has answered', async () => {
+    expect(await ask(`SELECT is_whole('resource') AS whole`)).toEqual({ whole: true });
+    const { jobs } = node.projections;
+    const job = await jobs.rebuild('resource', fromLog);
+    await eventually('the switch has been tried', async () => {
+      const { state, reason } = await jobs.show(job.jobId);
+      return state !== 'running' || reason?.includes('55P03');
+    });
+    expect(await readView('resource')).toEqual({ whole: true, found: true });
+    await report.query('COMMIT');
+    expect(await node.finished(job)).toMatchObject({ state: 'done' });
+  });
+
+  it('stays whole if a replacement was rolled back', async () => {
+    const [{ text }] = await node.sql(`SELECT pg_get_viewdef('resource') AS text`);
+    await node.sql(`BEGIN; SAVEPOINT one; CREATE OR REPLACE VIEW resource AS ${text} ROLLBACK`);
+    expect(await readView('resource')).toEqual({ whole: true, found: true });
   });
 });
 
