@@ -7,6 +7,7 @@ import { WholeReads1790000000105 } from './1790000000105-whole-reads.js';
 import { ShareFunctions1790000000120 } from './1790000000120-share-functions.js';
 import { LetReadViews1790000000130 } from './1790000000130-let-read-views.js';
 import { ReplacedViews1790000000140 } from './1790000000140-replaced-views.js';
+import { WholeLists1790000000141 } from './1790000000141-whole-lists.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -27,4 +28,5 @@ export const MIGRATIONS = [
   ShareFunctions1790000000120,
   LetReadViews1790000000130,
   ReplacedViews1790000000140,
+  WholeLists1790000000141,
 ] as const;

@@ -51,6 +51,8 @@ type Row = Readonly<Record<string, unknown>>;
 export interface QueryRowsWithPartitionCheckpoints {
   readonly rows: readonly Row[];
   readonly at: ReadonlyMap<PartitionId, LogIndex>;
+  /** Present if the rows may show a part of a transaction. */
+  readonly mayBeTorn?: true;
 }
 
 /** Runs the statements of one read. The arguments are those of `ProjectionTableReader.select`. */
@@ -129,13 +131,18 @@ export class ProjectionTableReader {
     const isChanging = !version.matchesDeclaration || wasUnsettled;
     // These checkpoints are read before the snapshot is taken, because it cannot show later writes.
     const written = serving.processor.durable(projection);
+    const projections = joined === undefined ? [projection] : [projection, joined];
     const selectIn =
       (session: SqlSession, substitute = ''): Select =>
       async (text, values) => {
-        const whole = substitute + withCheckpoints(text, values.length + 1);
+        const whole = substitute + withCheckpoints(text, values.length + 1, joined !== undefined);
         // Statements in a transaction are not prepared, because an outdated one would abort it.
         const name = session === serving.queries ? this.names.nameOf(whole) : undefined;
-        const statement = { text: whole, values: [...values, projection], ...(name && { name }) };
+        const statement = {
+          text: whole,
+          values: [...values, ...projections],
+          ...(name && { name }),
+        };
         return checkResult(serving, version, written, (await session.run<Row>(statement)).rows);
       };
     const attempt = (): Promise<T> => {
@@ -275,7 +282,7 @@ function checkResult(
   found: readonly Row[],
 ): QueryRowsWithPartitionCheckpoints {
   const checkpointRow = found.findLast((row) => row[AT] !== null);
-  const { at, inUse } = parseCheckpoints(checkpointRow?.[AT], incarnation);
+  const { at, inUse, mayBeTorn } = parseCheckpoints(checkpointRow?.[AT], incarnation);
   // If another node has activated rebuilt tables, the query returned the checkpoints of those new
   // tables. Skip the check for lost data, because this node's cached checkpoints describe the old
   // tables.
@@ -290,7 +297,11 @@ function checkResult(
     onLoss(reason);
     throw tablesUnreadableError(reason);
   }
-  return { rows: found.filter((row) => row !== checkpointRow), at };
+  return {
+    rows: found.filter((row) => row !== checkpointRow),
+    at,
+    ...(mayBeTorn && { mayBeTorn }),
+  };
 }
 
 /**
@@ -314,14 +325,21 @@ async function inSnapshot<T>(
 }
 
 const AT = '@at';
+/** Follows the checkpoints of tables that may show a part of a transaction. */
+const TORN = 'torn';
 
 /**
  * Wraps a query so that it returns one more row, which holds only the checkpoints. A join that
  * matches nothing preserves the order of the results, but may put that row first or last.
+ * `parameter` is the number of the projection's parameter, and that of a joined projection follows.
  */
-const withCheckpoints = (text: string, parameter: number): string =>
-  `SELECT s.at AS "${AT}", page.* FROM (${text}) page
-    FULL JOIN coalesce(standing($${parameter}), '') AS s(at) ON false`;
+function withCheckpoints(text: string, parameter: number, isJoin: boolean): string {
+  const ofJoin = isJoin
+    ? ` || CASE WHEN is_whole($${parameter}, $${parameter + 1}) THEN '' ELSE ':${TORN}' END`
+    : '';
+  return `SELECT s.at AS "${AT}", page.* FROM (${text}) page
+    FULL JOIN coalesce(standing($${parameter})${ofJoin}, '') AS s(at) ON false`;
+}
 
 /**
  * Parses the live table version and the checkpoints that were returned with a query's result.
@@ -329,12 +347,12 @@ const withCheckpoints = (text: string, parameter: number): string =>
  */
 function parseCheckpoints(text: unknown, incarnation: string) {
   const at = new Map<PartitionId, LogIndex>();
-  const [inUse, checkpoints] = typeof text === 'string' && text !== '' ? text.split(':') : [];
+  const [inUse, checkpoints, mark] = typeof text === 'string' && text !== '' ? text.split(':') : [];
   for (const one of checkpoints?.split(',') ?? []) {
     const [of, partition, index] = one.split('.');
     if (of === incarnation) at.set(asPartitionId(Number(partition)), asLogIndex(Number(index)));
   }
-  return { at, inUse: inUse === undefined ? null : Number(inUse) };
+  return { at, inUse: inUse === undefined ? null : Number(inUse), mayBeTorn: mark === TORN };
 }
 
 async function translateErrors<T>(result: Promise<T>, judge: (error: unknown) => void): Promise<T> {

@@ -46,7 +46,7 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
     text: string,
     values: readonly unknown[],
   ): Promise<QueryRowsWithPartitionCheckpoints> {
-    const { rows, at } = await this.model.select(projection, withHorizons(text), values);
+    const { rows, ...state } = await this.model.select(projection, withHorizons(text), values);
     const all = JSON.parse((rows[0]?.[HORIZONS] ?? '[]') as string) as PartitionHorizon[];
     this.horizons = all
       .filter(({ partition }) => this.partitions.includes(partition))
@@ -59,7 +59,7 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
       );
       if (passed) throw this.compacted(passed, 'ask for that time or a later one');
     }
-    return { rows: rows[0]?.[FOUND] === null ? [] : rows, at };
+    return { rows: rows[0]?.[FOUND] === null ? [] : rows, ...state };
   }
 
   /**

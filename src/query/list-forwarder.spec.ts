@@ -46,6 +46,12 @@ it('a list that hangs is forwarded when the node withdraws, and only once', asyn
   expect(asked).toHaveLength(1);
 });
 
+it('a forwarded list keeps the mark of a page that may be torn', async () => {
+  const { forwarder, setReason } = setUp(async (node) => ({ ...replyOf(node), mayBeTorn: true }));
+  setReason('silent');
+  expect(await forwarder.run(list, answerLocally)).toMatchObject({ mayBeTorn: true });
+});
+
 it('a local error is not a reason to forward', async () => {
   const { forwarder, asked } = setUp();
   const error = new MetadError('RESTORING', 'the tables cannot be read now');

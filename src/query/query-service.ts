@@ -289,7 +289,12 @@ export class QueryService {
       ),
     );
     const { position, lagMs } = this.freshness.checkResult(model, demand, page.at);
-    const rest = { ...(page.cursor !== null && { cursor: page.cursor }), position, lagMs };
+    const rest = {
+      ...(page.cursor !== null && { cursor: page.cursor }),
+      position,
+      lagMs,
+      ...(page.mayBeTorn && { mayBeTorn: true }),
+    };
     const text = `{"items":${page.json},${JSON.stringify(rest).slice(1)}`;
     return new PreEncodedJsonReply(text, { items: page.items, ...rest });
   }

@@ -149,6 +149,37 @@ describe('is_whole', () => {
   });
 });
 
+describe('a list', () => {
+  const marks = () =>
+    Promise.all([
+      node.query('ListResources', { consistency: 'any' }),
+      node.query('ListResources', { consistency: 'any', limit: 1 }),
+      node.query('GetHistory', { consistency: 'any', params: { kind: 'tenant', id: 'late' } }),
+    ]).then((replies) => replies.map(({ mayBeTorn }) => mayBeTorn));
+
+  it('has mayBeTorn only while the tables may show a part', async () => {
+    await start();
+    expect(await marks()).toEqual([undefined, undefined, undefined]);
+    const commit = await giveUp();
+    expect(await marks()).toEqual([true, true, true]);
+    commit();
+    isAvailable = true;
+    await becomes({ whole: true });
+    expect(await marks()).toEqual([undefined, undefined, undefined]);
+  });
+
+  it('may be torn if it joins a view that has stopped', async () => {
+    await start();
+    const markOf = async (joined?: string) =>
+      (await node.projections.tables.select('tenant', 'SELECT 1 AS one', [], joined)).mayBeTorn;
+    expect(await markOf('history')).toBeUndefined();
+    await node.projections.pause('history');
+    decide('a')();
+    await becomes({ tenants: 1 });
+    expect([await markOf(), await markOf('history')]).toEqual([undefined, true]);
+  });
+});
+
 describe('a REPEATABLE READ report', () => {
   let report: Client;
   const ask = async (text: string) => (await report.query(text)).rows[0];

@@ -140,4 +140,6 @@ export interface QueryReply {
   readonly position: string;
   readonly lagMs: number;
   readonly cursor?: string;
+  /** Present, and true, only while a page of a list may show a part of a transaction. */
+  readonly mayBeTorn?: boolean;
 }

@@ -82,6 +82,12 @@ export const queryReplySchema = (own: Readonly<Record<string, object>>) => ({
       ...TEXT,
       description: 'Present if there is another page; pass it as `cursor` to fetch that page',
     },
+    ...('items' in own && {
+      mayBeTorn: {
+        type: 'boolean',
+        description: 'Present, and true, only while the page may show a part of a transaction',
+      },
+    }),
   },
 });
 

@@ -37,6 +37,7 @@ describe('the OpenAPI document', () => {
 
   it.each(['GetHistory', 'Browse', 'CountBy'])('describes the result of %s as a list', (name) => {
     expect(schemas[`${name}Reply`].required).toEqual(['items', 'position', 'lagMs']);
+    expect(fieldsOf(`${name}Reply`)).toHaveProperty('mayBeTorn');
   });
 
   it('has knownFields only in puts and in steps', () => {

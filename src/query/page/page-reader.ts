@@ -35,6 +35,8 @@ interface Page {
   readonly cursor: string | null;
   /** For each partition, a log index up to which the page's rows reflect all changes. */
   readonly at: ProjectionCheckpointsByPartition;
+  /** True if the rows may show a part of a transaction. */
+  readonly mayBeTorn: boolean;
 }
 
 /**
@@ -104,12 +106,12 @@ async function readChunks(
       after = last = keysOf(order, lastRow);
       horizon = history?.horizonOf(lastRow) ?? 0;
     }
-    const { items, json } = page;
+    const found = { items: page.items, json: page.json, at, mayBeTorn: read.mayBeTorn === true };
     if (added < read.rows.length) {
-      return { items, json, cursor: encodeCursor(hash, last ?? [], horizon), at };
+      return { ...found, cursor: encodeCursor(hash, last ?? [], horizon) };
     }
     if (read.rows.length === wanted) continue;
-    if (!order.hasNulls || after?.[0] === null) return { items, json, cursor: null, at };
+    if (!order.hasNulls || after?.[0] === null) return { ...found, cursor: null };
     after = [null];
   }
 }

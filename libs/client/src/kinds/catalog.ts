@@ -108,7 +108,8 @@ export type QueryReplyOf<Name extends string, K extends KindDeclaration = KindDe
   : QueryOf<Name, K> extends { item: infer Item }
     ? ReplyPosition & { readonly item: Item }
     : QueryOf<Name, K> extends { items: infer Item }
-      ? ReplyPosition & { readonly items: readonly Item[]; readonly cursor?: string }
+      ? ReplyPosition &
+          Pick<QueryReply, 'cursor' | 'mayBeTorn'> & { readonly items: readonly Item[] }
       : never;
 
 /** The type of one item of a list query. */

@@ -142,7 +142,7 @@ export interface KindReply<K extends AnyKindDeclaration> extends Omit<CommandRep
 
 export interface KindPage<K extends AnyKindDeclaration> extends Pick<
   QueryReply,
-  'position' | 'lagMs' | 'cursor'
+  'position' | 'lagMs' | 'cursor' | 'mayBeTorn'
 > {
   readonly items: readonly KindRecord<K>[];
 }

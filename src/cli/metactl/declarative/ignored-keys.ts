@@ -4,7 +4,7 @@ import { toNestedRecord } from '@metad/kinds';
 import { unknownKeyWarnings, type FileWarning } from '../../../files/file-warning.js';
 import type { YamlDocument } from '../../../files/yaml-file.js';
 
-const REPLY_KEYS: readonly (keyof QueryReply)[] = ['position', 'lagMs', 'cursor'];
+const REPLY_KEYS: readonly (keyof QueryReply)[] = ['position', 'lagMs', 'cursor', 'mayBeTorn'];
 const LIST_KEYS = [...REPLY_KEYS, 'apiVersion', 'kind', 'metadata'];
 
 /**

@@ -184,14 +184,15 @@ const OPTIONAL = [
   'newestFirst',
 ];
 
-/** Throws unless the reply is exactly `{ "items"|"item", "position", "lagMs", "cursor"? }`. */
+/** Throws unless the reply is exactly `{ "items"|"item", "position", "lagMs", "cursor"?, "mayBeTorn"? }`. */
 function mustBeReply(name: string, reply: Fields): void {
-  const { item, items, position, lagMs, cursor, ...others } = reply;
+  const { item, items, position, lagMs, cursor, mayBeTorn, ...others } = reply;
   const isRight =
     (item === undefined) !== (items === undefined) &&
     /^m1\.[^.]+\.\d+\.\d+(,\d+\.\d+)*$/.test(String(position)) &&
     typeof lagMs === 'number' &&
     (cursor === undefined || (typeof cursor === 'string' && items !== undefined)) &&
+    (mayBeTorn === undefined || (mayBeTorn === true && items !== undefined)) &&
     Object.keys(others).length === 0;
   if (!isRight)
     throw new Error(`${name} is not answered as it should be: ${JSON.stringify(reply)}`);
