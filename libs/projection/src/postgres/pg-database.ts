@@ -10,7 +10,7 @@ import {
 import { checkServer } from './server-check.js';
 import type { ServerDescription, UsableServer } from './server-description.js';
 import { ServerSelector, toConnectionFailure } from './server-selector.js';
-import { sqlStateOf } from './sql-database.js';
+import { runAsLoginRole, sqlStateOf } from './sql-database.js';
 import { markTransactionSql, terminateTransactionsStatement } from './transaction-owner.js';
 import type {
   SqlDatabase,
@@ -41,6 +41,7 @@ export interface PgDatabaseOptions {
   readonly owner?: string;
 }
 
+const INSUFFICIENT_PRIVILEGE = '42501';
 const defaultConnectTimeoutMs = 5_000;
 /** A connection is closed after it has prepared this many statements, which frees outdated ones. */
 const preparedStatementsMax = 1_024;
@@ -158,15 +159,18 @@ export class PgDatabase implements SqlDatabase {
 
   /**
    * Ends the sessions in which another pool's `owner` has an open transaction that has used `table`.
-   * Returns their number. Read-only snapshot transactions are spared. Rejects if this pool's role may
-   * not signal those sessions.
+   * Returns their number. Read-only snapshot transactions are spared. Rejects if neither this pool's
+   * current role nor its login role may signal those sessions.
    */
   async terminateTransactionsOf(owner: string, table: string): Promise<number> {
     const statement = terminateTransactionsStatement(this.schema, owner, table);
     // PGlite has one session, in which no other transaction is open during this one.
     return this.transaction(async (session) =>
       session.isExclusive === true ? 0 : (await session.run(statement)).count,
-    );
+    ).catch(async (error: unknown) => {
+      if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error;
+      return (await runAsLoginRole(this, statement)).count;
+    });
   }
 
   /**
@@ -184,18 +188,21 @@ export class PgDatabase implements SqlDatabase {
 
   private async runTransaction<T>(
     client: PoolClient,
-    { frozen, durable, lockMs }: TransactionOptions,
+    { frozen, durable, lockMs, idleMs }: TransactionOptions,
     work: (session: SqlSession) => Promise<T>,
   ): Promise<T> {
     const settings = this.isDirect(client) ? [] : this.settingsFor(client);
     if (frozen) settings.push(IDLE_WITHOUT_LIMIT);
     if (durable) settings.push('synchronous_commit = on');
     if (lockMs !== undefined) settings.push(`lock_timeout = ${lockMs}`);
+    const isExclusive = this.servers.get(client)?.backend === 'pglite';
+    // The only session of PGlite must not end.
+    if (idleMs !== undefined && !isExclusive)
+      settings.push(`idle_in_transaction_session_timeout = ${idleMs}`);
     const begin = frozen
       ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'
       : 'BEGIN ISOLATION LEVEL READ COMMITTED';
     const opening = [begin, ...settings.map((one) => `SET LOCAL ${one}`)];
-    const isExclusive = this.servers.get(client)?.backend === 'pglite';
     if (this.ownerMark !== null && !frozen && !isExclusive) opening.push(this.ownerMark);
     try {
       await client.query(opening.join('; '));
@@ -354,7 +361,7 @@ const settingsOf = ({
 /** True for an SQL error that leaves the connection and its prepared statements usable. */
 function isStatementError(error: unknown): boolean {
   const code = sqlStateOf(error);
-  if (code === null || /^(08|57)/.test(code)) return false;
+  if (code === null || /^(08|25P03|57)/.test(code)) return false;
   return !isReadOnlyError(error) && !isStalePreparedStatement(error);
 }
 

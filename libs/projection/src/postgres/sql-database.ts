@@ -44,6 +44,8 @@ export interface TransactionOptions {
   readonly durable?: boolean;
   /** How long a statement waits for a lock. Defaults to the database's `lockMs` option. */
   readonly lockMs?: number;
+  /** How long the transaction may be idle before PostgreSQL ends its session. Default 60 s. */
+  readonly idleMs?: number;
 }
 
 /** A node's access to the PostgreSQL schema that holds the projections. */
@@ -65,6 +67,20 @@ export const wrapTransactionAsDatabase = (session: SqlSession): SqlDatabase => (
   transaction: (work) => work(session),
   close: async () => undefined,
 });
+
+/**
+ * Runs a statement that inspects or signals other sessions as the role that has logged in. PostgreSQL
+ * attributes a session to that role, but checks the caller's current role. After `SET role`, the
+ * caller therefore has no rights over the sessions of its own login role.
+ */
+export const runAsLoginRole = (
+  database: SqlDatabase,
+  statement: SqlStatement,
+): Promise<SqlResult<object>> =>
+  database.transaction(async (session) => {
+    await session.run({ text: 'SET LOCAL ROLE NONE' });
+    return session.run(statement);
+  });
 
 /**
  * Thrown when metad cannot use the database as a whole, for example because it is read-only or
@@ -112,6 +128,6 @@ export const isLockTimeout = (error: unknown): boolean => sqlStateOf(error) === 
 export function classifySqlError(error: unknown): SqlFailure {
   if (error instanceof TypeError || error instanceof RangeError) return 'other';
   const code = sqlStateOf(error);
-  if (code === null || /^(08|25006|40|53|55|57|58)/.test(code)) return 'unavailable';
+  if (code === null || /^(08|25006|25P03|40|53|55|57|58)/.test(code)) return 'unavailable';
   return /^(22|23)/.test(code) ? 'badData' : 'other';
 }

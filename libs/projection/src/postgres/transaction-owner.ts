@@ -19,7 +19,10 @@ function lockKeysOf(schema: string, owner: string): readonly [number, number] {
 export const markTransactionSql = (schema: string, owner: string): string =>
   `SELECT pg_advisory_xact_lock_shared(${lockKeysOf(schema, owner).join(', ')})`;
 
-/** Returns the statement that ends the owner's transactions that have used a table. */
+/**
+ * Returns the statement that ends the owner's transactions that have used a table. It finds the table
+ * without the search path, because a login role may lack the right to use the schema.
+ */
 export const terminateTransactionsStatement = (
   schema: string,
   owner: string,
@@ -30,6 +33,7 @@ export const terminateTransactionsStatement = (
     SELECT pg_terminate_backend(pid) FROM (
       SELECT pid FROM locks
         WHERE locktype = 'advisory' AND classid = $1 AND objid = $2 AND objsubid = 2
-      INTERSECT SELECT pid FROM locks WHERE relation = to_regclass($3)) found`,
-  values: [...lockKeysOf(schema, owner), table],
+      INTERSECT SELECT pid FROM locks JOIN pg_class c ON c.oid = relation
+        JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = $3 AND relname = $4) found`,
+  values: [...lockKeysOf(schema, owner), schema, table],
 });

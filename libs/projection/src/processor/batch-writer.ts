@@ -75,6 +75,11 @@ export class TableFailure extends Error {
  * table's projection is stopped, so the other projections are delayed only once.
  */
 const lockMs = 1_000;
+/**
+ * How long a frozen node that is between two statements keeps the live checkpoints locked, if no
+ * other node may end its transaction.
+ */
+const idleMs = 10_000;
 
 export interface BatchWriterDependencies {
   readonly database: SqlDatabase;
@@ -118,7 +123,7 @@ export async function writeBatch(
       }
       await also?.(session);
     },
-    { lockMs },
+    { lockMs, ...(isShared && { idleMs }) },
   );
   afterCommit();
 }

@@ -7,6 +7,7 @@ import { PeriodicTask, type Clock } from '@metad/foundation';
 import {
   classifySqlError,
   isLockTimeout,
+  runAsLoginRole,
   wrapTransactionAsDatabase,
   type SqlDatabase,
   type SqlSession,
@@ -135,7 +136,7 @@ export class DeferredIndexes {
         values: [transaction.pid, transaction.start],
       };
       // If the cancellation fails, the next run of this periodic task repeats it.
-      await database.run(cancel).catch(() => undefined);
+      await runAsLoginRole(database, cancel).catch(() => undefined);
     });
     const work = async (session: SqlSession): Promise<void> => {
       const { rows } = await session.run<NonNullable<typeof transaction>>({
