@@ -23,6 +23,7 @@ import {
   verifyProjectionVersion,
 } from '@metad/projection';
 import { systemClock } from '@metad/client';
+import { Client } from 'pg';
 import { LocalEntrySource } from '../../src/events/local-entry-source.js';
 import { AppliedLog, appendWorkload, partitionsUpTo } from '../fixtures/projection/applied-log.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
@@ -521,6 +522,42 @@ describe('the secondary indexes of a rebuild', () => {
       return isPglite ? text : 'SELECT pg_sleep(3600)';
     });
     await expect(run.verify()).rejects.toThrow(RunSuspended);
+  });
+});
+
+describe('a switch', () => {
+  /** Switches to new tables, and returns the messages of its transaction. Each is a round trip. */
+  async function messagesOfSwitch(name: string): Promise<string[]> {
+    work(1, 100);
+    await caughtUp();
+    const run = await begin(name, { source: 'log' });
+    await run.build();
+    await run.verify();
+    const query = jest.spyOn(Client.prototype, 'query');
+    await run.activate();
+    const messages = query.mock.calls.map(([one], at) => ({
+      client: query.mock.contexts[at],
+      text: String(one.text ?? one),
+    }));
+    query.mockRestore();
+    const start = messages.findIndex(({ text }) => text.includes('ORDER BY partition FOR UPDATE'));
+    const own = messages.slice(start).filter(({ client }) => client === messages[start].client);
+    const texts = own.map(({ text }) => text);
+    return texts.slice(0, texts.indexOf('COMMIT') + 1);
+  }
+
+  it.each(['resource', 'history'])('holds its locks on %s for few round trips', async (name) => {
+    const messages = await messagesOfSwitch(name);
+    const blockingReaders = messages.slice(messages.findIndex((one) => one.includes(' VIEW ')));
+    expect([messages.length, blockingReaders.length]).toEqual([11, 2]);
+  });
+
+  it('is followed by a reload whose round trips do not grow with the projections', async () => {
+    await eventually('the processor has started', () => processor.isLoaded);
+    const run = await processor.exclusive(async () => jest.spyOn(model.database, 'run'));
+    const texts = await processor.exclusive(async () => run.mock.calls.map(([{ text }]) => text));
+    // The processor also checks the live versions once per second.
+    expect(texts.filter((text) => !text.includes("v.state = 'live'"))).toHaveLength(3);
   });
 });
 

@@ -35,7 +35,7 @@ export class CheckpointDatabase {
 
   /** Loses the last commits, as a crash of the database does. */
   loseCommits(count: number) {
-    this.durable.length = Math.max(this.projections.length + 1, this.durable.length - count);
+    this.durable.length = Math.max(2, this.durable.length - count);
   }
 
   transaction = <Result>(work: (session: this) => Promise<Result>) => work(this);
@@ -61,14 +61,21 @@ export class CheckpointDatabase {
     const wanted =
       statement === 'read cursors'
         ? this.rows.filter(({ partition }) => values[2].includes(partition))
-        : rowsOf(this.rows, statement.includes('FROM projection_checkpoint') ? values[0] : '');
+        : this.rows.filter(
+            ({ projection }) =>
+              statement.includes('FROM projection_checkpoint') && values[0].includes(projection),
+          );
     return wanted.map((row) => ({ ...row, log_time: 0, row_count: 0, incarnation: 'abc' }));
   }
 
-  private create([projection, , partitions, , digest]: any[]) {
-    if (rowsOf(this.rows, projection).length > 0) return [];
-    const empty = { projection, index: 0, term: 0, digest, isWhole: false };
-    return this.commit([...this.rows, ...partitions.map((partition) => ({ ...empty, partition }))]);
+  private create([projections, , partitions, , digest]: any[]) {
+    if (this.rows.length > 0) return [];
+    const empty = { index: 0, term: 0, digest, isWhole: false };
+    return this.commit(
+      projections.flatMap((projection) =>
+        partitions.map((partition) => ({ ...empty, projection, partition })),
+      ),
+    );
   }
 
   /** The writer rolls back unless every comparison succeeds. */

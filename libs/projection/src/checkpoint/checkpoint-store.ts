@@ -11,7 +11,12 @@ import {
   FencedError,
   type CheckpointUpdate,
 } from './checkpoint.js';
-import type { ProjectionStopReason, ProjectionVersion } from '../processor/projection-version.js';
+import {
+  JOIN_VERSION_KEYS,
+  versionKeyValues,
+  type ProjectionStopReason,
+  type ProjectionVersion,
+} from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
 import type { SqlSession } from '../postgres/sql-database.js';
 
@@ -210,37 +215,42 @@ interface CheckpointRow {
 const COLUMNS = 'projection, partition, index, term, log_time, digest, row_count, incarnation';
 
 /**
- * Loads the checkpoints of one version of a projection's tables from the database into memory.
+ * Loads the checkpoints of table versions, at most one per projection, from the database into memory.
  * Creates a checkpoint at index 0 for each partition that has none.
  *
- * Returns the cluster incarnation ids that are stored in the checkpoints. The id changes when the
- * cluster is restored, so the caller can detect rows that came from a different log.
+ * Returns the cluster incarnation ids that are stored in each version's checkpoints. The id changes
+ * when the cluster is restored, so the caller can detect rows that came from a different log.
  */
 export async function loadProjectionCursors(
   session: SqlSession,
-  version: ProjectionVersion,
+  versions: readonly ProjectionVersion[],
   partitions: readonly number[],
   incarnation: string,
-): Promise<ReadonlySet<string>> {
-  const name = version.name;
+): Promise<ReadonlyMap<ProjectionVersion, ReadonlySet<string>>> {
+  const keys = versionKeyValues(versions);
   const wanted = partitions.length > 0;
+  // Every node inserts in the same order, so that two nodes cannot deadlock.
   if (wanted)
     await session.run({
       text: `INSERT INTO projection_checkpoint (projection, version, partition, incarnation, digest)
-      SELECT $1, $2, p, $4, $5 FROM unnest($3::integer[]) p
-      WHERE EXISTS (SELECT FROM projection_version WHERE projection = $1 AND version = $2)
-      ON CONFLICT DO NOTHING`,
-      values: [name, version.version, partitions, incarnation, new RowDigest().toString()],
+      SELECT projection, version, p, $4, $5
+      FROM projection_version ${JOIN_VERSION_KEYS} CROSS JOIN unnest($3::integer[]) p
+      ORDER BY projection, version, p ON CONFLICT DO NOTHING`,
+      values: [...keys, partitions, incarnation, new RowDigest().toString()],
     });
   const { rows } = await session.run<CheckpointRow>({
-    text: `SELECT ${COLUMNS} FROM projection_checkpoint
-      WHERE projection = $1 AND version = $2 ORDER BY partition`,
-    values: [name, version.version],
+    text: `SELECT ${COLUMNS} FROM projection_checkpoint ${JOIN_VERSION_KEYS} ORDER BY partition`,
+    values: keys,
   });
-  version.cursors.clear();
-  for (const row of rows) setCursor(version, row);
-  if (wanted && rows.length === 0) version.fault ??= REPLACED;
-  return new Set(rows.map((row) => row.incarnation));
+  const incarnations = new Map<ProjectionVersion, ReadonlySet<string>>();
+  for (const version of versions) {
+    const own = rows.filter(({ projection }) => projection === version.name);
+    version.cursors.clear();
+    for (const row of own) setCursor(version, row);
+    if (wanted && own.length === 0) version.fault ??= REPLACED;
+    incarnations.set(version, new Set(own.map((row) => row.incarnation)));
+  }
+  return incarnations;
 }
 
 /**
@@ -256,10 +266,9 @@ export async function reloadProjectionCursors(
 ): Promise<void> {
   const { rows } = await session.run<CheckpointRow>({
     name: 'read cursors',
-    text: `SELECT ${COLUMNS} FROM projection_checkpoint
-      JOIN unnest($1::text[], $2::integer[]) AS n(projection, version) USING (projection, version)
+    text: `SELECT ${COLUMNS} FROM projection_checkpoint ${JOIN_VERSION_KEYS}
       WHERE partition = ANY($3::integer[])`,
-    values: [versions.map(({ name }) => name), versions.map(({ version }) => version), partitions],
+    values: [...versionKeyValues(versions), partitions],
   });
   for (const row of rows) {
     const version = versions.find(({ name }) => name === row.projection);

@@ -1,7 +1,13 @@
 import type { SqlSession } from '../postgres/sql-database.js';
-import { recordKey, type ProjectionVersion } from '../processor/projection-version.js';
+import {
+  JOIN_VERSION_KEYS,
+  recordKey,
+  versionKeyValues,
+  type ProjectionVersion,
+} from '../processor/projection-version.js';
 
 interface ParkedRow {
+  readonly projection: string;
   readonly kind: string;
   readonly namespace: string;
   readonly record_key: string;
@@ -16,7 +22,7 @@ interface ParkedRow {
 export const PREVIOUS_CHANGE_SKIPPED_REASON = 'the change before it was skipped';
 
 /**
- * Reloads the set of parked records. New changes to a parked record are stored as dead letters
+ * Reloads the parked records of each version. New changes to a parked record are stored as dead letters
  * instead of being projected. A record is parked in three cases:
  *
  * - The projection's handler has just thrown on a change to the record.
@@ -26,22 +32,25 @@ export const PREVIOUS_CHANGE_SKIPPED_REASON = 'the change before it was skipped'
  */
 export async function loadDeadLetterBlockedRecords(
   session: SqlSession,
-  version: ProjectionVersion,
+  versions: readonly ProjectionVersion[],
 ): Promise<void> {
+  if (versions.length === 0) return;
   const { rows } = await session.run<ParkedRow>({
-    text: `SELECT kind, namespace, record_key, reason, state = 'skipped' AS is_skipped FROM (
-        SELECT DISTINCT ON (kind, namespace, record_key) * FROM projection_dead_letter
-        WHERE projection = $1 AND version = $2
-        ORDER BY kind, namespace, record_key, id DESC) newest
+    text: `SELECT projection, kind, namespace, record_key, reason, state = 'skipped' AS is_skipped
+      FROM (SELECT DISTINCT ON (projection, kind, namespace, record_key) *
+        FROM projection_dead_letter ${JOIN_VERSION_KEYS}
+        ORDER BY projection, kind, namespace, record_key, id DESC) newest
       WHERE state <> 'retried'`,
-    values: [version.name, version.version],
+    values: versionKeyValues(versions),
   });
-  for (const [key, { hasLetter }] of version.parked) if (hasLetter) version.parked.delete(key);
-  for (const { kind, namespace, record_key: key, is_skipped: isSkipped, reason } of rows) {
-    const parked = {
-      reason: isSkipped ? PREVIOUS_CHANGE_SKIPPED_REASON : reason,
-      hasLetter: !isSkipped,
-    };
-    version.parked.set(recordKey({ kind, namespace, key }), parked);
+  for (const { name, parked } of versions) {
+    for (const [key, { hasLetter }] of parked) if (hasLetter) parked.delete(key);
+    const own = rows.filter(({ projection }) => projection === name);
+    for (const { kind, namespace, record_key: key, is_skipped: isSkipped, reason } of own) {
+      parked.set(recordKey({ kind, namespace, key }), {
+        reason: isSkipped ? PREVIOUS_CHANGE_SKIPPED_REASON : reason,
+        hasLetter: !isSkipped,
+      });
+    }
   }
 }

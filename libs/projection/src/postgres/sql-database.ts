@@ -68,6 +68,11 @@ export const wrapTransactionAsDatabase = (session: SqlSession): SqlDatabase => (
   close: async () => undefined,
 });
 
+/** Runs statements without parameters in one round trip. The first error skips the remaining ones. */
+export async function runTogether(session: SqlSession, texts: readonly string[]): Promise<void> {
+  if (texts.length > 0) await session.run({ text: texts.join(';\n') });
+}
+
 /**
  * Runs a statement that inspects or signals other sessions as the role that has logged in. PostgreSQL
  * attributes a session to that role, but checks the caller's current role. After `SET role`, the

@@ -104,6 +104,7 @@ class Database implements SqlDatabase {
       return { rows: [inUse as never], count: 1 };
     }
     const checkpoint = {
+      projection: 'thing',
       partition: 1,
       index: this.index,
       term: '1',

@@ -321,11 +321,9 @@ export class ProjectionProcessor {
     const partitions = this.ports.partitions();
     await this.shared.loading();
     await this.confirm();
-    for (const version of this.live) {
-      const incarnations = await loadProjectionCursors(database, version, partitions, incarnation);
-      await loadDeadLetterBlockedRecords(database, version);
-      await this.ports.inspect?.(version, incarnations);
-    }
+    const incarnations = await loadProjectionCursors(database, this.live, partitions, incarnation);
+    await loadDeadLetterBlockedRecords(database, this.live);
+    for (const [version, found] of incarnations) await this.ports.inspect?.(version, found);
     for (const version of this.live) this.checkpointCache.loaded(version);
     this.collector.reset();
     this.shared.loaded();

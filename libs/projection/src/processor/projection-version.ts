@@ -146,3 +146,12 @@ export class ProjectionVersion {
 
 export const recordKey = (change: Pick<RecordChange, 'kind' | 'namespace' | 'key'>): string =>
   `${change.kind}\u0000${change.namespace}\u0000${change.key}`;
+
+/** Limits a bookkeeping table to some versions. The parameters $1 and $2 are `versionKeyValues`. */
+export const JOIN_VERSION_KEYS =
+  'JOIN unnest($1::text[], $2::integer[]) AS n(projection, version) USING (projection, version)';
+
+export const versionKeyValues = (versions: readonly ProjectionVersion[]): readonly unknown[] => [
+  versions.map(({ name }) => name),
+  versions.map(({ version }) => version),
+];

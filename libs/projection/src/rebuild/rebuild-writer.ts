@@ -99,11 +99,11 @@ export class RebuildWriter {
     const read = async (database: SqlDatabase): Promise<void> => {
       await loadProjectionCursors(
         database,
-        this.version,
+        [this.version],
         this.ports.partitions(),
         this.ports.incarnation,
       );
-      await loadDeadLetterBlockedRecords(database, this.version);
+      await loadDeadLetterBlockedRecords(database, [this.version]);
     };
     const transaction = transactionToJoin(phase);
     if (transaction) await read(transaction);

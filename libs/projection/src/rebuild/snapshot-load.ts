@@ -124,5 +124,5 @@ export async function clearPartitionRows(
   cursor.index = asLogIndex(0);
   cursor.term = asRaftTerm(0);
   cursor.digest.high = cursor.digest.low = cursor.digest.rows = 0;
-  await loadDeadLetterBlockedRecords(database, version);
+  await loadDeadLetterBlockedRecords(database, [version]);
 }

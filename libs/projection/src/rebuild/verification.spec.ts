@@ -25,6 +25,7 @@ function tableOf(stored: readonly string[]): SqlDatabase {
   const digest = new RowDigest();
   for (const id of stored) digest.add(tableHashSeed(shape.name), [id]);
   const checkpoint = {
+    projection: 'thing',
     partition: 1,
     index: '9',
     term: '1',

@@ -198,7 +198,7 @@ export async function frozenCursors(
   version: ProjectionVersion,
 ): Promise<readonly ProjectionCursor[]> {
   const frozen = new ProjectionVersion(version.definition, version.version);
-  await loadProjectionCursors(session, frozen, [], '');
+  await loadProjectionCursors(session, [frozen], [], '');
   return [...frozen.cursors.values()];
 }
 

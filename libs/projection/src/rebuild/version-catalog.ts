@@ -8,14 +8,14 @@ import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import { currentDatabaseTimeSql } from '../postgres/columns.js';
 import { typeOrmRepositoryForSession } from '../postgres/repository.js';
-import { isLockTimeout, sqlStateOf } from '../postgres/sql-database.js';
+import { isLockTimeout, runTogether, sqlStateOf } from '../postgres/sql-database.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion, type ProjectionStopReason } from '../processor/projection-version.js';
 import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { statisticsTargetStatements } from '../table/table-statistics.js';
 import { readViewColumns, viewHasAllColumns } from '../table/view-columns.js';
-import { dropViewFeed, hasViewFeed, startViewFeed } from '../table/view-feed.js';
+import { dropViewFeedSql, hasViewFeed, startViewFeed } from '../table/view-feed.js';
 import {
   createOrReplaceView,
   extendView,
@@ -88,7 +88,7 @@ export const SCHEMA_LOCK_TIMEOUT = `SET LOCAL lock_timeout = '250ms'`;
  * Limits how long the switch to rebuilt tables waits for running write transactions, which hold
  * locks on the checkpoint rows.
  */
-const WRITERS_TIMEOUT = `SET LOCAL lock_timeout = '2s'`;
+const writersLockMs = 2_000;
 
 /**
  * Returns the live tables of every projection. If a projection has no tables yet, empty ones are
@@ -138,7 +138,8 @@ async function openVersion(
   if (live && !isRecreated) return openLive(session, definition, live);
   if (!mayCreate) return null;
   const version = await createProjectionVersion(session, definition, 'log');
-  await makeLive(session, definition, version);
+  await markLive(session, definition, version);
+  for (const table of definition.tables) await createOrReplaceView(session, table, version);
   return new ProjectionVersion(definition, version);
 }
 
@@ -337,7 +338,7 @@ async function forgetProjection(session: SqlSession, projection: string): Promis
   for (const { version, shape } of await deleteVersions(session, { projection })) {
     await dropTables(session, version, shape, 'CASCADE');
   }
-  await dropViewFeed(session, { name: projection });
+  await session.run({ text: dropViewFeedSql({ name: projection }) });
   for (const table of PROGRESS_TABLES) {
     await session.run({ text: `DELETE FROM ${table} WHERE projection = $1`, values: [projection] });
   }
@@ -413,9 +414,12 @@ export async function createProjectionVersion(
   });
   for (const shape of definition.tables) {
     const { table, deferredIndexes } = await createTableStatements(shape, version);
-    for (const text of table) await session.run({ text });
-    if (!defersIndexes) for (const text of deferredIndexes.values()) await session.run({ text });
-    for (const text of statisticsTargetStatements(shape, version)) await session.run({ text });
+    const indexes = defersIndexes ? [] : deferredIndexes.values();
+    await runTogether(session, [
+      ...table,
+      ...indexes,
+      ...statisticsTargetStatements(shape, version),
+    ]);
   }
   return version;
 }
@@ -465,50 +469,68 @@ export async function dropProjectionVersion(
  * redirect them. If a long query holds a lock on a view, the switch fails with SQLSTATE 55P03
  * instead of making new queries wait, and the caller retries. A dynamic kind's table with a new
  * shape becomes live nevertheless, because lists need it; see `startViewFeed`.
+ *
+ * Every statement costs the writers a round trip, and the views come last because they block queries.
  */
 export async function activateProjectionVersion(
   database: SqlDatabase,
   version: ProjectionVersion,
   catchUp: (session: SqlSession, liveVersion: number | null) => Promise<void>,
 ): Promise<void> {
+  const { definition } = version;
   const work = async (session: SqlSession): Promise<void> => {
-    await session.run({ text: WRITERS_TIMEOUT });
     await catchUp(session, await blockLiveTableWriters(session, version.name));
     await session.run({ text: SCHEMA_LOCK_TIMEOUT });
-    await makeLive(session, version.definition, version.version);
+    const redirect = (await mayFeedView(session, definition))
+      ? redirectOrFeed
+      : createOrReplaceView;
+    // The catalog comes first, because its lock keeps other nodes from extending the views meanwhile.
+    await markLive(session, definition, version.version);
     await copyWholeMarks(session);
+    for (const table of definition.tables) await redirect(session, table, version.version);
   };
-  await database.transaction(work, { durable: true });
+  await database.transaction(work, { durable: true, lockMs: writersLockMs });
 }
 
-async function makeLive(
+async function markLive(
   session: SqlSession,
-  definition: ProjectionDefinition,
+  { name: projection }: ProjectionDefinition,
   version: number,
 ): Promise<void> {
-  const { name: projection } = definition;
   const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
-  // The updates come first, because their lock keeps other nodes from extending the views meanwhile.
-  const replaced = await catalog.findOneBy({ projection, state: 'live' });
   await catalog.update({ projection, state: 'live' }, { state: 'previous' });
   await catalog.update(
     { projection, version },
     { state: 'live', activatedAt: currentDatabaseTimeSql },
   );
-  // Only the table of a dynamic kind accepts rows that lack some of its columns.
-  const mayFeed =
-    definition.applied !== undefined &&
-    hasOneView(definition) &&
-    replaced !== null &&
-    replaced.shape !== serializeTableDefinitions(definition);
-  for (const shape of definition.tables) {
-    const redirect = (): Promise<void> => createOrReplaceView(session, shape, version);
-    await withSavepoint(session, redirect, 'switched').catch(async (error: unknown) => {
-      const fed =
-        mayFeed && isLockTimeout(error) ? await startViewFeed(session, shape, version) : null;
-      if (fed === null) throw error;
-      // The rows of that table no longer match its own checkpoints, so no rollback may use it.
-      await catalog.update({ projection, version: fed }, { state: 'outdated' });
-    });
-  }
+}
+
+/**
+ * Returns true if the live table is that of a dynamic kind and has another shape than `definition`.
+ * Only the table of a dynamic kind accepts rows that lack some of its columns.
+ */
+async function mayFeedView(
+  session: SqlSession,
+  definition: ProjectionDefinition,
+): Promise<boolean> {
+  if (definition.applied === undefined || !hasOneView(definition)) return false;
+  const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
+  const live = await catalog.findOneBy({ projection: definition.name, state: 'live' });
+  return live !== null && live.shape !== serializeTableDefinitions(definition);
+}
+
+/** Redirects a kind's view, or starts its feed if the view is locked. */
+async function redirectOrFeed(
+  session: SqlSession,
+  table: ProjectionTableDefinition,
+  version: number,
+): Promise<void> {
+  const redirect = (): Promise<void> => createOrReplaceView(session, table, version);
+  await withSavepoint(session, redirect, 'switched').catch(async (error: unknown) => {
+    const fed = isLockTimeout(error) ? await startViewFeed(session, table, version) : null;
+    if (fed === null) throw error;
+    // The rows of that table no longer match its own checkpoints, so no rollback may use it.
+    const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
+    await catalog.update({ projection: table.name, version: fed }, { state: 'outdated' });
+  });
 }

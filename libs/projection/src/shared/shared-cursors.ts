@@ -176,10 +176,8 @@ export class SharedCursors {
     await writing;
     const gained = [...dirty].filter((partition) => !this.mine.has(partition));
     await this.read(gained);
-    for (const version of this.ports.live()) {
-      if (version.definition.onFailure === 'park')
-        await loadDeadLetterBlockedRecords(this.ports.database, version);
-    }
+    const parking = this.ports.live().filter(({ definition }) => definition.onFailure === 'park');
+    await loadDeadLetterBlockedRecords(this.ports.database, parking);
     for (const partition of gained) {
       this.mine.add(partition);
       this.behind.delete(partition);

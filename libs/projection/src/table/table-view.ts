@@ -1,4 +1,4 @@
-import { sqlStateOf, type SqlSession } from '../postgres/sql-database.js';
+import { runTogether, sqlStateOf, type SqlSession } from '../postgres/sql-database.js';
 import { pointInTimeSqlFunctionName, createPointInTimeFunctionSql } from './as-of-function.js';
 import { PARTITION_COLUMN, sqlTypeOf } from './table-definition.js';
 import { quoteIdentifier } from './statements.js';
@@ -16,10 +16,12 @@ import {
   viewHasAllColumns,
   withoutPendingColumns,
 } from './view-columns.js';
-import { dropViewFeed } from './view-feed.js';
+import { dropViewFeedSql, feedSignature } from './view-feed.js';
 
 /** The SQLSTATE code for a CREATE OR REPLACE VIEW that would drop or reorder columns. */
 const COLUMNS_DIFFER = '42P16';
+/** Lets the functions of this transaction refer to views that are created later. */
+const SKIP_FUNCTION_CHECKS = 'SET LOCAL check_function_bodies = off';
 /** The SQLSTATE code for a DROP that another object prevents. */
 const HAS_DEPENDENTS = '2BP01';
 
@@ -81,6 +83,10 @@ export async function withSavepoint(
   }
 }
 
+/**
+ * Replaces a view with its comments and dependent objects. The first statement blocks the view's
+ * readers until the transaction ends, so all statements travel together.
+ */
 async function defineView(
   session: SqlSession,
   shape: ProjectionTableDefinition,
@@ -90,17 +96,65 @@ async function defineView(
 ): Promise<void> {
   const view = quoteIdentifier(shape.name);
   const names = shown.map(({ name }) => name);
-  await session.run({
-    text: `CREATE OR REPLACE VIEW ${view} AS ${selectOf(shape, version, names, held)}`,
+  const found = await readSurroundings(session, shape);
+  const schema = quoteIdentifier(found.schema);
+  const returned = shown
+    .filter((one) => isRemovedColumn(one) && shape.columns.some(({ name }) => name === one.name))
+    .map(({ name }) => `COMMENT ON COLUMN ${view}.${quoteIdentifier(name)} IS NULL`);
+  await runTogether(session, [
+    `CREATE OR REPLACE VIEW ${view} AS ${selectOf(shape, version, names, held)}`,
+    ...(found.hasFeed ? [dropViewFeedSql(shape)] : []),
+    ...returned,
+    ...commentsOf(shape),
+    SKIP_FUNCTION_CHECKS,
+    ...(shape.further?.(quoteIdentifier(tableName(shape, version)), schema) ?? []),
+    ...(shape.functions?.(schema) ?? []),
+    ...pointInTimeFunctionStatements(shape, columnsOf(shape, names), found),
+    'SELECT share_views()',
+  ]);
+}
+
+/** The facts about the database on which the statements of `defineView` depend. */
+interface Surroundings {
+  readonly schema: string;
+  readonly hasFeed?: boolean;
+  /**
+   * True if the view's `_as_of` function does not return the view's rows. Earlier releases declared a
+   * built-in type as the return type if the view had the name of that type.
+   */
+  readonly hasWrongReturnType?: boolean;
+}
+
+async function readSurroundings(
+  session: SqlSession,
+  shape: ProjectionTableDefinition,
+): Promise<Surroundings> {
+  const { rows } = await session.run<Surroundings>({
+    text: `SELECT current_schema() AS schema, to_regprocedure($1) IS NOT NULL AS "hasFeed",
+      EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure($2) AND prorettype IS DISTINCT FROM
+        (SELECT reltype FROM pg_class WHERE oid = to_regclass($3))) AS "hasWrongReturnType"`,
+    values: [feedSignature(shape), pointInTimeSignature(shape), quoteIdentifier(shape.name)],
   });
-  await dropViewFeed(session, shape);
-  for (const { name } of shown.filter(isRemovedColumn)) {
-    if (!shape.columns.some((column) => column.name === name)) continue;
-    await session.run({ text: `COMMENT ON COLUMN ${view}.${quoteIdentifier(name)} IS NULL` });
-  }
-  for (const comment of commentsOf(shape)) await session.run({ text: comment });
-  await createDependentObjects(session, shape, version, columnsOf(shape, names));
-  await session.run({ text: 'SELECT share_views()' });
+  return rows[0] as Surroundings;
+}
+
+const pointInTimeSignature = (shape: ProjectionTableDefinition): string =>
+  `${pointInTimeSqlFunctionName(shape)}(timestamptz)`;
+
+/** Returns the statements that create a view's `_as_of` function, if it has one. */
+function pointInTimeFunctionStatements(
+  shape: ProjectionTableDefinition,
+  columns: readonly string[],
+  { schema, hasWrongReturnType }: Surroundings,
+): readonly string[] {
+  if (!shape.recordsOf) return [];
+  const signature = pointInTimeSignature(shape);
+  return [
+    // CREATE OR REPLACE cannot change a return type.
+    ...(hasWrongReturnType ? [`DROP FUNCTION ${signature}`] : []),
+    createPointInTimeFunctionSql(shape, shape.recordsOf, columns, schema),
+    `COMMENT ON FUNCTION ${signature} IS ${literal(`The view ${shape.name} as it was at a time`)}`,
+  ];
 }
 
 /** Drops a view, calls `define`, and restores the privileges to read the view and its columns. */
@@ -121,34 +175,15 @@ async function recreateView(
     values: [view, columnsOf(shape, [])],
   });
   // The `_as_of` function returns the view's row type, so it must be dropped first.
-  await session.run({
-    text: `DROP FUNCTION IF EXISTS ${pointInTimeSqlFunctionName(shape)}(timestamptz)`,
-  });
-  await session.run({ text: `DROP VIEW ${view}` });
+  await runTogether(session, [
+    `DROP FUNCTION IF EXISTS ${pointInTimeSignature(shape)}`,
+    `DROP VIEW ${view}`,
+  ]);
   await define();
-  for (const grant of grants) await session.run(grant);
-}
-
-/** Creates a table's additional views and functions. Functions may refer to views created later. */
-async function createDependentObjects(
-  session: SqlSession,
-  shape: ProjectionTableDefinition,
-  version: number,
-  columns: readonly string[],
-): Promise<void> {
-  const { further, recordsOf } = shape;
-  if (!further && !recordsOf) return;
-  const schema = await prepareFunctions(session);
-  const made = further?.(quoteIdentifier(tableName(shape, version)), quoteIdentifier(schema)) ?? [];
-  for (const text of made) await session.run({ text });
-  await replaceFunctions(session, shape);
-  if (!recordsOf) return;
-  await dropFunctionWithWrongReturnType(session, shape);
-  await session.run({ text: createPointInTimeFunctionSql(shape, recordsOf, columns, schema) });
-  const about = `The view ${shape.name} as it was at a time`;
-  await session.run({
-    text: `COMMENT ON FUNCTION ${pointInTimeSqlFunctionName(shape)}(timestamptz) IS ${literal(about)}`,
-  });
+  await runTogether(
+    session,
+    grants.map(({ text }) => text),
+  );
 }
 
 /**
@@ -163,16 +198,11 @@ export async function replacePointInTimeFunction(
   const shown = await readViewColumns(session, table);
   const shape = withoutPendingColumns(await keepRemovedColumns(session, table, shown), shown);
   const names = (await readViewColumns(session, table)).map(({ name }) => name);
-  const schema = await prepareFunctions(session);
-  await session.run({ text: createPointInTimeFunctionSql(shape, table.recordsOf, names, schema) });
-}
-
-/** Lets the functions of this transaction refer to objects created later. Returns the schema's name. */
-async function prepareFunctions(session: SqlSession): Promise<string> {
-  const { rows } = await session.run<{ readonly schema: string }>({
-    text: `SELECT current_schema() AS schema, set_config('check_function_bodies', 'off', true)`,
-  });
-  return rows[0]?.schema ?? '';
+  const { schema } = await readSurroundings(session, shape);
+  await runTogether(session, [
+    SKIP_FUNCTION_CHECKS,
+    createPointInTimeFunctionSql(shape, table.recordsOf, names, schema),
+  ]);
 }
 
 /**
@@ -187,32 +217,8 @@ export async function replaceFunctions(
   const { rows } = await session.run<{ readonly schema: string }>({
     text: 'SELECT current_schema() AS schema',
   });
-  await session.run({ text: 'SAVEPOINT functions' });
-  try {
-    for (const text of functions(quoteIdentifier(rows[0]?.schema ?? '')))
-      await session.run({ text });
-  } catch (error) {
-    await session.run({ text: 'ROLLBACK TO SAVEPOINT functions' });
-    throw error;
-  }
-}
-
-/**
- * Drops a view's `_as_of` function unless it returns the view's rows, because CREATE OR REPLACE
- * cannot change a return type. Earlier releases declared a built-in type as the return type if the
- * view had the name of that type.
- */
-async function dropFunctionWithWrongReturnType(
-  session: SqlSession,
-  shape: ProjectionTableDefinition,
-): Promise<void> {
-  const signature = `${pointInTimeSqlFunctionName(shape)}(timestamptz)`;
-  const { rows } = await session.run({
-    text: `SELECT FROM pg_proc p JOIN pg_class c ON c.oid = to_regclass($2)
-      WHERE p.oid = to_regprocedure($1) AND p.prorettype <> c.reltype`,
-    values: [signature, quoteIdentifier(shape.name)],
-  });
-  if (rows.length > 0) await session.run({ text: `DROP FUNCTION ${signature}` });
+  const texts = functions(quoteIdentifier(rows[0]?.schema ?? ''));
+  await withSavepoint(session, () => runTogether(session, texts), 'functions');
 }
 
 /**

@@ -6,7 +6,7 @@
  * trigger, the *feed*, repeats every write in the table that the view still shows. The view thus
  * agrees with the live checkpoints, and lacks only the new columns. Redirecting it drops the feed.
  */
-import type { SqlSession } from '../postgres/sql-database.js';
+import { runTogether, type SqlSession } from '../postgres/sql-database.js';
 import { quoteIdentifier } from './statements.js';
 import { PARTITION_COLUMN } from './table-definition.js';
 import { hasColumn, tableName, type ProjectionTableDefinition } from './table-shape.js';
@@ -16,15 +16,15 @@ type Named = Pick<ProjectionTableDefinition, 'name'>;
 
 const feedName = ({ name }: Named): string => quoteIdentifier(`${name}__feed`);
 
+export const feedSignature = (shape: Named): string => `${feedName(shape)}()`;
+
 export async function hasViewFeed(session: SqlSession, shape: Named): Promise<boolean> {
   const text = 'SELECT WHERE to_regprocedure($1) IS NOT NULL';
-  return (await session.run({ text, values: [`${feedName(shape)}()`] })).rows.length > 0;
+  return (await session.run({ text, values: [feedSignature(shape)] })).rows.length > 0;
 }
 
-export async function dropViewFeed(session: SqlSession, shape: Named): Promise<void> {
-  if (await hasViewFeed(session, shape))
-    await session.run({ text: `DROP FUNCTION ${feedName(shape)}() CASCADE` });
-}
+export const dropViewFeedSql = (shape: Named): string =>
+  `DROP FUNCTION IF EXISTS ${feedSignature(shape)} CASCADE`;
 
 /**
  * Copies the rows of `version` to the table that the view shows, and starts the feed. The caller
@@ -81,7 +81,7 @@ export async function startViewFeed(
     `CREATE TRIGGER feed AFTER INSERT OR UPDATE OR DELETE ON ${from}
       FOR EACH ROW EXECUTE FUNCTION ${feedName(shape)}()`,
   ];
-  for (const text of statements) await session.run({ text });
+  await runTogether(session, statements);
   return viewed.version;
 }
 
