@@ -166,7 +166,8 @@ export class BatchCollector {
     // again, and the loop then reaches it after all the other partitions.
     let replayed: PartitionId | null = null;
     for (const partition of this.dirty) {
-      if (!this.shared.isMine(partition)) continue;
+      // A partition that has just passed to another node stays dirty, so that `takeOver` releases it.
+      if (!this.shared.isMine(partition) || this.ports.writes?.(partition) === false) continue;
       if (this.isReplayed(partition)) {
         replayed ??= partition;
         continue;

@@ -100,7 +100,7 @@ class Database implements SqlDatabase {
       return { rows: [], count };
     }
     if (text.includes('FROM projection_version')) {
-      const inUse = { projection: 'thing', version: 1, indexes: Number(this.index) };
+      const inUse = { projection: 'thing', version: 1, indexes: Number(this.index), isWhole: true };
       return { rows: [inUse as never], count: 1 };
     }
     const checkpoint = {
@@ -138,7 +138,7 @@ let database: Database;
 let processor: ProjectionProcessor;
 let troubles: string[];
 
-function begin(answer: () => number, isSlow = false): void {
+function begin(answer: () => number, isSlow = false, otherPorts = {}): void {
   clock = new ManualClock();
   log = new Log();
   database = new Database(clock);
@@ -154,6 +154,7 @@ function begin(answer: () => number, isSlow = false): void {
       incarnation: 'abc',
       partitions: () => [one],
       onTrouble: (reason) => troubles.push(reason),
+      ...otherPorts,
     },
     [new ProjectionVersion(definition, 1)],
   );
@@ -222,6 +223,26 @@ describe('a reader that starts to wait before the checkpoints are loaded', () =>
     database.isSlow = false;
     await clock.advance(1_000);
     expect(await reached).toBe(true);
+  });
+});
+
+describe('a processor that asks for a sole writer', () => {
+  it("follows that writer's checkpoints, even if no further entry arrives", async () => {
+    let isWriter = true;
+    const requestSoleWriter = () => {
+      if (isWriter) processor.followWriters();
+      isWriter = false;
+    };
+    const wholeReads = { isEnabled: () => true, isSoleWriter: () => false, requestSoleWriter };
+    begin(() => 1, false, { writes: () => isWriter, wholeReads });
+    await clock.advance(200);
+    log.read = async () => [{ ...entry(2), link: { part: 1, needs: [], others: [] } }];
+    log.append();
+    await clock.advance(200);
+    expect([isWriter, database.index]).toEqual([false, '1']);
+    database.index = '2';
+    await clock.advance(1_200);
+    expect(processor.watermark('thing')?.at(one)).toBe(2);
   });
 });
 
