@@ -8,6 +8,7 @@ import { ShareFunctions1790000000120 } from './1790000000120-share-functions.js'
 import { LetReadViews1790000000130 } from './1790000000130-let-read-views.js';
 import { ReplacedViews1790000000140 } from './1790000000140-replaced-views.js';
 import { WholeLists1790000000141 } from './1790000000141-whole-lists.js';
+import { RoundTrips1790000000142 } from './1790000000142-round-trips.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -29,4 +30,5 @@ export const MIGRATIONS = [
   LetReadViews1790000000130,
   ReplacedViews1790000000140,
   WholeLists1790000000141,
+  RoundTrips1790000000142,
 ] as const;

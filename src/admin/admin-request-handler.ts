@@ -43,7 +43,7 @@ export class AdminRequestHandler {
     const actor = request.header(ACTOR_HEADER) || null;
     if (actor !== null && hasReservedIdentityPrefix(actor))
       throw invalidFieldError(ACTOR_HEADER, RESERVED_IDENTITY_PREFIX_MESSAGE);
-    const caller = { via, actor, provedBy: request.provedBy };
+    const caller = { via, actor, provedBy: request.provedBy, isForAnyNode: node === ANY_NODE };
     if (node !== ANY_NODE && node !== this.node)
       return this.forward(node, noun, verb, body, caller);
     return this.kinds.withRefresh(() =>

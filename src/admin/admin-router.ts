@@ -16,6 +16,8 @@ export interface AdminCaller {
   readonly actor: string | null;
   /** The authenticated identity of the caller, or null if there is none. */
   readonly provedBy: string | null;
+  /** True if the request names no node, so that another node may carry it out. */
+  readonly isForAnyNode?: boolean;
 }
 
 export interface AdminOperationRecord extends AdminCaller {

@@ -13,6 +13,7 @@ import {
 import { NO_ERASURES, type RememberedErasures } from '@metad/state-machine';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import type { Logger } from '../common/logger.js';
 import {
   CLOCK,
@@ -29,6 +30,7 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { HoldBroadcaster } from '../consensus/transactions/hold-broadcaster.js';
 import { TransactionBarrier } from '../consensus/transactions/transaction-barrier.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
@@ -70,6 +72,7 @@ export class NodeProjectionPorts {
     private readonly partitionStateMachines: PartitionStateMachines,
     private readonly transactionBarrier: TransactionBarrier,
     private readonly holdBroadcaster: HoldBroadcaster,
+    private readonly nodeInfo: LocalNodeInfo,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
@@ -105,6 +108,7 @@ export class NodeProjectionPorts {
       trimPoint: (partition) => this.trimPoint(partition),
       erasures: (partition) => this.readErasures(partition),
       mayDeferIndexes: () => directory.cluster().featureLevel >= LEVEL_OF.deferredIndexes,
+      canTakeOver: () => this.canTakeOver(),
       wholeReads: {
         isEnabled: () =>
           this.configuration.hasWholeReads &&
@@ -135,6 +139,17 @@ export class NodeProjectionPorts {
       }),
       onTrouble: (reason, err) => this.logger.warn({ stage: 'projection', err }, reason),
     };
+  }
+
+  private canTakeOver(): boolean {
+    const { consensus, directory, placement, source } = this;
+    if (this.nodeInfo.state !== 'serving' || consensus.leaderOf(SYSTEM_PARTITION) === null)
+      return false;
+    const local = directory
+      .map()
+      .partitions()
+      .filter((one) => placement.isLocal(one));
+    return local.every((partition) => source.staleMs(partition) === null);
   }
 
   private async checkLink(peer: string, isWithdrawn: boolean, timeoutMs: number): Promise<boolean> {

@@ -81,6 +81,11 @@ export interface ProjectionEngineDependencies {
   readonly wholeReads?: Pick<WholeReadPorts, 'isEnabled' | 'listIndex' | 'setHold'>;
   /** Returns true if a rebuild may create its indexes after the rows. Defaults to true. */
   readonly mayDeferIndexes?: () => boolean;
+  /**
+   * Returns true if this node can do the work of a node that is far from the database, because it is
+   * in service and receives new entries. Defaults to true.
+   */
+  readonly canTakeOver?: () => boolean;
   /** The bus through which committed events reach the projections. */
   readonly eventBus: ProjectionEventBus;
   /** Sends admin requests to any node, including this one, for jobs that run on all nodes. */

@@ -120,6 +120,7 @@ export class ProjectionRuntime {
       placement,
       onLost: loss.declare,
       isWithdrawn,
+      canTakeOver: () => ports.canTakeOver?.() !== false,
       onWritersChanged: () => onWritersChanged(),
       onSoleWriterRequested: () => ports.hints?.publish({ what: 'linked', partitions: [] }),
       onTrouble: (reason, error) => ports.onTrouble(reason, error),

@@ -23,6 +23,11 @@ const periodMs = 1_000;
  * log have both failed.
  */
 const retryMs = 15_000;
+/**
+ * How long a node that is far from the database leaves an automatic rebuild to a near node. The wait
+ * is limited, because only this node may have found the fault.
+ */
+const distantWaitMs = 5_000;
 /** Upper limit of the interval between trials of a rejected write, which doubles after each trial. */
 const trialIntervalMaxMs = 8_000;
 
@@ -109,6 +114,8 @@ export class ProjectionSupervisor {
    * object, so the count of attempts restarts when a projection's declaration changes.
    */
   private readonly attempts = new WeakMap<ProjectionDefinition, Attempt>();
+  /** The monotonic time since which each projection has needed a rebuild. */
+  private readonly neededSince = new Map<string, number>();
   /** The reason why a projection's tables could not be created, by projection name. */
   private readonly refusals = new Map<string, string>();
   /** Each projection's automatic rebuild job, and the reason why the previous attempt failed. */
@@ -258,7 +265,8 @@ export class ProjectionSupervisor {
     const isSound = version?.successor === null && !isFixedByRebuild(version.fault);
     if (version?.fault?.kind === 'outdated' && this.membership.isKept) return false;
     const isHeld = processor.state === 'waiting' || version?.fault?.kind === 'paused';
-    if (isSound) for (const reasons of [this.refusals, this.building]) reasons.delete(name);
+    if (isSound)
+      for (const map of [this.refusals, this.building, this.neededSince]) map.delete(name);
     return !isSound && !isHeld && !jobs.isBusy(name);
   }
 
@@ -272,8 +280,15 @@ export class ProjectionSupervisor {
     // Before rebuilding, switch to any new tables that another node has built in the meantime.
     const live = await this.follow(processor, [definition], open);
     if (isCompiledInProjection(definition) && this.membership.isKept) return;
-    if (this.needsRebuild(definition, processor, jobs))
+    if (this.needsRebuild(definition, processor, jobs) && !this.waitsForNearerNode(definition.name))
       await this.rebuild(definition, jobs, live.get(definition.name) ?? null);
+  }
+
+  private waitsForNearerNode(projection: string): boolean {
+    const now = this.ports.clock.monotonic();
+    const since = this.neededSince.get(projection) ?? now;
+    this.neededSince.set(projection, since);
+    return this.membership.nearerNode !== null && now - since < distantWaitMs;
   }
 
   private refused(name: string, error: unknown): void {

@@ -35,6 +35,7 @@ interface SchemaStatus {
   readonly schema: string;
   readonly nodes: readonly string[];
   readonly reason?: string;
+  readonly nearerNode?: string;
 }
 
 /**
@@ -348,9 +349,15 @@ export class ProjectionService {
    * opened the schema, returns the reason instead of the nodes.
    */
   schema(): SchemaStatus {
-    const { running, reason } = this;
+    const { running, reason, nearerNode } = this;
     const { schema } = this.settings;
-    return running ? { schema, nodes: running.membership.nodes } : { schema, nodes: [], reason };
+    if (!running) return { schema, nodes: [], reason };
+    return { schema, nodes: running.membership.nodes, ...(nearerNode !== null && { nearerNode }) };
+  }
+
+  /** The node that should run jobs because it is much nearer to the database than this one, or null. */
+  get nearerNode(): string | null {
+    return this.running?.membership.nearerNode ?? null;
   }
 
   /**

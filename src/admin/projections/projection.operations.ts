@@ -1,9 +1,11 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { z } from 'zod';
-import type { AdminReply } from '@metad/contract';
+import { MetadError, type AdminReply } from '@metad/contract';
 import { KnownKinds } from '../../consensus/known-kinds.js';
+import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { listProjectionDefinitions } from '../../projection/projection-definition-provider.js';
 import type { ProjectionJobOptions } from '../../projection/jobs/job-store.js';
+import type { ProjectionJobRunner } from '../../projection/jobs/projection-job-runner.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { READ_MODEL_ADAPTER, type ReadModelAdapter } from '../../projection/read-model-adapter.js';
 import {
@@ -11,6 +13,7 @@ import {
   EMPTY_BODY_SCHEMA,
   ReadOnlyAdminOperation,
 } from '../admin-operation.js';
+import type { AdminCaller } from '../admin-router.js';
 import { requireProjectionService } from './require-projections.js';
 
 const name = z.string().min(1).max(64).describe('The name of a projection or of a kind');
@@ -26,12 +29,18 @@ const rebuildBody = z.strictObject({
   allNodes: z.boolean().default(false),
 });
 
+type StartedJob = AdminReply<'projection.rebuild'>;
+
+/** Time limit for another node to start a job. It covers that node's wait for a lock. */
+const startMs = 15_000;
+
 /** Lists, pauses and resumes the projections of this node, and starts jobs on them. */
 @Injectable()
 export class ProjectionOperations {
   constructor(
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     private readonly kinds: KnownKinds,
+    private readonly peers: PeerAdminClient,
     @Optional() @Inject(READ_MODEL_ADAPTER) private readonly adapter?: ReadModelAdapter,
   ) {}
 
@@ -53,41 +62,31 @@ export class ProjectionOperations {
   }
 
   @MutatingAdminOperation('projection.rebuild', rebuildBody)
-  async rebuild({
-    name,
-    allNodes,
-    ...rest
-  }: z.infer<typeof rebuildBody>): Promise<AdminReply<'projection.rebuild'>> {
-    const { jobs } = requireProjectionService(this.projections);
+  rebuild(body: z.infer<typeof rebuildBody>, caller: AdminCaller): Promise<StartedJob> {
+    const { name, allNodes, ...rest } = body;
     const options: ProjectionJobOptions = { ...rest, compareWithLive: true };
-    const { jobId } = await (allNodes
-      ? jobs.rebuildAll(this.resolve(name), options)
-      : jobs.rebuild(this.resolve(name), options));
-    return { jobId };
+    return this.startJob('rebuild', body, caller, (jobs) =>
+      jobs[allNodes ? 'rebuildAll' : 'rebuild'](this.resolve(name), options),
+    );
   }
 
   @MutatingAdminOperation('projection.activate', nameBody)
-  async activate({ name }: NameBody): Promise<AdminReply<'projection.activate'>> {
-    const { jobId } = await requireProjectionService(this.projections).jobs.activate(
-      this.resolve(name),
+  activate(body: NameBody, caller: AdminCaller): Promise<StartedJob> {
+    return this.startJob('activate', body, caller, (jobs) =>
+      jobs.activate(this.resolve(body.name)),
     );
-    return { jobId };
   }
 
   @MutatingAdminOperation('projection.rollback', nameBody)
-  async rollback({ name }: NameBody): Promise<AdminReply<'projection.rollback'>> {
-    const { jobId } = await requireProjectionService(this.projections).jobs.rollback(
-      this.resolve(name),
+  rollback(body: NameBody, caller: AdminCaller): Promise<StartedJob> {
+    return this.startJob('rollback', body, caller, (jobs) =>
+      jobs.rollback(this.resolve(body.name)),
     );
-    return { jobId };
   }
 
   @MutatingAdminOperation('projection.verify', nameBody)
-  async verify({ name }: NameBody): Promise<AdminReply<'projection.verify'>> {
-    const { jobId } = await requireProjectionService(this.projections).jobs.verify(
-      this.resolve(name),
-    );
-    return { jobId };
+  verify(body: NameBody, caller: AdminCaller): Promise<StartedJob> {
+    return this.startJob('verify', body, caller, (jobs) => jobs.verify(this.resolve(body.name)));
   }
 
   @MutatingAdminOperation('projection.pause', nameBody)
@@ -102,6 +101,32 @@ export class ProjectionOperations {
       name,
       changed: await requireProjectionService(this.projections).resume(this.resolve(name)),
     };
+  }
+
+  /** Starts a job on a node near the database, or on this node if the request names it. */
+  private async startJob(
+    verb: string,
+    body: object,
+    { isForAnyNode }: AdminCaller,
+    start: (jobs: ProjectionJobRunner) => Promise<StartedJob>,
+  ): Promise<StartedJob> {
+    const projections = requireProjectionService(this.projections);
+    const node = isForAnyNode === true ? projections.nearerNode : null;
+    const passed = node === null ? null : await this.passJob(node, verb, body);
+    const { jobId } = passed ?? (await start(projections.jobs));
+    return { jobId };
+  }
+
+  /** Asks another node to start a job. Returns null if that node is not connected to the broker. */
+  private async passJob(node: string, verb: string, body: object): Promise<StartedJob | null> {
+    try {
+      return await this.peers.ask<StartedJob>(node, 'projection', verb, body, startMs);
+    } catch (error) {
+      if (!(error instanceof MetadError && 'nobody' in error.details)) throw error;
+      if (error.details['nobody'] === true) return null;
+      const message = `node ${node} did not answer in time, and may have started the job`;
+      throw new MetadError('OUTCOME_UNKNOWN', message, { node });
+    }
   }
 
   /**

@@ -182,15 +182,19 @@ export async function acquireProjectionBuildLock(
   node: string,
 ): Promise<void> {
   const jobs = await typeOrmRepositoryForSession(session, ProjectionJobEntity);
-  await session.run({ text: 'LOCK TABLE projection_version IN EXCLUSIVE MODE' });
   const others = {
     projection,
     node: Not(node),
     kind: Not<ProjectionJobKind>('verify'),
     state: In(UNFINISHED),
   };
-  for (const job of await jobs.findBy(others)) await endAbandonedJob(session, job, 'failed');
-  const other = await jobs.findOneBy(others);
+  // Nodes repeat this call during another node's job, whose switch the lock would delay.
+  let other = await jobs.findOneBy({ ...others, updatedAt: Not(longAgo()) });
+  if (!other) {
+    await session.run({ text: 'LOCK TABLE projection_version IN EXCLUSIVE MODE' });
+    for (const job of await jobs.findBy(others)) await endAbandonedJob(session, job, 'failed');
+    other = await jobs.findOneBy(others);
+  }
   if (!other) return;
   const message = `job ${other.jobId} of ${projection} is in progress on node ${other.node}`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-job-per-projection' });

@@ -10,6 +10,7 @@ import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
 import { AvailableWriters } from './available-writers.js';
+import { DatabaseDistances } from './database-distances.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
 import { newerReleaseRequiredBySchema } from './read-model-schema.js';
 import { SchemaNodeEntity } from './schema-node.entity.js';
@@ -61,6 +62,8 @@ interface RegisterPorts {
   onLost(reason: string): void;
   /** Returns true while this node has withdrawn from the database. See `DatabaseLinkMonitor`. */
   isWithdrawn(): boolean;
+  /** Returns true if this node can do the work of a distant node. */
+  canTakeOver(): boolean;
   /** Called when this node may have gained or lost partitions to write. */
   onWritersChanged(): void;
   /** Called once this node's request for a sole writer can be read by the other nodes. */
@@ -92,7 +95,8 @@ const soleWriterMs = 30_000;
  * so the other nodes end its transactions.
  *
  * A transaction can be written whole only by a node that writes all its partitions. While any node
- * asks for that, the node to which partition 0 is assigned in this way is the *sole writer*.
+ * asks for that, the node to which partition 0 is assigned in this way is the *sole writer*. If that
+ * node is far from the database, a near one takes its place; see `DatabaseDistances`.
  *
  * During a rolling upgrade, old and new nodes may define a table differently. The existing tables
  * are then written only by the nodes whose definitions match them, and are not rebuilt until the
@@ -123,6 +127,7 @@ export class SchemaMembership {
   private unstoredRequests = 0;
   private readonly rounds: PeriodicTask;
   private readonly writers: AvailableWriters;
+  private readonly distances: DatabaseDistances;
 
   private constructor(
     private readonly database: PgDatabase,
@@ -130,6 +135,7 @@ export class SchemaMembership {
     private readonly ports: RegisterPorts,
   ) {
     this.writers = new AvailableWriters(() => ports.clock.monotonic());
+    this.distances = new DatabaseDistances(() => ports.clock.monotonic());
     this.rounds = new PeriodicTask(ports.clock, refreshIntervalMs, () => this.refreshOrReport());
   }
 
@@ -186,7 +192,21 @@ export class SchemaMembership {
   }
 
   get isSoleWriter(): boolean {
-    return this.hasSoleWriter && this.isAssigned(SYSTEM_PARTITION);
+    if (!this.hasSoleWriter || this.isKept) return false;
+    const assigned = this.findWriter(SYSTEM_PARTITION);
+    if (assigned === undefined) return this.isAssigned(SYSTEM_PARTITION);
+    const nearer = this.distances.findNearerNode(
+      this.distances.roundTripOf(assigned),
+      this.canWrite,
+    );
+    return (nearer ?? assigned) === this.ports.node;
+  }
+
+  /** The node that should run jobs because it is much nearer to the database than this one, or null. */
+  get nearerNode(): string | null {
+    const { ports, distances } = this;
+    const ms = ports.isWithdrawn() ? Infinity : distances.roundTripOf(ports.node);
+    return distances.findNearerNode(ms, this.canWrite);
   }
 
   /** Makes one node write all partitions for `soleWriterMs`. The next heartbeat renews the request. */
@@ -203,25 +223,18 @@ export class SchemaMembership {
 
   /** Whether this node should write the rows of a partition. */
   writes(partition: PartitionId): boolean {
-    return this.isAssigned(this.hasSoleWriter ? SYSTEM_PARTITION : partition);
+    return this.hasSoleWriter ? this.isSoleWriter : this.isAssigned(partition);
   }
 
   /** Whether this node delivers a partition's events, and writes its rows if there is no sole writer. */
   isAssigned(partition: PartitionId): boolean {
-    const { node } = this.ports;
-    const placement = partition === SYSTEM_PARTITION ? undefined : this.ports.placement;
-    if (this.isKept || placement?.isLocal(partition) === false) return false;
-    const leader = this.ports.leaderOf(partition);
-    const isAvailable = !this.ports.isWithdrawn();
-    if (leader === node && isAvailable) return true;
-    const canWrite = (one: string): boolean =>
-      one === node ? isAvailable : this.others.get(one) === this.fits && this.writers.has(one);
-    if (leader !== null && canWrite(leader)) return false;
-    const candidates = placement?.standIns(partition) ?? this.nodes;
-    const writer = candidates.find(canWrite);
+    const { node, placement } = this.ports;
+    if (this.isKept) return false;
+    if (partition !== SYSTEM_PARTITION && placement?.isLocal(partition) === false) return false;
+    const writer = this.findWriter(partition);
     if (writer !== undefined) return writer === node;
     // A withdrawn node keeps the partitions that nobody else can write, such as those of its own tables.
-    return leader === node || candidates.includes(node);
+    return this.ports.leaderOf(partition) === node || this.standIns(partition).includes(node);
   }
 
   /** Records another node's report of whether it has withdrawn from the database. */
@@ -262,6 +275,24 @@ export class SchemaMembership {
     this.paused = new Set([...this.paused].filter((one) => one !== projection));
   }
 
+  private readonly canWrite = (node: string): boolean =>
+    node === this.ports.node
+      ? !this.ports.isWithdrawn()
+      : this.others.get(node) === this.fits && this.writers.has(node);
+
+  /** Returns a partition's leader or else its first stand-in, among the nodes that can write. */
+  private findWriter(partition: PartitionId): string | undefined {
+    const leader = this.ports.leaderOf(partition);
+    return leader !== null && this.canWrite(leader)
+      ? leader
+      : this.standIns(partition).find(this.canWrite);
+  }
+
+  private standIns(partition: PartitionId): readonly string[] {
+    const placement = partition === SYSTEM_PARTITION ? undefined : this.ports.placement;
+    return placement?.standIns(partition) ?? this.nodes;
+  }
+
   /** Returns true if there was no sole writer before. */
   private extendSoleWriter(ms: number): boolean {
     const isNew = ms > 0 && !this.hasSoleWriter;
@@ -282,7 +313,8 @@ export class SchemaMembership {
    * migration.
    */
   private async refresh(): Promise<void> {
-    const { database, ports, pauseChanges } = this;
+    const { ports, pauseChanges, distances } = this;
+    const database = distances.timed(this.database);
     const release = await newerReleaseRequiredBySchema(
       await typeOrmRepositoryForSession(database, SchemaRequirementEntity),
     );
@@ -306,6 +338,8 @@ export class SchemaMembership {
           fits: this.fits,
           projections: [...ports.brings],
           seenAt: currentDatabaseTimeSql,
+          roundTripMs: distances.roundTripToPublish(() => ports.canTakeOver()),
+          measuredAt: currentDatabaseTimeSql,
           ...(requests > 0 && { linkedAt: currentDatabaseTimeSql }),
         },
         ['node'],
@@ -317,6 +351,8 @@ export class SchemaMembership {
     });
     const own = isWithdrawn ? undefined : members.find(({ node }) => node === ports.node);
     const others = members.filter(({ node }) => node !== ports.node);
+    const wasSoleWriter = this.isSoleWriter;
+    distances.update(members);
     const unavailable = this.writers.update(
       new Map(others.map(({ node, seenAt }) => [node, seenAt.getTime()])),
       own?.seenAt.getTime() ?? null,
@@ -328,7 +364,7 @@ export class SchemaMembership {
       if (linkedAt) this.extendSoleWriter(soleWriterMs - Math.max(0, now - linkedAt.getTime()));
     }
     for (const node of unavailable) await this.releaseCheckpointsOf(node);
-    if (unavailable.length > 0) ports.onWritersChanged();
+    if (unavailable.length > 0 || wasSoleWriter !== this.isSoleWriter) ports.onWritersChanged();
 
     const pauses = await typeOrmRepositoryForSession(database, ProjectionPauseEntity);
     const paused = (await pauses.find()).map(({ projection }) => projection);

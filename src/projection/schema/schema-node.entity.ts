@@ -25,4 +25,12 @@ export class SchemaNodeEntity {
   /** The last time at which the node asked that one node write all partitions. */
   @Column('timestamptz', { name: 'linked_at', nullable: true })
   readonly linkedAt!: Date | null;
+
+  /** The node's distance from the database. See `DatabaseDistances`. */
+  @Column('integer', { name: 'round_trip_ms', nullable: true })
+  readonly roundTripMs!: number | null;
+
+  /** When `roundTripMs` was written. The heartbeats of release 0.6 change neither column. */
+  @Column('timestamptz', { name: 'measured_at', nullable: true })
+  readonly measuredAt!: Date | null;
 }

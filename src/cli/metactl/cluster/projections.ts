@@ -158,7 +158,7 @@ export const rebuildProjection = subcommandWithRequestTimeout(
     const activation = noActivate === true ? { activate: false } : {};
     const request = { source, throttle, ...activation, allNodes };
     // With `--all-nodes`, one node coordinates the job, which continues after metactl exits.
-    const node = values.node ?? (allNodes === true ? (await session.nodes())[0] : undefined);
+    const node = values.node ?? (allNodes === true ? (await session.writers())[0] : undefined);
     await runJobs(session, { verb: 'rebuild', node, detach, request }, name, values.all);
   },
 );

@@ -9,6 +9,16 @@ it.each([
   ['nodes that have not seen each other yet', [open('n1', 'a'), open('n2', 'a')], ['n1']],
   ['a node that is still connecting', [connecting('n1'), open('n2', 'a')], ['n2']],
   ['a node that is down', [{ node: 'n1' }, open('n2', 'a'), open('n3', 'a')], ['n2']],
+  [
+    'a distant and a near node',
+    [{ ...open('n1', 'a'), nearerNode: 'n2' }, open('n2', 'a')],
+    ['n2'],
+  ],
+  [
+    'a distant node and a near one that is down',
+    [{ ...open('n1', 'a', 'n2'), nearerNode: 'n2' }, { node: 'n2' }],
+    ['n1'],
+  ],
   ['equal names in two databases', [open('n1', 'a'), open('n2', 'b')], ['n1', 'n2']],
   ['a node of 0.5 that one side has seen', [open('n1', old), open('n2', 'a', 'n1')], ['n1']],
   [

@@ -1,0 +1,53 @@
+import { expect, it } from '@jest/globals';
+import { MetadError } from '@metad/contract';
+import { AdminRequestHandler } from '../admin-request-handler.js';
+import { AdminRouter } from '../admin-router.js';
+import { ProjectionOperations } from './projection.operations.js';
+
+/** Returns a function that sends a request to n1. A job's id is the name of the node that runs it. */
+function setUp(nearerNode: string | null, failure?: MetadError) {
+  const start = async () => ({ jobId: 'n1' });
+  const jobs = { rebuild: start, activate: start, rollback: start, verify: start };
+  const ask = async (node: string) => (failure ? Promise.reject(failure) : { jobId: node });
+  const projections = { jobs, nearerNode, list: () => [{ name: 'tenant' }] };
+  const router = new AdminRouter();
+  router.register(new ProjectionOperations(projections as never, {} as never, { ask } as never));
+  const kinds = { withRefresh: (work) => work() };
+  const handler = new AdminRequestHandler(
+    router,
+    {} as never,
+    {} as never,
+    'n1',
+    kinds,
+    {} as never,
+  );
+  return (node: string, verb = 'rebuild') =>
+    handler.execute({
+      via: 'nats',
+      names: [node, 'projection', verb],
+      read: () => ({ value: { name: 'tenant' } }),
+      header: () => null,
+    } as never);
+}
+
+it.each(['rebuild', 'activate', 'rollback', 'verify'])(
+  'a distant node passes %s to a near one, unless the request names it',
+  async (verb) => {
+    expect(await setUp('n2')('_any', verb)).toEqual({ jobId: 'n2' });
+    expect(await setUp('n2')('n1', verb)).toEqual({ jobId: 'n1' });
+    expect(await setUp(null)('_any', verb)).toEqual({ jobId: 'n1' });
+  },
+);
+
+it('a distant node runs the job itself if the near node is gone', async () => {
+  const send = setUp('n2', new MetadError('NO_LEADER', 'no answer', { nobody: true }));
+  expect(await send('_any')).toEqual({ jobId: 'n1' });
+});
+
+it.each([
+  ['NO_LEADER', { nobody: false }, 'OUTCOME_UNKNOWN'],
+  ['RULE_VIOLATED', {}, 'RULE_VIOLATED'],
+] as const)('%s %j from the near node ends the request with %s', async (code, details, wanted) => {
+  const send = setUp('n2', new MetadError(code, 'failed', details));
+  await expect(send('_any')).rejects.toMatchObject({ code: wanted });
+});
