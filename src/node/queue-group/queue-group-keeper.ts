@@ -174,6 +174,7 @@ export class QueueGroupKeeper implements BackgroundTask {
         ),
       connectedAt: () => this.monitor.connectedAt,
       isBrokerAlone: () => this.connection.info?.cluster === undefined,
+      brokerId: () => this.connection.info?.server_id,
       mayMove: () => this.mayMove,
       isListening: () => strategy.groups.isListening,
       leave: (next) => this.leave(next),

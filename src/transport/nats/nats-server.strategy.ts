@@ -182,6 +182,7 @@ export class NatsServerStrategy extends HandlerRegistry {
         this.addToGroup(subject, {
           queue,
           isOfLeader: false,
+          needsMajority: true,
           typeOf: () => 'other',
           receive,
           refuse,

@@ -206,6 +206,53 @@ describe('a node without a majority', () => {
   });
 });
 
+describe('a node behind a leaf node, whose peers have moved on', () => {
+  /** The link stalls and then closes. The clients still reach both sides, as when it has returned. */
+  async function startCutOff(): Promise<World> {
+    const world = await startWorld();
+    world.leaves.add('n3');
+    await world.pass(1_000);
+    SILENCES['is cut off from its peers'](world, 'n3');
+    await world.pass(3_000);
+    world.sever('n3');
+    await world.pass(1_000);
+    expect(world.groups).toEqual([1, 1, 0]);
+    return world;
+  }
+
+  it.each(['command', 'other'])('does not take its broker for the only one (%s)', async (type) => {
+    const requests = await requestsDuring(await startCutOff(), 2_000, type);
+    expect(requests.every(({ copies }) => copies === 2)).toBe(true);
+    expect(actorCounts(requests)).toEqual(new Set([1]));
+  });
+
+  it("drops an application's messages, even if it has never seen its peers' broker", async () => {
+    const world = await startCutOff();
+    world.kill('n3')();
+    for (const node of world.nodes.values()) node.listen('application', false, true);
+    await world.pass(1_000);
+    expect(world.node('n3').agreement.hasLease).toBe(true);
+    const requests = await requestsDuring(world, 2_000, 'other', 'application');
+    await world.pass(500);
+    expect(actorCounts(requests)).toEqual(new Set([1]));
+    expect(requests.every(({ refusers }) => refusers.join() === 'n3')).toBe(true);
+  });
+});
+
+it('a node that has subscribed without a majority drops what its peers have served', async () => {
+  const world = await startWorld();
+  const reconnect = world.sever('n3');
+  // The node has moved to the next group, but was cut off before it could tell its peers.
+  world.storedGroups.set('n3', 1);
+  world.kill('n3')();
+  for (const node of world.nodes.values()) node.listen('application', false, true);
+  await world.pass(2_000);
+  world.after(500, reconnect);
+  const requests = await requestsDuring(world, 2_000, 'other', 'application');
+  expect(world.groups).toEqual([1, 1, 1]);
+  expect(Math.max(...actorCounts(requests))).toBe(1);
+});
+
 /** Injects overlapping faults, heals them, and returns the violations. */
 async function runSeed(seed: number, plant?: (node: SimulatedNode) => void): Promise<string[]> {
   const random = seededRandom(seed);

@@ -65,10 +65,11 @@ export class SimulatedNode {
     clock.after(world.random.below(leaseMs / ticksPerLease), tick);
   }
 
-  listen(subject: string, isOfLeader: boolean): void {
+  listen(subject: string, isOfLeader: boolean, needsMajority = false): void {
     this.subscriptions.add(subject, {
       queue: QUEUE,
       isOfLeader,
+      needsMajority,
       typeOf: ({ type }) => type,
       receive: (request, mayHaveCopy) =>
         (mayHaveCopy ? request.uncertainActors : request.actors).push(this.name),
@@ -129,6 +130,7 @@ export class SimulatedNode {
       },
       connectedAt: () => connectedAt,
       isBrokerAlone: () => world.isBrokerAlone,
+      brokerId: () => (world.leaves.has(name) ? name : 'hub'),
       mayMove: () => !world.restricted.has(name),
       isListening: () => subscriptions.isListening,
       leave: (next) => {
@@ -157,6 +159,8 @@ export class World {
   readonly restricted = new Set<string>();
   /** The nodes whose broker has closed its routes to the others. The clients reach both sides. */
   readonly severed = new Set<string>();
+  /** The nodes whose broker is a leaf node. Such a broker is in no cluster, and so seems alone. */
+  readonly leaves = new Set<string>();
   readonly requests: Request[] = [];
   private readonly events = new Map<number, (() => void)[]>();
   private readonly links = new Map<

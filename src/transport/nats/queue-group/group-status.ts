@@ -23,6 +23,8 @@ export const groupStatusSchema = z.object({
   silent: names,
   /** Those silent peers that were listening in the node's group when they last reported. */
   stranded: names,
+  /** The id of the node's nats-server. Release 0.6 sends none. */
+  brokerId: z.string().max(256).optional(),
 });
 
 export type GroupStatus = z.infer<typeof groupStatusSchema>;

@@ -23,8 +23,10 @@ export interface QueueGroupPorts {
   ): void;
   /** The monotonic time at which this node last connected to the broker. */
   connectedAt(): number;
-  /** True if the broker is in no cluster, so that a peer that is gone can receive no request. */
+  /** True if the broker is in no cluster. It may still be a leaf node, or have leaf nodes. */
   isBrokerAlone(): boolean;
+  /** The id of the nats-server to which this node is connected. */
+  brokerId(): string | undefined;
   /** Whether the broker allows numbered groups, or null if that is not known yet. */
   mayMove(): boolean | null;
   isListening(): boolean;
@@ -45,6 +47,8 @@ class Peer {
   /** The last lease that this node has granted the peer. */
   promise = { group: 0, until: -Infinity };
   hasBeenAskedBack = false;
+  /** True if the peer's last reply came through another nats-server than this node's. */
+  isOnOtherBroker = false;
 
   constructor(readonly name: string) {}
 
@@ -61,7 +65,8 @@ class Peer {
  * groups, and the silent node may be alive, so two rules ensure that at most one node acts on it:
  *
  * 1. A node acts on a request only while a majority of partition 0's voters grants it a lease for
- *    the group in which the request arrived. It subscribes in a new group only with such a lease.
+ *    the group in which the request arrived. It subscribes in a new group only with such a lease,
+ *    or else while it is isolated. In that case its first lease covers no earlier request.
  * 2. A node grants leases for a group only after those that it granted for earlier groups have run
  *    out or were given up.
  *
@@ -77,7 +82,10 @@ class Peer {
 export class QueueGroupAgreement {
   private readonly peers = new Map<string, Peer>();
   private leaseUntil = -Infinity;
+  private majorityLeaseUntil = -Infinity;
   private hasJoined: boolean;
+  /** True if an earlier group may have served the requests that this node has received. */
+  private hasJoinedWithoutMajority = false;
   private isLeaving = false;
   /** The status that was last sent to all peers, as JSON. */
   private announced = '';
@@ -92,6 +100,11 @@ export class QueueGroupAgreement {
   /** True if this node may act on a request that arrives in its current group. */
   get hasLease(): boolean {
     return this.ports.clock.monotonic() < this.leaseUntil;
+  }
+
+  /** True if a majority grants the lease. Only then is it certain that no other group has one. */
+  get hasMajorityLease(): boolean {
+    return this.ports.clock.monotonic() < this.majorityLeaseUntil;
   }
 
   /** True if so many voters are gone that no majority can exist on this side of the brokers. */
@@ -140,6 +153,7 @@ export class QueueGroupAgreement {
     this.updateLease();
     if (!this.hasJoined && !this.isLeaving && (this.hasLease || this.isIsolated)) {
       this.hasJoined = true;
+      this.hasJoinedWithoutMajority = !this.hasMajorityLease;
       this.ports.join(this.group);
     }
     const status = this.status();
@@ -166,6 +180,7 @@ export class QueueGroupAgreement {
       leaseMs: ports.leaseMs,
       silent,
       stranded: silent.filter(wasListening),
+      brokerId: ports.brokerId(),
     };
   }
 
@@ -210,6 +225,7 @@ export class QueueGroupAgreement {
     for (const one of wasCutOff ? this.peers.values() : [peer]) one.ticksSinceReply = 0;
     peer.goneAt = null;
     peer.status = newerOf(peer.status, reply);
+    peer.isOnOtherBroker = reply.brokerId !== undefined && reply.brokerId !== this.ports.brokerId();
   }
 
   private chooseNextGroup(): number | null {
@@ -251,7 +267,7 @@ export class QueueGroupAgreement {
   }
 
   private giveUpLease(): void {
-    this.leaseUntil = -Infinity;
+    this.leaseUntil = this.majorityLeaseUntil = -Infinity;
     for (const peer of this.peers.values()) peer.grantedUntil = -Infinity;
   }
 
@@ -259,10 +275,18 @@ export class QueueGroupAgreement {
     const hadLease = this.hasLease;
     const fromMajority = this.endOfMajorityLease();
     // A lease lasts through a change of the voters. Only that of a sole voter has no end of its own.
-    const kept = Math.min(this.leaseUntil, this.ports.clock.monotonic() + this.ports.leaseMs);
-    this.leaseUntil = Math.max(kept, fromMajority, this.endOfLeaseWithoutMajority());
-    if (hadLease || !this.hasLease) return;
-    this.ports.onLease(fromMajority > this.ports.clock.monotonic());
+    const keep = (until: number): number =>
+      Math.min(until, this.ports.clock.monotonic() + this.ports.leaseMs);
+    this.majorityLeaseUntil = Math.max(keep(this.majorityLeaseUntil), fromMajority);
+    this.leaseUntil = Math.max(
+      keep(this.leaseUntil),
+      fromMajority,
+      this.endOfLeaseWithoutMajority(),
+    );
+    if (this.hasJoinedWithoutMajority && this.hasMajorityLease) {
+      this.hasJoinedWithoutMajority = false;
+      this.ports.onLease(false);
+    } else if (!hadLease && this.hasLease) this.ports.onLease(this.hasMajorityLease);
   }
 
   private endOfMajorityLease(): number {
@@ -280,11 +304,17 @@ export class QueueGroupAgreement {
   /**
    * If the only broker has lost most voters, the remaining nodes need no majority. It is enough that
    * all of them agree, because nobody else can receive a request.
+   *
+   * A broker does not tell its clients about leaf nodes, so only a peer's reply can show that it is
+   * not the only one. A node that starts while the link of a leaf node is down has had no such reply.
+   * This lease therefore does not cover the subjects that need a majority.
    */
   private endOfLeaseWithoutMajority(): number {
     const { ports } = this;
     if (!this.isIsolated || !ports.isBrokerAlone()) return -Infinity;
-    const ends = [...this.peers.values()].map(({ goneAt, grantedUntil }) =>
+    const peers = [...this.peers.values()];
+    if (peers.some(({ isOnOtherBroker }) => isOnOtherBroker)) return -Infinity;
+    const ends = peers.map(({ goneAt, grantedUntil }) =>
       goneAt === null ? grantedUntil : goneAt + ports.leaseMs,
     );
     return Math.min(...ends);

@@ -25,6 +25,8 @@ export interface GroupReceiver<Message> {
   readonly queue: string;
   /** True if a node subscribes to the subject only while it leads a partition. */
   readonly isOfLeader: boolean;
+  /** True if a message takes effect without Raft, so that only a majority's lease may cover it. */
+  readonly needsMajority?: boolean;
   /** A `read` changes nothing. A `command` takes effect only in a partition that has a majority. */
   typeOf(message: Message): 'read' | 'command' | 'other';
   /** If another node `mayHaveCopy` of the request, the reply must not say that it had no effect. */
@@ -42,8 +44,12 @@ export interface GroupSubscription {
 export interface GroupLease {
   readonly group: number;
   readonly hasLease: boolean;
+  readonly hasMajorityLease: boolean;
   readonly isIsolated: boolean;
 }
+
+const covers = <Message>(lease: GroupLease, receiver: GroupReceiver<Message>): boolean =>
+  receiver.needsMajority === true ? lease.hasMajorityLease : lease.hasLease;
 
 type Subscribe<Message> = (
   subject: string,
@@ -73,7 +79,7 @@ interface Waiting<Message> {
  */
 export class QueueGroupSubscriptions<Message extends SizedMessage> {
   /** Until the nodes use leases, there is only group 0. */
-  lease: GroupLease = { group: 0, hasLease: true, isIsolated: false };
+  lease: GroupLease = { group: 0, hasLease: true, hasMajorityLease: true, isIsolated: false };
   onListeningChange = (): void => undefined;
   private readonly entries = new Map<string, Entry<Message>>();
   /** The group in which the node subscribes, or null between two groups. */
@@ -156,7 +162,7 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
     const { receiver } = entry;
     entry.subscription = this.subscribe(subject, queueNameOf(receiver.queue, group), (message) => {
       const { lease } = this;
-      if (lease.group === group && lease.hasLease) return receiver.receive(message, false);
+      if (lease.group === group && covers(lease, receiver)) return receiver.receive(message, false);
       const request = { receiver, message, group, since: this.clock.monotonic() };
       if (!this.tryToEnd(request, false)) this.wait(request);
     });
@@ -196,7 +202,7 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
     const { lease } = this;
     const isCurrent = group === lease.group;
     const isKept = isCurrent || (receiver.isOfLeader && group === this.leftWithLease);
-    if (isKept && lease.hasLease) {
+    if (isKept && covers(lease, receiver)) {
       receiver.receive(message, !isCurrent);
       return true;
     }
