@@ -136,7 +136,12 @@ class RaftDriver implements RaftNode {
 
   isAvoided(): boolean {
     const { engine } = this;
+    if (engine.isBypassed) return true;
     return engine.isSlow && engine.peers.canServeWithoutSelf(engine.members());
+  }
+
+  setBypassed(isBypassed: boolean): void {
+    this.engine.setBypassed(isBypassed);
   }
 
   proposeConfChange(id: PartitionId, change: ConfChange, observer: ProposalObserver): void {

@@ -63,6 +63,7 @@ export class RaftEngine {
   onTimeoutNow: (partition: Partition, term: Term) => void = () => undefined;
   draining = false;
   stopped = false;
+  isBypassed = false;
   private readonly writes: WriteTimer;
   private readonly slownessDetector: SlownessDetector;
   private readonly applier: Applier;
@@ -154,8 +155,9 @@ export class RaftEngine {
     this.bases = this.makeBaseKeeper();
   }
 
-  /** True if this node gives up its leaderships because it is much slower than its peers. */
+  /** True if this node gives up its leaderships because it is slow or bypassed. */
   get isSlow(): boolean {
+    if (this.isBypassed) return true;
     return this.slownessDetector.slowness !== null && this.options.avoidsSlowNode !== false;
   }
 
@@ -200,6 +202,12 @@ export class RaftEngine {
     this.draining = false;
     this.heartbeatBuilder.setFaulty(false);
     this.heartbeatBuilder.declineLeadership(false, this.isSlow);
+  }
+
+  setBypassed(isBypassed: boolean): void {
+    this.isBypassed = isBypassed;
+    this.heartbeatBuilder.declineLeadership(this.draining, this.isSlow);
+    for (const link of this.peers.all()) link.probe();
   }
 
   /**

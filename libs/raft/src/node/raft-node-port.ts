@@ -125,10 +125,15 @@ export interface RaftNode {
    */
   isLeftBehind(): boolean;
   /**
-   * Returns true if this node is slow and the other nodes can work without it. Clients are then
-   * better served by the other nodes.
+   * Returns true if this node is bypassed, or is slow while the other nodes can work without it.
+   * Clients are then better served by the other nodes.
    */
   isAvoided(): boolean;
+  /**
+   * Tells the node whether a peer with better links can serve in its place. The node is then avoided,
+   * and hands over its leaderships as a slow node does, except those that no other voter can take.
+   */
+  setBypassed(isBypassed: boolean): void;
   /**
    * Resolves with the log index that must be applied before a linearizable read is served. Rejects
    * with `NoLeaderError` if no leader confirms the read in time.
