@@ -21,6 +21,7 @@ import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy } from '../../transport/nats/nats-server.strategy.js';
 import { isNumbered, QUEUE, queueNameOf } from '../../transport/nats/queue-group/group-status.js';
+import { LinkMonitor } from '../../transport/nats/queue-group/link-monitor.js';
 import {
   QueueGroupAgreement,
   ticksPerLease,
@@ -53,6 +54,7 @@ export class QueueGroupKeeper implements BackgroundTask {
   private mayMove: boolean | null = null;
   private probedAt = -Infinity;
   private hasWarnedOfLevel = false;
+  private isBypassed = false;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
@@ -63,6 +65,7 @@ export class QueueGroupKeeper implements BackgroundTask {
     private readonly strategy: NatsServerStrategy,
     private readonly raft: RaftNodeResources,
     private readonly directory: PartitionDirectory,
+    private readonly links: LinkMonitor,
     router: AdminRouter,
     metrics: MetricsRegistry,
   ) {
@@ -104,6 +107,21 @@ export class QueueGroupKeeper implements BackgroundTask {
     if (!this.isActive) return this.warnOfLevel();
     this.probeIfDue();
     this.agreement.tick();
+    this.bypassIfLinkIsCut();
+  }
+
+  /**
+   * A node with a cut link cannot serve the partitions that the other end leads, so it leaves the
+   * shared subjects. That does not help HTTP requests or transactions, so it also hands over its
+   * leaderships. Both ends then follow a leader that they reach.
+   */
+  private bypassIfLinkIsCut(): void {
+    const { hasSubstitute, cutPeers } = this.links;
+    if (hasSubstitute === this.isBypassed) return;
+    this.isBypassed = hasSubstitute;
+    this.raft.node.setBypassed(hasSubstitute);
+    if (hasSubstitute) this.logger.warn({ cutPeers }, 'a link is cut, so other nodes take over');
+    else this.logger.info({ cutPeers }, 'other nodes no longer take over for a cut link');
   }
 
   /** A level is known to be current only once the node serves. */
@@ -153,11 +171,12 @@ export class QueueGroupKeeper implements BackgroundTask {
   }
 
   private ports(): QueueGroupPorts {
-    const { raft, directory, strategy, leaseMs } = this;
+    const { raft, directory, strategy, leaseMs, links } = this;
     return {
       self: this.configuration.node,
       clock: systemClock,
       leaseMs,
+      links,
       members: () => (directory.known ? directory.members() : []),
       voterSets: () => {
         const { voters = [], votersOutgoing = [] } =
@@ -177,6 +196,7 @@ export class QueueGroupKeeper implements BackgroundTask {
       brokerId: () => this.connection.info?.server_id,
       mayMove: () => this.mayMove,
       isListening: () => strategy.groups.isListening,
+      isServing: () => strategy.groups.isServing,
       leave: (next) => this.leave(next),
       join: (group) => strategy.groups.join(group),
       onLease: (coversThePast) => strategy.groups.onLease(coversThePast),

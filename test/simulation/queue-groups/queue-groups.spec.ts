@@ -98,9 +98,9 @@ describe('the group stays', () => {
     expect(world.groups).toEqual([0, 0, 0]);
   });
 
-  it('if only the link between two nodes fails', async () => {
+  it('if only the route between two nodes closes', async () => {
     const world = await startWorld();
-    world.stall(['n1'], ['n2']);
+    world.closeRoute('n1', 'n2');
     expect(actorCounts(await requestsDuring(world, 6_000))).toEqual(new Set([1]));
     expect(world.groups).toEqual([0, 0, 0]);
   });
@@ -146,6 +146,111 @@ it("a leader's subject is served without a gap while a follower is left behind",
   // The links of the simulation can deliver the unsubscription 2 ms before the subscription.
   expect(unserved.filter(({ copies }) => copies > 0)).toEqual([]);
   expect(unserved.length).toBeLessThanOrEqual(2);
+});
+
+describe('a single cut link', () => {
+  const CUTS = {
+    closes: (world: World) => world.closeRoute('n1', 'n3'),
+    stalls(world: World) {
+      const ends = [world.stall(['n1'], ['n3']), world.stall(['n3'], ['n1'])];
+      return () => ends.forEach((end) => end());
+    },
+    'stalls in one direction': (world: World) => world.stall(['n1'], ['n3']),
+  };
+
+  /** Sends requests from every zone, and returns who has acted on them. */
+  async function actorsOfAllZones(world: World): Promise<Set<string>> {
+    const requests: Request[] = [];
+    const publish = (zone: string) => requests.push(world.publish('command', 'shared', zone));
+    await world.pass(1_000, () => world.now % 20 === 0 && world.names.forEach(publish));
+    await world.pass(20);
+    return new Set(requests.map(({ actors }) => actors.join()));
+  }
+
+  const cutPeersOf = (world: World) => world.names.map((name) => world.node(name).links.cutPeers);
+
+  describe.each([3, 5])('among %i nodes', (count) => {
+    it.each(Object.entries(CUTS))('is bypassed in every zone if it %s', async (_, cut) => {
+      const world = await startWorld(count, false);
+      const heal = cut(world);
+      await world.pass(6_000);
+      const inBetween = world.names.filter((name) => name !== 'n1' && name !== 'n3');
+      expect(await actorsOfAllZones(world)).toEqual(new Set(inBetween));
+      expect(cutPeersOf(world).slice(0, 3)).toEqual([['n3'], [], ['n1']]);
+
+      heal();
+      await world.pass(7_000);
+      expect(await actorsOfAllZones(world)).toEqual(new Set(world.names));
+      expect(cutPeersOf(world).flat()).toEqual([]);
+    });
+  });
+
+  it('is bypassed if it keeps breaking', async () => {
+    const world = await startWorld(3, false);
+    for (let round = 0; round < 6; round += 1) {
+      const heal = CUTS.closes(world);
+      await world.pass(750);
+      heal();
+      await world.pass(500);
+    }
+    expect(await actorsOfAllZones(world)).toEqual(new Set(['n2']));
+  });
+
+  it('changes the group only once, although both ends go on listening', async () => {
+    const world = await startWorld(3, false);
+    for (const name of ['n1', 'n3']) world.node(name).listen(`leader-${name}`, true);
+    CUTS['stalls in one direction'](world);
+    await world.pass(12_000);
+    expect(world.groups).toEqual([1, 1, 1]);
+  });
+
+  it('is not bypassed while the node in between does not serve', async () => {
+    const world = await startWorld(3, false);
+    CUTS.closes(world);
+    await world.pass(5_000);
+    void world.node('n2').subscriptions.remove('shared');
+    await world.pass(1_000);
+    expect(await actorsOfAllZones(world)).toEqual(new Set(['n1', 'n3']));
+  });
+
+  it('leaves every node serving if each has one', async () => {
+    const world = await startWorld(4, false);
+    world.closeRoute('n1', 'n3');
+    world.closeRoute('n2', 'n4');
+    await world.pass(5_000);
+    expect(await actorsOfAllZones(world)).toEqual(new Set(world.names));
+  });
+
+  it('is not seen in a congested link, whose replies come too late', async () => {
+    const world = await startWorld(3, false);
+    world.delay('n1', 'n3', 2_000);
+    await world.pass(10_000);
+    expect(world.node('n1').agreement.silentPeers).toEqual(['n3']);
+    expect([cutPeersOf(world).flat(), world.groups]).toEqual([[], [0, 0, 0]]);
+  });
+
+  it.each(['kill', 'freeze'] as const)('is not seen in a failed node (%s)', async (fault) => {
+    const world = await startWorld(3, false);
+    const expectNoCut = () => world.now % 50 === 0 && expect(cutPeersOf(world).flat()).toEqual([]);
+    for (const ms of [300, 1_700, 5_000]) {
+      const end = world[fault]('n3');
+      await world.pass(ms, expectNoCut);
+      end();
+      await world.pass(1_000, expectNoCut);
+    }
+  });
+});
+
+it('a node reports the round trip of each link, without the stalls of its peer', async () => {
+  const world = await startWorld();
+  world.delay('n1', 'n3', 150);
+  await world.pass(6_000);
+  world.after(600, world.freeze('n3'));
+  world.kill('n2');
+  await world.pass(800);
+  const [gone, far] = world.node('n1').links.reports();
+  expect(gone).toEqual({ peer: 'n2', isCut: false, roundTripMs: null });
+  expect(Math.floor(far.roundTripMs / 10)).toBe(15);
 });
 
 describe('a node without a majority', () => {
@@ -263,6 +368,7 @@ async function runSeed(seed: number, plant?: (node: SimulatedNode) => void): Pro
     (_, name) => world.stall([name], [pick(world.names)]),
     (_, name) => world.stall([CLIENTS], [name]),
     (_, name) => world.sever(name),
+    (_, name) => world.closeRoute(name, pick(world.names)),
   ];
   const faults = [
     ...Object.values(SILENCES).slice(0, 3),

@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Random } from '@metad/foundation';
 import { QUEUE } from '../../../src/transport/nats/queue-group/group-status.js';
+import { LinkMonitor } from '../../../src/transport/nats/queue-group/link-monitor.js';
 import {
   QueueGroupAgreement,
   ticksPerLease,
@@ -28,14 +29,20 @@ interface Subscription {
   readonly node: SimulatedNode;
   readonly subject: string;
   readonly queue: string;
-  readonly deliver: (request: Request) => void;
+  /** The nodes whose brokers know of the subscription. */
+  readonly zones: Set<string>;
+  readonly deliver: (request: Request, from: string) => void;
 }
+
+const routeOf = (...ends: string[]): string => ends.sort().join();
 
 /** One process of a node, with the real agreement and subscriptions. */
 export class SimulatedNode {
   readonly agreement: QueueGroupAgreement;
   readonly subscriptions: QueueGroupSubscriptions<Request>;
+  readonly links = new LinkMonitor();
   isAlive = true;
+  private hasLeftShared = false;
   /** The events that wait while the process is frozen, or null while it runs. */
   backlog: (() => void)[] | null = null;
 
@@ -60,6 +67,7 @@ export class SimulatedNode {
     this.listen('shared', false);
     const tick = () => {
       this.agreement.tick();
+      this.followSubstitute();
       clock.after(leaseMs / ticksPerLease, tick);
     };
     clock.after(world.random.below(leaseMs / ticksPerLease), tick);
@@ -82,16 +90,28 @@ export class SimulatedNode {
     else if (this.isAlive) event();
   }
 
+  /** Leaves the shared subject while the node is bypassed, as a real node does. */
+  private followSubstitute(): void {
+    if (this.links.hasSubstitute === this.hasLeftShared) return;
+    this.hasLeftShared = !this.hasLeftShared;
+    if (this.hasLeftShared) void this.subscriptions.remove('shared');
+    else this.listen('shared', false);
+  }
+
   private subscribe(subject: string, queue: string, onMessage: (request: Request) => void) {
     const { world, name } = this;
-    const deliver = (request) =>
-      world.send(CLIENTS, name, () => this.run(() => onMessage(request)));
-    const subscription = { node: this, subject, queue, deliver };
+    const deliver = (request, from) =>
+      world.send(from, name, () => this.run(() => onMessage(request)));
+    const subscription = { node: this, subject, queue, zones: new Set<string>(), deliver };
     world.send(name, CLIENTS, () => world.subscriptions.add(subscription));
+    world.subscriptionsEver.push(subscription);
+    for (const zone of world.names) world.send(name, zone, () => subscription.zones.add(zone));
     const drain = () =>
       new Promise<void>((resolve) => {
         const end = () => this.run(() => world.resume(resolve));
         world.after(1_000, end);
+        for (const zone of world.names)
+          world.send(name, zone, () => subscription.zones.delete(zone));
         world.send(name, CLIENTS, () => {
           world.subscriptions.delete(subscription);
           world.send(CLIENTS, name, end);
@@ -107,6 +127,7 @@ export class SimulatedNode {
       self: name,
       clock,
       leaseMs,
+      links: this.links,
       members: () => world.names,
       voterSets: () => [world.voters],
       ask: (peer, status, onReply) => {
@@ -133,6 +154,7 @@ export class SimulatedNode {
       brokerId: () => (world.leaves.has(name) ? name : 'hub'),
       mayMove: () => !world.restricted.has(name),
       isListening: () => subscriptions.isListening,
+      isServing: () => subscriptions.isServing,
       leave: (next) => {
         world.storedGroups.set(name, next);
         world.resume(() => undefined);
@@ -153,7 +175,9 @@ export class World {
   readonly names: string[];
   voters: string[];
   readonly nodes = new Map<string, SimulatedNode>();
+  /** The subscriptions of which the broker of `CLIENTS` knows. */
   readonly subscriptions = new Set<Subscription>();
+  readonly subscriptionsEver: Subscription[] = [];
   readonly storedGroups = new Map<string, number>();
   /** The nodes whose permissions name the queue. */
   readonly restricted = new Set<string>();
@@ -162,10 +186,11 @@ export class World {
   /** The nodes whose broker is a leaf node. Such a broker is in no cluster, and so seems alone. */
   readonly leaves = new Set<string>();
   readonly requests: Request[] = [];
+  private readonly closedRoutes = new Set<string>();
   private readonly events = new Map<number, (() => void)[]>();
   private readonly links = new Map<
     string,
-    { dueAt: number; stalls: number; queue: (() => void)[] }
+    { dueAt: number; delayMs: number; stalls: number; queue: (() => void)[] }
   >();
   private hasPromises = false;
 
@@ -221,17 +246,31 @@ export class World {
     };
   }
 
+  delay(from: string, to: string, ms: number): void {
+    this.linkOf(from, to).delayMs = ms;
+  }
+
   sever(name: string): () => void {
     this.severed.add(name);
     return () => void this.severed.delete(name);
   }
 
+  /** Closes only the route between the brokers of two nodes. */
+  closeRoute(one: string, other: string): () => void {
+    this.closedRoutes.add(routeOf(one, other));
+    return () => void this.closedRoutes.delete(routeOf(one, other));
+  }
+
   areSevered(one: string, other: string): boolean {
+    if (this.closedRoutes.has(routeOf(one, other))) return true;
     return this.severed.has(one) !== this.severed.has(other);
   }
 
-  /** Like the broker, gives a request to one member of each queue group. */
-  publish(type: Request['type'], subject = 'shared'): Request {
+  /**
+   * Like the broker, gives a request to one member of each queue group. If `from` names a node, the
+   * client uses that node's broker, and so shares that node's links.
+   */
+  publish(type: Request['type'], subject = 'shared', from = CLIENTS): Request {
     const request = {
       type,
       sentAt: this.now,
@@ -241,12 +280,13 @@ export class World {
       uncertainActors: [],
       refusers: [],
     };
-    const open = [...this.subscriptions].filter(
-      (one) => one.node.isAlive && one.subject === subject,
-    );
+    const isKnownInZone = ({ zones, node }) => zones.has(from) && !this.areSevered(from, node.name);
+    const known =
+      from === CLIENTS ? [...this.subscriptions] : this.subscriptionsEver.filter(isKnownInZone);
+    const open = known.filter((one) => one.node.isAlive && one.subject === subject);
     for (const name of new Set(open.map(({ queue }) => queue))) {
       const members = open.filter(({ queue }) => queue === name);
-      members[this.random.below(members.length)].deliver(request);
+      members[this.random.below(members.length)].deliver(request, from);
       request.copies += 1;
     }
     this.requests.push(request);
@@ -256,7 +296,7 @@ export class World {
   send(from: string, to: string, event: () => void): void {
     const link = this.linkOf(from, to);
     if (link.stalls > 0) return void link.queue.push(event);
-    link.dueAt = Math.max(link.dueAt, this.now + 1 + this.random.below(3));
+    link.dueAt = Math.max(link.dueAt, this.now + link.delayMs + 1 + this.random.below(3));
     this.after(link.dueAt - this.now, event);
   }
 
@@ -290,7 +330,7 @@ export class World {
 
   private linkOf(from: string, to: string) {
     const key = `${from}>${to}`;
-    if (!this.links.has(key)) this.links.set(key, { dueAt: 0, stalls: 0, queue: [] });
+    if (!this.links.has(key)) this.links.set(key, { dueAt: 0, delayMs: 0, stalls: 0, queue: [] });
     return this.links.get(key)!;
   }
 }

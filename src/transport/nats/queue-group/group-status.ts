@@ -4,6 +4,9 @@ import { z } from 'zod';
 /** The name of the queue in which the nodes subscribe, until one of them goes silent. */
 export const QUEUE = 'metad';
 
+/** A peer that has not answered for this many ticks is silent. Its last lease has run out by then. */
+export const silentTicksMin = 6;
+
 const namesMax = 256;
 const names = z.array(z.string().regex(NAME_PATTERN)).max(namesMax);
 
@@ -23,8 +26,12 @@ export const groupStatusSchema = z.object({
   silent: names,
   /** Those silent peers that were listening in the node's group when they last reported. */
   stranded: names,
-  /** The id of the node's nats-server. Release 0.6 sends none. */
+  /** The id of the node's nats-server. Release 0.6 sends neither this field nor those below. */
   brokerId: z.string().max(256).optional(),
+  /** The peers that answer the node over a link that is not cut. */
+  reached: names.optional(),
+  /** True if the node subscribes to the shared subjects, and not only to those of a leader. */
+  isServing: z.boolean().optional(),
 });
 
 export type GroupStatus = z.infer<typeof groupStatusSchema>;

@@ -1,10 +1,9 @@
 import type { Clock } from '@metad/foundation';
-import { grantsLease, isNumbered, type GroupStatus } from './group-status.js';
+import { grantsLease, isNumbered, silentTicksMin, type GroupStatus } from './group-status.js';
+import type { LinkMonitor } from './link-monitor.js';
 
 /** The number of ticks in which a lease runs out. Every tick renews it. */
 export const ticksPerLease = 4;
-/** A peer that has not answered for this many ticks is silent. Its last lease has run out by then. */
-const silentTicksMin = 6;
 /** A node waits this much longer than the lease that it has granted, because clocks drift. */
 const driftFactor = 1.1;
 
@@ -12,6 +11,7 @@ export interface QueueGroupPorts {
   readonly self: string;
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly leaseMs: number;
+  readonly links: LinkMonitor;
   members(): readonly string[];
   /** The voters of partition 0: two sets while they change, and none while they are unknown. */
   voterSets(): readonly (readonly string[])[];
@@ -30,6 +30,7 @@ export interface QueueGroupPorts {
   /** Whether the broker allows numbered groups, or null if that is not known yet. */
   mayMove(): boolean | null;
   isListening(): boolean;
+  isServing(): boolean;
   /** Stores the number of the next group, and closes the subscriptions. Never rejects. */
   leave(nextGroup: number): Promise<void>;
   join(group: number): void;
@@ -49,6 +50,8 @@ class Peer {
   hasBeenAskedBack = false;
   /** True if the peer's last reply came through another nats-server than this node's. */
   isOnOtherBroker = false;
+  /** The group in which the peer was listening according to its last reply, if any. */
+  listenedIn: number | null = null;
 
   constructor(readonly name: string) {}
 
@@ -78,6 +81,9 @@ class Peer {
  * that it sees. Silence is measured by replies, because a peer may be able to send but not to receive.
  * It is counted in ticks, so a node that was itself stalled blames nobody. A peer whose connection
  * has closed is in no group, and causes no move.
+ *
+ * One node is enough to move if its link to a silent peer is cut, because its broker still sends
+ * requests over that link. The peer's subscriptions in the next group do not get across.
  */
 export class QueueGroupAgreement {
   private readonly peers = new Map<string, Peer>();
@@ -124,6 +130,7 @@ export class QueueGroupAgreement {
       if (peer.goneAt === null) peer.ticksSinceReply += 1;
       peer.hasBeenAskedBack = false;
     }
+    this.ports.links.tick(members);
     this.announced = '';
     this.update();
   }
@@ -134,6 +141,7 @@ export class QueueGroupAgreement {
     const now = this.ports.clock.monotonic();
     peer.status = newerOf(peer.status, status);
     peer.goneAt = null;
+    if (status.reached?.includes(this.ports.self)) this.ports.links.noteRequest(from, status);
     const mayGrant = grantsLease(status, this.ports.self, this.group) && peer.grantedUntil <= now;
     if ((peer.isSilent || mayGrant) && !peer.hasBeenAskedBack) {
       peer.hasBeenAskedBack = true;
@@ -181,6 +189,8 @@ export class QueueGroupAgreement {
       silent,
       stranded: silent.filter(wasListening),
       brokerId: ports.brokerId(),
+      reached: ports.links.reached,
+      isServing: this.hasJoined && ports.isServing(),
     };
   }
 
@@ -207,8 +217,10 @@ export class QueueGroupAgreement {
     this.ports.ask(peer.name, status, (reply) => {
       if (reply === 'gone') {
         Object.assign(peer, { status: null, ticksSinceReply: 0, goneAt: askedAt });
+        this.ports.links.noteGone(peer.name);
       } else if (reply !== null) {
         this.noteReply(peer, reply);
+        this.ports.links.noteReply(peer.name, reply, this.ports.clock.monotonic() - askedAt);
         if (status.group === this.group && grantsLease(reply, this.ports.self, this.group)) {
           peer.grantedUntil = Math.max(peer.grantedUntil, askedAt + status.leaseMs);
         }
@@ -225,6 +237,7 @@ export class QueueGroupAgreement {
     for (const one of wasCutOff ? this.peers.values() : [peer]) one.ticksSinceReply = 0;
     peer.goneAt = null;
     peer.status = newerOf(peer.status, reply);
+    peer.listenedIn = reply.isListening ? reply.group : null;
     peer.isOnOtherBroker = reply.brokerId !== undefined && reply.brokerId !== this.ports.brokerId();
   }
 
@@ -242,7 +255,12 @@ export class QueueGroupAgreement {
     const statuses = [...reports.values()];
     const isSilentToMajority = (peer: string): boolean =>
       this.isMajority((name) => reports.get(name)?.silent.includes(peer) === true);
-    const mustMove = statuses.flatMap(({ stranded }) => stranded).some(isSilentToMajority);
+    // Only replies count here. Requests may still arrive from the peer, and would repeat the move.
+    const isStranded = ({ isSilent, listenedIn }: Peer): boolean =>
+      isSilent && listenedIn === group;
+    const mustMove =
+      statuses.flatMap(({ stranded }) => stranded).some(isSilentToMajority) ||
+      ports.links.cutPeers.some((name) => isStranded(this.peerOf(name)));
     if (!mustMove || !statuses.every(({ mayMove }) => mayMove)) return null;
     return group + (isNumbered(group) ? 2 : 1);
   }
@@ -306,7 +324,7 @@ export class QueueGroupAgreement {
    * all of them agree, because nobody else can receive a request.
    *
    * A broker does not tell its clients about leaf nodes, so only a peer's reply can show that it is
-   * not the only one. A node that starts while the link of a leaf node is down has had no such reply.
+   * not the only one. A node that connects to a leaf node whose link is down has had no such reply.
    * This lease therefore does not cover the subjects that need a majority.
    */
   private endOfLeaseWithoutMajority(): number {

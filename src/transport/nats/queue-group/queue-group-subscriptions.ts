@@ -87,6 +87,7 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
   /** The last group that the node left while it still had its lease. */
   private leftWithLease: number | null = null;
   private hasServed = false;
+  private sharedSubjects = 0;
   private lateReads = 0;
   private waiting: Waiting<Message>[] = [];
   private waitingBytes = 0;
@@ -106,6 +107,11 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
     return this.hasServed && this.entries.size > 0;
   }
 
+  /** True if the node has subjects that all nodes share. */
+  get isServing(): boolean {
+    return this.sharedSubjects > 0;
+  }
+
   get hasJoined(): boolean {
     return this.joined !== null;
   }
@@ -120,6 +126,7 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
     const entry = { receiver, subscription: null };
     const wasListening = this.isListening;
     this.hasServed ||= !receiver.isOfLeader;
+    if (!receiver.isOfLeader) this.sharedSubjects += 1;
     this.entries.set(subject, entry);
     if (this.joined !== null) this.open(subject, entry, this.joined);
     if (this.isListening !== wasListening) this.onListeningChange();
@@ -129,6 +136,7 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
     const entry = this.entries.get(subject);
     if (entry === undefined) return;
     this.entries.delete(subject);
+    if (!entry.receiver.isOfLeader) this.sharedSubjects -= 1;
     await this.close(entry);
     if (this.entries.size === 0) this.onListeningChange();
   }
