@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
+import { nodeReportSchema } from '@metad/contract/node-report';
 import { readQueueGroup, writeQueueGroup } from '../../src/node/queue-group/group-file.js';
 import { decodeGroupFrame, encodeGroupFrame } from '../../src/node/queue-group/group-frame.js';
 import { queueNameOf } from '../../src/transport/nats/queue-group/group-status.js';
@@ -31,6 +32,19 @@ it('keeps the frame, the file and the names of queue groups at feature level 6',
   expect(current).toEqual(await readGoldenJson('queue-groups', 6, () => current));
   expect(decodeGroupFrame(Buffer.from(current.frame, 'hex'))).toEqual(status);
   expect(readQueueGroup(directory)).toBe(3);
+});
+
+it('keeps the fields about links, which release 0.6 ignores', async () => {
+  const withLinks = { ...status, brokerId: 'NABC', reached: ['n4'], isServing: true };
+  const current = {
+    frame: Buffer.from(encodeGroupFrame(withLinks)).toString('hex'),
+    facts: { links: [{ peer: 'n2', isCut: true, roundTripMs: null }], leaderZones: ['a'] },
+  };
+  expect(current).toEqual(await readGoldenJson('queue-groups', 7, () => current));
+  expect(decodeGroupFrame(Buffer.from(current.frame, 'hex'))).toEqual(withLinks);
+  const facts = nodeReportSchema.shape.facts.pick({ links: true, leaderZones: true });
+  expect(facts.parse(current.facts)).toEqual(current.facts);
+  expect(facts.parse({})).toEqual({ links: [], leaderZones: null });
 });
 
 it('ignores the further fields of a later release, a malformed frame and a damaged file', () => {

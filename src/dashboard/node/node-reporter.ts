@@ -15,6 +15,7 @@ import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
 import type { Configuration } from '../../config/configuration.js';
 import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
+import { LinkMonitor } from '../../transport/nats/queue-group/link-monitor.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { RecentRejections } from '../../command/recent-rejections.js';
@@ -68,6 +69,7 @@ export class NodeReporter {
     @Inject(CLOCK) private readonly clock: Clock,
     private readonly transactionDriver: TransactionDriver,
     private readonly waitMonitor: WaitMonitor,
+    private readonly links: LinkMonitor,
   ) {}
 
   report(ageMsMax: number): NodeReport {
@@ -89,6 +91,7 @@ export class NodeReporter {
         usage: this.diskUsage.usage(),
         retention: this.retention.summary(),
         withdrawal: this.projections?.link.reason,
+        links: this.links.reports(),
         waits: this.waitMonitor.reports(),
       },
       ...this.replicas(),

@@ -32,6 +32,8 @@ const figures: NodeReport['facts'] = {
   waits: [],
   slowness: null,
   withdrawal: null,
+  links: [],
+  leaderZones: null,
 };
 
 /** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */

@@ -75,6 +75,12 @@ const figures = z.object({
     .default(null),
   /** Why the node has withdrawn from its database, or null. Older releases send none. */
   withdrawal: z.string().nullable().default(null),
+  /** The links to the other members. `roundTripMs` is null without a reply. Older releases send none. */
+  links: z
+    .array(z.object({ peer: name, isCut: z.boolean(), roundTripMs: count.nullable() }))
+    .default([]),
+  /** The value of `METAD_LEADER_ZONES`, or null if it is not set. */
+  leaderZones: names.nullable().default(null),
   /** The retention policy and the time of the latest horizon. Older releases send none. */
   retention: z
     .object({ keepMs: count.nullable(), maxEntries: count.nullable(), horizonAt: count.nullable() })

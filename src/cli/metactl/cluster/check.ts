@@ -12,6 +12,7 @@ import { CheckFailedError } from '../../errors.js';
 import { integerFlag, timeSpanFlag } from '../flags.js';
 import { formatDuration } from '../output/progress-bar.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { findCutLinks, findDistantLeaders } from './link-problems.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
 import {
   fetchTableReports,
@@ -126,12 +127,14 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
   ]);
   const faults = [
     ...findHealthProblems(overview),
+    ...findCutLinks(overview.reports),
     ...findTransactionProblems(buildOpenTransactionViews(overview.reports, overview.partitions)),
     ...findProjectionFailures(tables),
     ...findJobProblems(jobs, nodes),
   ];
   printCheckResult(session, 'health', faults, [
     ...findHealthWarnings(overview.reports),
+    ...findDistantLeaders(overview.reports, overview.partitions),
     ...findViewWaits(tables),
   ]);
 });
