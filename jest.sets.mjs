@@ -147,6 +147,7 @@ export const OUTSIDE_GATE = [
   'test/system/placed-watches.spec.ts',
   'test/system/projection-behind-its-back.spec.ts',
   'test/system/projection-changing-kinds.spec.ts',
+  'test/system/projection-distant-node.spec.ts',
   'test/system/projection-kills.spec.ts',
   'test/system/reference-races.spec.ts',
   'test/system/replica-moves.spec.ts',

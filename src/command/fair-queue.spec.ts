@@ -6,11 +6,15 @@ function fairQueue(fairWindow = 4) {
   const clock = new ManualClock();
   const remembered = new Set();
   const machine = { outcomeOf: (_, commandId) => (remembered.has(commandId) ? {} : null) };
-  const queue = new FairQueue({ fairWindow }, clock, { has: () => true, user: () => machine } as never);
+  const queue = new FairQueue({ fairWindow }, clock, {
+    has: () => true,
+    user: () => machine,
+  } as never);
   const started = new Map<string, number[]>();
   const running = new Map<string, QueueTicket[]>();
   const errors = [];
-  const listOf = (lists, namespace) => lists.get(namespace) ?? lists.set(namespace, []).get(namespace);
+  const listOf = (lists, namespace) =>
+    lists.get(namespace) ?? lists.set(namespace, []).get(namespace);
   let sent = 0;
   const sendOne = (namespace: string, id: number, { parts, mayPass } = {} as never) => {
     const routed = { namespace, partition: 1, request: { commandId: `${id}` }, checked: { parts } };
@@ -20,7 +24,8 @@ function fairQueue(fairWindow = 4) {
       listOf(running, namespace).push(ticket);
     };
     if (ticket.turn === null) start();
-    else ticket.turn.then(start, (error) => errors.push({ id, code: error.code, ...error.details }));
+    else
+      ticket.turn.then(start, (error) => errors.push({ id, code: error.code, ...error.details }));
   };
   const end = async (namespace: string, count: number) => {
     for (const ticket of listOf(running, namespace).splice(0, count)) queue.leave(ticket);

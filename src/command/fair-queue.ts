@@ -146,7 +146,10 @@ export class FairQueue {
     ticket.period = this.progressLimit.add(ticket.entries);
   }
 
-  private wait(ticket: QueueTicket, { namespace, partition, request }: RoutedCommand): Promise<void> {
+  private wait(
+    ticket: QueueTicket,
+    { namespace, partition, request }: RoutedCommand,
+  ): Promise<void> {
     const { commands } = ticket;
     const { waiting, begunIds } = commands;
     const commandId = request.dryRun === true ? null : request.commandId;
@@ -219,7 +222,11 @@ export class FairQueue {
     // Commands that are stuck in one partition must not block their namespace in all others, so each
     // review lets some commands start beyond the window.
     for (const { waiting } of active.values()) {
-      for (let left = Math.min(windowMin, waiting.size); left > 0 && progressLimit.hasRoom; left -= 1)
+      for (
+        let left = Math.min(windowMin, waiting.size);
+        left > 0 && progressLimit.hasRoom;
+        left -= 1
+      )
         waiting.startNext();
     }
     if (active.size > 0) this.clock.after(reviewMs, this.review);

@@ -59,7 +59,10 @@ function node({ learn, propose = () => applied, forward, quota }: NodeOptions = 
     error: (fields: unknown) => void logged.push(fields),
   });
   rejections.onRejected((rejection) => rejected.push(rejection));
-  const limits = new NamespaceLimiters({ of: () => ({ ...DEFAULT_NAMESPACE_QUOTA, ...quota }) }, clock);
+  const limits = new NamespaceLimiters(
+    { of: () => ({ ...DEFAULT_NAMESPACE_QUOTA, ...quota }) },
+    clock,
+  );
   const open = jest.spyOn(limits, 'open');
   const leaderWaitQueue = new LeaderWaitQueue(clock);
   const handler = new SubmitCommandHandler(
@@ -324,7 +327,10 @@ describe('the in-flight slot of a command', () => {
   });
 
   it('is not released by a command that was denied one', async () => {
-    const { send, slots } = node({ quota: { commands: 2 }, propose: () => new Promise(() => undefined) });
+    const { send, slots } = node({
+      quota: { commands: 2 },
+      propose: () => new Promise(() => undefined),
+    });
     void send();
     void send();
     expect(await send()).toMatchObject({ code: 'OVERLOADED' });

@@ -31,7 +31,12 @@ export class NamespaceLimiters {
    * Creates a concurrency limiter. The quota field `quota` limits each namespace, and `max` limits
    * all of them together. No namespace gets more than `shareMax`, whatever its quota.
    */
-  open(name: string, quota: keyof NamespaceQuota, max: number, shareMax = Infinity): ConcurrencyLimiter {
+  open(
+    name: string,
+    quota: keyof NamespaceQuota,
+    max: number,
+    shareMax = Infinity,
+  ): ConcurrencyLimiter {
     const of = (namespace: string): number => Math.min(shareMax, this.quotas.of(namespace)[quota]);
     const limiter = new ConcurrencyLimiter({ name, quota, of, max }, this.clock);
     this.opened.push(limiter);

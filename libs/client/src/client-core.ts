@@ -67,7 +67,12 @@ export class ClientCore {
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
     this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
-    this.renewalRequester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
+    this.renewalRequester = new NatsRequester(
+      connection,
+      this.clock,
+      this.newInboxToken(),
+      options,
+    );
     this.backoff = copyOptions(options.backoff ?? backoffDefault);
     this.kinds = copyData([
       ...BUILT_IN_DECLARATIONS,

@@ -524,7 +524,9 @@ describe('a client that is being refused', () => {
   });
 
   it('does not hold back calls because a key is locked', async () => {
-    const { client, sent } = await refusedClient(refusal('OVERLOADED', { limit: 'transactionWait' }));
+    const { client, sent } = await refusedClient(
+      refusal('OVERLOADED', { limit: 'transactionWait' }),
+    );
     many(client, 200).forEach(failure);
     await clock.advance(0);
     expect(sent()).toBe(200);

@@ -9,7 +9,12 @@ import {
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
-import { noReplyError, PART_OF_RENEWAL, toDryRunError, type SerializedRequest } from './call/call.js';
+import {
+  noReplyError,
+  PART_OF_RENEWAL,
+  toDryRunError,
+  type SerializedRequest,
+} from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';

@@ -100,7 +100,8 @@ export class SendWindows {
 
   open(subject: string): void {
     if (this.bySubject.has(subject)) return;
-    for (const [other, window] of this.bySubject) if (window.isExpired) this.bySubject.delete(other);
+    for (const [other, window] of this.bySubject)
+      if (window.isExpired) this.bySubject.delete(other);
     this.bySubject.set(subject, new SendWindow(this.clock, this.clock.monotonic()));
   }
 }
