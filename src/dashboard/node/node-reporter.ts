@@ -92,6 +92,7 @@ export class NodeReporter {
         retention: this.retention.summary(),
         withdrawal: this.projections?.link.reason,
         links: this.links.reports(),
+        leaderZones: this.configuration.leaderZones,
         waits: this.waitMonitor.reports(),
       },
       ...this.replicas(),
