@@ -496,10 +496,10 @@ describe('a client that is being refused', () => {
 
   it('sends only a window of that command, and other calls as before', async () => {
     const { client, sent } = await refusedClient();
-    many(client, 200).forEach(failure);
+    void Promise.allSettled(many(client, 200));
     await clock.advance(0);
     expect([sent(), client.statistics().pending]).toEqual([64, 200]);
-    many(client.in('other'), 100).forEach(failure);
+    void Promise.allSettled(many(client.in('other'), 100));
     void failure(client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' }));
     await clock.advance(0);
     expect(sent()).toBe(165);
@@ -518,7 +518,7 @@ describe('a client that is being refused', () => {
   it('sends freely again ten seconds after the last refusal', async () => {
     const { client, sent } = await refusedClient();
     await clock.advance(10_000);
-    many(client, 200).forEach(failure);
+    void Promise.allSettled(many(client, 200));
     await clock.advance(0);
     expect(sent()).toBe(200);
   });
@@ -527,14 +527,14 @@ describe('a client that is being refused', () => {
     const { client, sent } = await refusedClient(
       refusal('OVERLOADED', { limit: 'transactionWait' }),
     );
-    many(client, 200).forEach(failure);
+    void Promise.allSettled(many(client, 200));
     await clock.advance(0);
     expect(sent()).toBe(200);
   });
 
   it('fails a call that was never sent with an error that says so', async () => {
     const { client, sent } = await refusedClient();
-    many(client, 64).forEach(failure);
+    void Promise.allSettled(many(client, 64));
     const stop = new AbortController();
     const [late, aborted] = [{ timeoutMs: 500 }, { signal: stop.signal }].map((options) =>
       failure(many(client, 1, options)[0]),
@@ -548,7 +548,7 @@ describe('a client that is being refused', () => {
 
   it('sends a renewal although its limit on calls is reached', async () => {
     const { client, sent } = await refusedClient(backlog, { pendingMax: 10 });
-    many(client, 20).forEach(failure);
+    void Promise.allSettled(many(client, 20));
     await clock.advance(0);
     expect(sent()).toBe(10);
     void failure(client.command('RenewInstances', { service: 'api', instanceIds: ['a'] }));
