@@ -120,14 +120,14 @@ async function runOverlapping() {
   const call = async (caller: number) => {
     for (; load.isOn; load.done += 1) await writeNotes(1 + (caller % 2), 3, `c${caller}`);
   };
-  for (let caller = 0; caller < 24; caller += 1) world.spawn(call(caller));
+  for (let caller = 0; caller < 48; caller += 1) world.spawn(call(caller));
   const progress = () => [load.done, ...tables.database.rows.map(({ index }) => index)];
   await world.advance(1_000);
   const before = progress();
   await world.advance(2_000);
   const [done, ...indexes] = progress().map((value, at) => value - before[at]!);
   check(tables.database.states.every(isWhole), 'the tables were not always whole', null);
-  check(done! > 200, 'the transactions were starved', done);
+  check(done! > 400, 'the transactions were starved', done);
   check(Math.min(...indexes) > 0, 'the tables stand still', indexes);
   load.isOn = false;
   await world.advance(1_000);
