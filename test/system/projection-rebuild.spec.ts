@@ -24,6 +24,7 @@ import {
 } from '@metad/projection';
 import { systemClock } from '@metad/client';
 import { Client } from 'pg';
+import { loadProjectionCursors } from '../../libs/projection/src/checkpoint/checkpoint-store.js';
 import { LocalEntrySource } from '../../src/events/local-entry-source.js';
 import { AppliedLog, appendWorkload, partitionsUpTo } from '../fixtures/projection/applied-log.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
@@ -455,6 +456,19 @@ describe('a rebuild', () => {
       await query(`SELECT to_regclass('resource_v1') IS NULL AS one,
       to_regclass('resource_v2') IS NULL AS two`),
     ).toEqual([{ one: false, two: true }]);
+  });
+
+  it('leaves no checkpoints if another node loads them while its tables are dropped', async () => {
+    const run = await begin('resource', { source: 'log' });
+    await run.build();
+    let loading: Promise<unknown> = Promise.resolve();
+    await model.database.transaction(async (session) => {
+      await dropProjectionVersion(session, 'resource', 2);
+      loading = loadProjectionCursors(model.database, [run.version], log.partitions, incarnation);
+      await Promise.race([loading, pause(500)]);
+    });
+    await loading;
+    expect(await query('SELECT FROM projection_checkpoint WHERE version = 2')).toEqual([]);
   });
 });
 

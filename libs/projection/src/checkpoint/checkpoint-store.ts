@@ -229,12 +229,15 @@ export async function loadProjectionCursors(
 ): Promise<ReadonlyMap<ProjectionVersion, ReadonlySet<string>>> {
   const keys = versionKeyValues(versions);
   const wanted = partitions.length > 0;
-  // Every node inserts in the same order, so that two nodes cannot deadlock.
+  // Every node inserts in the same order, so that two nodes cannot deadlock. ON CONFLICT alone
+  // would wait for a node that is dropping the version, and then create its checkpoints again.
   if (wanted)
     await session.run({
       text: `INSERT INTO projection_checkpoint (projection, version, partition, incarnation, digest)
       SELECT projection, version, p, $4, $5
       FROM projection_version ${JOIN_VERSION_KEYS} CROSS JOIN unnest($3::integer[]) p
+      WHERE (projection, version, p) NOT IN
+        (SELECT projection, version, partition FROM projection_checkpoint)
       ORDER BY projection, version, p ON CONFLICT DO NOTHING`,
       values: [...keys, partitions, incarnation, new RowDigest().toString()],
     });
