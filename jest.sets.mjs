@@ -159,12 +159,25 @@ export const OUTSIDE_GATE = [
   'test/contract/storage-crash-matrix.spec.ts',
   'test/contract/stored-bit-flips.spec.ts',
   'test/contract/trimming.spec.ts',
+  'test/integration/hostile-input.spec.ts',
+  'test/system/applied-kinds.spec.ts',
   'test/system/broker-outage-at-startup.spec.ts',
   'test/system/broker-recovery.spec.ts',
+  'test/system/cli-lock-and-routers.spec.ts',
+  'test/system/cli-verbs.spec.ts',
+  'test/system/client-reconcilers.spec.ts',
+  'test/system/computed-field-tables.spec.ts',
   'test/system/erasure-tables.spec.ts',
   'test/system/full-memory.spec.ts',
   'test/system/history-copies.spec.ts',
+  'test/system/large-declarations.spec.ts',
+  'test/system/lost-disk.spec.ts',
+  'test/system/managed-fields.spec.ts',
+  'test/system/member-away.spec.ts',
   'test/system/operations-guides.spec.ts',
+  'test/system/outages.spec.ts',
+  'test/system/placed-tables.spec.ts',
+  'test/system/projection-any-kind.spec.ts',
   'test/system/projection-database-settings.spec.ts',
   'test/system/projection-database.spec.ts',
   'test/system/projection-faults.spec.ts',
@@ -172,10 +185,14 @@ export const OUTSIDE_GATE = [
   'test/system/projection-jobs.spec.ts',
   'test/system/projection-own-tables.spec.ts',
   'test/system/projection-rebuild-replays.spec.ts',
+  'test/system/projection-register.spec.ts',
   'test/system/projection-roll-out.spec.ts',
   'test/system/projection-silent-database.spec.ts',
   'test/system/projection-trim.spec.ts',
+  'test/system/recover.spec.ts',
   'test/system/replay-thread.spec.ts',
+  'test/system/retention.spec.ts',
+  'test/system/rich-kinds.spec.ts',
   'test/system/semi-space.spec.ts',
   'test/system/trim-and-erase-operations.spec.ts',
 ];
@@ -184,7 +201,7 @@ export const OUTSIDE_GATE = [
  * The limits for the sum of the times in `test/run/durations.json` of the gate's suites, by set. They
  * keep `npm test` under three minutes and `.ci/run` under 25 minutes on two cores.
  */
-export const GATE_SECONDS_MAX = { quick: 700, system: 5_000 };
+export const GATE_SECONDS_MAX = { quick: 700, system: 3_400 };
 
 /** The folders in which Jest looks for suites. */
 export const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
