@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { keyFieldsOf, partitionKeyOf } from '../index.js';
 import type { CommandDefinition, KindDefinition } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
+import { createFastObjectValidator } from './plain-data.js';
 
 /**
  * Name of the batch step that tests a precondition on a record and writes nothing. The name is in
@@ -44,14 +45,17 @@ export function findGetStep(
 const checkStepOf = memoizeByObject((kind: KindDefinition): RegisteredCommand => {
   const { declaration } = kind;
   const idForm = declaration.key.map((name) => `<${name}>`).join('/');
-  const idSchema = z
-    .string()
-    .max(DEFAULT_API_LIMITS.keyBytesMax)
-    .refine((id) => keyFieldsOf(declaration, id) !== null, `must have the form ${idForm}`);
+  const { keyBytesMax } = DEFAULT_API_LIMITS;
+  const hasForm = (id: string): boolean => keyFieldsOf(declaration, id) !== null;
+  const idSchema = z.string().max(keyBytesMax).refine(hasForm, `must have the form ${idForm}`);
   const definition: CommandDefinition<CheckStepData> = {
     name: CHECK_STEP_NAME,
     kind: kind.kind,
     grows: false,
+    plain: createFastObjectValidator({
+      kind: (name) => name === kind.kind,
+      id: (id) => typeof id === 'string' && id.length <= keyBytesMax && hasForm(id),
+    }),
     schema: z.strictObject({ kind: z.literal(kind.kind), id: idSchema }),
     routing: (namespace, { id }) => {
       const key = partitionKeyOf(declaration, namespace, keyFieldsOf(declaration, id) ?? {});

@@ -17,6 +17,7 @@ import {
   fastTextValidator,
   createFastIntegerValidator,
   type FastValidator,
+  orNull,
 } from './plain-data.js';
 import { fieldSchema, validationRulesForField } from './field-rules.js';
 import {
@@ -42,7 +43,9 @@ const ttl: FieldValidator = {
   schema: () => ttlMsSchema,
   plain: createFastIntegerValidator(MIN_TTL_MS, MAX_TTL_MS),
 };
-const mayEnd = { ttlMs: { ...ttl, schema: () => ttlMsSchema.nullable(), isOptional: true } };
+const mayEnd = {
+  ttlMs: { schema: () => ttlMsSchema.nullable(), plain: orNull(ttl.plain), isOptional: true },
+};
 const notPatchable: FieldValidator = {
   schema: () => z.never('is managed by metad and cannot be patched'),
   plain: () => false,
@@ -60,7 +63,7 @@ const droppedField: FieldValidator = {
 /** A patch replaces or removes the whole error, so that parts of two errors are never merged. */
 const patchedError: FieldValidator = {
   schema: () => fieldSchema(ERROR_FIELDS.lastError, 'schema').nullable(),
-  plain: () => false,
+  plain: (value) => value === null,
   isOptional: true,
 };
 
@@ -97,7 +100,7 @@ function takenBy(
         if (isManaged && verb !== 'put' && !isObservedGeneration(kind, field)) {
           return [field, notPatchable] as const;
         }
-        const { plain } = validationRulesForField(declared);
+        const { plain: plainPut, plainPatch = plainPut } = validationRulesForField(declared);
         const isComputed = declared.from !== undefined && whole === 'schema';
         const may = isManaged || isComputed || isOptionalField(declared);
         const schema = (): z.ZodType => {
@@ -105,6 +108,7 @@ function takenBy(
           const patch = fieldSchema(declared, 'patch');
           return may ? patch.nullable() : patch;
         };
+        const plain = verb === 'put' ? plainPut : may ? orNull(plainPatch) : plainPatch;
         // A put that omits the status of a reconciled record keeps the stored one.
         const isKept = kind.reconciled === true && field === 'status' && whole === 'schema';
         return [field, { schema, plain, isOptional: may || isKept || verb === 'patch' }] as const;

@@ -5,7 +5,7 @@ import type { KindDeclaration } from '../index.js';
 import { buildStandardCommands, commandValidators } from './commands.js';
 import { StandardCommandDecider } from './declared/standard-command.decider.js';
 import { SET_RECORD_COMMAND_NAME, type SetRecordCommandData } from './declared/set-record.js';
-import { buildPreconditionSchema } from './expectation.js';
+import { buildPreconditionSchema, buildPlainPreconditions } from './expectation.js';
 import type {
   CommandDefinition,
   KindDefinition,
@@ -56,6 +56,7 @@ export function buildKindDefinition<
     commands,
     form,
     expectation,
+    plainExpectation: memoizeFactory(() => buildPlainPreconditions(declaration)),
     decide(state, command, context) {
       if (command.name === SET_RECORD_COMMAND_NAME) {
         const setting = command as RecordCommand<string, SetRecordCommandData>;

@@ -10,8 +10,15 @@ import type { JsonRecordData } from '@metad/eventsourcing';
 import { z } from 'zod';
 import { comparableSchema } from './comparison-schema.js';
 import { nonEmptyTextSchema, ttlMsSchema } from './fields.js';
-import { fieldSchema } from './field-rules.js';
+import { fieldSchema, validationRulesForField } from './field-rules.js';
 import { normalizeFieldValue } from './field-values.js';
+import {
+  createFastIntegerValidator,
+  createFastObjectValidator,
+  fastTextValidator,
+  orNull,
+  type FastValidator,
+} from './plain-data.js';
 
 const wholeFrom1 = 'must be a positive integer';
 const version = z.int(wholeFrom1).min(1, wholeFrom1);
@@ -78,6 +85,43 @@ export function buildPreconditionSchema(
       message: 'cannot be combined with other conditions',
     });
   });
+}
+
+const SCALAR_TYPES = ['id', 'text', 'enum', 'boolean', 'integer', 'number'];
+const plainVersion = createFastIntegerValidator(1, Number.MAX_SAFE_INTEGER);
+const plainBounds = createFastObjectValidator(
+  {},
+  Object.fromEntries(['gt', 'gte', 'lt', 'lte'].map((name) => [name, Number.isSafeInteger])),
+);
+const hasOneKey = (value: unknown): boolean => Object.keys(value as object).length === 1;
+
+function plainExpected(field: FieldDeclaration): FastValidator {
+  if (!SCALAR_TYPES.includes(field.type)) return () => false;
+  const { plain } = validationRulesForField(field);
+  if (!(field.type in BOUNDS)) return plain;
+  return (value) => (plainBounds(value) ? hasOneKey(value) : plain(value));
+}
+
+/** Builds the fast check that precedes the schema of `buildPreconditionSchema`. */
+export function buildPlainPreconditions(kind: KindDeclaration): FastValidator {
+  const isTrueValue: FastValidator = (value) => value === true;
+  const keyFields = kind.key.map((name) => [name, keyFieldDeclaration(kind, name)] as const);
+  const fields = [...keyFields, ...fieldPaths(kind)];
+  const plain = createFastObjectValidator(
+    {},
+    {
+      version: plainVersion,
+      absent: isTrueValue,
+      exists: isTrueValue,
+      ...(kind.owner === true && { owner: orNull(fastTextValidator), fence: orNull(plainVersion) }),
+      ...Object.fromEntries(fields.map(([name, field]) => [name, orNull(plainExpected(field))])),
+    },
+  );
+  return (expect) => {
+    if (!plain(expect)) return false;
+    const { length } = Object.keys(expect as object);
+    return length === 1 || (length > 1 && !('absent' in (expect as object)));
+  };
 }
 
 /** Converts the values in preconditions to the form in which a record stores them. */

@@ -56,6 +56,8 @@ interface FieldRules {
   readonly schemas: () => FieldSchemas;
   /** Cheap check that accepts common valid values, so that they need no Zod validation. */
   readonly plain: FastValidator;
+  /** The same for a value in a partial update. Defaults to `plain`. */
+  readonly plainPatch?: FastValidator;
 }
 
 /**
@@ -148,11 +150,11 @@ function traversedRules(field: FieldDeclaration): FieldRules {
           : scalarParam,
     };
   });
-  return {
-    schemas,
-    plain: (value) =>
-      new ValueValidator(simpleValidators, 1).validate(field, value, 'stored').length === 0,
-  };
+  const plainFor =
+    (use: ValueUse): FastValidator =>
+    (value) =>
+      new ValueValidator(simpleValidators, 1).validate(field, value, use).length === 0;
+  return { schemas, plain: plainFor('stored'), plainPatch: plainFor('patch') };
 }
 
 /** Builds the validators for a field type that has no options, such as `text`. */

@@ -96,6 +96,8 @@ export interface KindDefinition extends Decider {
    * make V8 store the kind as a hash table, which slows down every read of its properties.
    */
   readonly expectation: () => z.ZodType;
+  /** Returns the fast check that precedes that schema. */
+  readonly plainExpectation?: () => FastValidator;
   /**
    * Returns the data of the record that a claim creates if the record does not exist. Only the
    * `_lock` kind creates records that way.

@@ -30,7 +30,7 @@ const commands: readonly CommandDefinition<JsonRecordData>[] = [
     name: '_AcquireLock',
     grows: true,
     isRenewal: expectsFence,
-    plain: (data) => claim.plain(data) && (data as JsonRecordData)['ttlMs'] !== undefined,
+    plain: (data) => claim.plain(data) && Number.isInteger((data as JsonRecordData)['ttlMs']),
     get schema() {
       return acquireSchema();
     },

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { findCheckStep } from './check-step.js';
 import { buildKindDefinition, BUILT_IN_KINDS, parseKindDeclaration } from './index.js';
 
 /** A kind with a field of every type that an application can declare. */
@@ -107,6 +108,75 @@ describe('data that passes the fast check also passes the schema', () => {
       { numRuns: 3_000 },
     );
     expect(passed).toBeGreaterThan(100);
+  });
+});
+
+describe('a request with preconditions or nulls', () => {
+  const kind = buildKindDefinition(
+    parseKindDeclaration(
+      {
+        kind: 'machine',
+        about: 'With optional and nested fields',
+        key: ['rack', 'name'],
+        owner: true,
+        fields: {
+          free: { type: 'integer', min: 0, max: 8 },
+          load: { type: 'number', optional: true },
+          host: { type: 'text', pattern: '^[a-z]+$', optional: true },
+          state: { type: 'enum', values: ['a', 'b'] },
+          status: {
+            type: 'object',
+            fields: { phase: { type: 'id' }, note: { type: 'text', optional: true } },
+          },
+        },
+      },
+      [],
+    ),
+  );
+  const patch = kind.commands.find(({ name }) => name === 'PatchMachine');
+  const check = findCheckStep({ kind: () => kind }, { kind: 'machine' }).definition;
+  const scalar = fc.constantFrom(null, true, false, 0, 1, 9, -1, 1.5, '', 'a', 'A', 'a/b');
+  const value = fc.oneof(
+    { arbitrary: scalar, weight: 3 },
+    fc.dictionary(fc.constantFrom('gte', 'lt', 'eq', 'phase', 'note'), scalar, { maxKeys: 2 }),
+  );
+  const fields = ['free', 'load', 'host', 'state', 'status', 'name', 'other'];
+  const some = (...names) => fc.dictionary(fc.constantFrom(...names), value, { maxKeys: 2 });
+
+  it.each([
+    [
+      'expect',
+      kind.plainExpectation(),
+      kind.expectation(),
+      some(...fields, 'status.phase', 'version', 'absent', 'exists', 'owner', 'fence', 'ttlMs'),
+    ],
+    [
+      'a patch',
+      patch.plain,
+      patch.schema,
+      some(...fields).map((one) => ({ rack: 'r', name: 'n', ...one })),
+    ],
+    [
+      'a check step',
+      check.plain,
+      check.schema,
+      fc.record({ kind: fc.constantFrom('machine', 'a'), id: value }),
+    ],
+  ])('has a fast check of %s that accepts nothing invalid', (_, plain, schema, requests) => {
+    const accepted = fc.sample(requests, 10_000).filter((request) => plain(request));
+    expect(accepted.length).toBeGreaterThan(100);
+    expect(accepted.filter((request) => !schema.safeParse(request).success)).toEqual([]);
+  });
+
+  it('needs no schema in the common forms', () => {
+    const conditions = [
+      { absent: true },
+      { version: 3, state: 'a' },
+      { free: { gte: 2 }, load: null },
+    ];
+    expect(conditions.filter((one) => !kind.plainExpectation()(one))).toEqual([]);
+    expect(patch.plain({ rack: 'r', name: 'n', host: null, status: { note: null } })).toBe(true);
+    expect(check.plain({ kind: 'machine', id: 'r/n' })).toBe(true);
   });
 });
 

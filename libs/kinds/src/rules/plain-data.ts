@@ -81,3 +81,8 @@ export function createFastObjectValidator(
     return needed.every((name) => value[name] !== undefined);
   };
 }
+
+export const orNull =
+  (validator: FastValidator): FastValidator =>
+  (value) =>
+    value === null || validator(value);
