@@ -19,6 +19,7 @@ import {
 } from './admin-operation.js';
 import { ClusterRecords } from './cluster-records.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 
 const changeMs = 5_000;
 /**
@@ -53,6 +54,7 @@ export class QuotaOperations {
     private readonly membership: MembershipReconciler,
     private readonly leader: SystemLeaderRouter,
     private readonly records: ClusterRecords,
+    private readonly directory: PartitionDirectory,
   ) {}
 
   /**
@@ -66,7 +68,13 @@ export class QuotaOperations {
     const stores = await this.records.usage();
     const uses = [{ namespace: WILDCARD_NAMESPACE }, ...sumNamespaceUsage(stores, quotas.named())];
     const left = uses.splice(listedMax).length;
-    return { items: uses.map((use) => ({ ...use, quota: quotas.of(use.namespace) })), left };
+    const items = uses.map((use) => {
+      const { namespace } = use;
+      const gatheredIn =
+        namespace === WILDCARD_NAMESPACE ? null : this.directory.map().gatheredPartition(namespace);
+      return { ...use, quota: quotas.of(namespace), ...(gatheredIn !== null && { gatheredIn }) };
+    });
+    return { items, left };
   }
 
   @MutatingAdminOperation('quota.set', setBody)

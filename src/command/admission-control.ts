@@ -60,16 +60,44 @@ export class AdmissionControl {
     if (claims !== null && claims <= 0) return work;
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
     const quota = this.quotas.of(namespace);
-    checkNamespaceRecordQuota(records, namespace, checked, quota, grownBytes, claims ?? 0);
+    const added = claims ?? this.claimsNearQuota(routed, records, quota.records);
+    checkNamespaceRecordQuota(
+      records,
+      namespace,
+      checked,
+      quota,
+      grownBytes,
+      added,
+      routed.isGathered,
+    );
     return work;
+  }
+
+  /** Returns the claims that a command of a gathered namespace adds, or 0 if they certainly fit. */
+  private claimsNearQuota(
+    routed: RoutedCommand,
+    records: PartitionStateMachine['records'],
+    recordsMax: number,
+  ): number {
+    if (!routed.isGathered) return 0;
+    let addedMax = routed.checked.steps.length;
+    for (const { registered } of routed.checked.steps) {
+      const { declaration, claiming } = registered.kind;
+      addedMax += (declaration.uniqueInNamespace?.length ?? 0) + (claiming?.length ?? 0);
+    }
+    const isFar = records.shareOf(routed.namespace).records + addedMax <= recordsMax;
+    if (isFar || addedMax === routed.checked.steps.length) return 0;
+    return Math.max(0, this.predict(routed).addedClaims ?? 0);
   }
 
   /**
    * Computes what a command would do to the state that this node has applied. The commands in
    * flight are not considered, so the real result may differ.
    */
-  predict({ namespace, command, request, partition, part }: RoutedCommand): DryRunResult {
-    const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
+  predict(routed: RoutedCommand): DryRunResult {
+    const { namespace, command, request, partition, isGathered, part } = routed;
+    const { featureLevel } = this.directory.cluster();
+    const stamp = createLogEntryHeaderFields(this.clock, featureLevel, isGathered);
     const machine = requireLocalMachine(this.machines, partition);
     return part === undefined
       ? machine.dryRun(namespace, command, request, stamp)

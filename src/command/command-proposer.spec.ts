@@ -38,6 +38,7 @@ function leader() {
   const directory = {
     cluster: () => ({ incarnation: 'aa', featureLevel: 2 }),
     partitionOf: () => 1,
+    isGathered: () => false,
   };
   const machines = { has: () => true, user: () => log.machine };
   const memory = {

@@ -139,7 +139,7 @@ export class CommandProposer {
   }
 
   private append(
-    { namespace, command, partition }: RoutedCommand,
+    { namespace, command, partition, isGathered }: RoutedCommand,
     body: Uint8Array,
     provedBy: string | null,
     attachment?: object,
@@ -154,6 +154,7 @@ export class CommandProposer {
       time,
       monotonic,
       level,
+      isGathered,
       body,
       provedBy,
     });

@@ -6,7 +6,11 @@ import { CommandRouter } from './command-router.js';
 type Parts = ConstructorParameters<typeof CommandRouter>;
 
 const routerAt = (featureLevel: number, registry = BUILT_IN_KINDS): CommandRouter => {
-  const directory = { cluster: () => ({ featureLevel }), partitionOf: () => 3 };
+  const directory = {
+    cluster: () => ({ featureLevel }),
+    partitionOf: () => 3,
+    isGathered: () => false,
+  };
   const parts = [{ now: { registry } }, directory];
   return new CommandRouter(...(parts as unknown as Parts));
 };

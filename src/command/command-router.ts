@@ -31,6 +31,7 @@ export interface RoutedCommand {
   readonly command: string;
   readonly request: CommandRequest;
   readonly partition: PartitionId;
+  readonly isGathered: boolean;
   /**
    * The result of validating the command: its individual operations (several for a transaction,
    * otherwise one) and whether it can add records.
@@ -73,7 +74,7 @@ export class CommandRouter {
     this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
     this.checkPreconditionLevel(command, request, checked);
-    return { namespace, command, request, partition: asPartitionId(checked.partition), checked };
+    return this.toRouted(namespace, command, request, checked);
   }
 
   /**
@@ -93,8 +94,7 @@ export class CommandRouter {
       this.directory.cluster().featureLevel,
     );
     this.checkPreconditionLevel(SET_RECORD_COMMAND_NAME, request, checked);
-    const partition = asPartitionId(checked.partition);
-    return { namespace, command: SET_RECORD_COMMAND_NAME, request, partition, checked };
+    return this.toRouted(namespace, SET_RECORD_COMMAND_NAME, request, checked);
   }
 
   /** Validates a command again, because the kinds may have changed while it waited. */
@@ -116,7 +116,7 @@ export class CommandRouter {
     let owners: number[];
     if ('claims' in part) {
       checked = { partition, grows: part.claims.some(({ delta }) => delta > 0), steps: [] };
-      owners = part.claims.map((claim) => this.partitionOf(claimRouting(claim)));
+      owners = part.claims.map((claim) => this.partitionOf(claimRouting(claim), namespace));
     } else {
       try {
         ({ checked } = this.routeAdmitted(namespace, command, request));
@@ -131,7 +131,9 @@ export class CommandRouter {
         'does not own every key of this part of the transaction',
       );
     }
-    return { namespace, command, request, partition, checked, part };
+    if (this.directory.isGathered(namespace))
+      throw invalidFieldError('namespace', 'is gathered, so its transactions have no parts');
+    return { namespace, command, request, partition, isGathered: false, checked, part };
   }
 
   /**
@@ -146,8 +148,18 @@ export class CommandRouter {
   private routeSetRecordSteps(namespace: string, request: CommandRequest): RoutedCommand {
     this.requireLevel(LEVEL_OF.setRecordSteps, 'setting several records at once');
     const checked = validateSetRecordSteps(this.registry, namespace, request, this.partitionOf);
+    return this.toRouted(namespace, TRANSACTION_COMMAND_NAME, request, checked);
+  }
+
+  private toRouted(
+    namespace: string,
+    command: string,
+    request: CommandRequest,
+    checked: ValidatedCommand,
+  ): RoutedCommand {
     const partition = asPartitionId(checked.partition);
-    return { namespace, command: TRANSACTION_COMMAND_NAME, request, partition, checked };
+    const isGathered = this.directory.isGathered(namespace);
+    return { namespace, command, request, partition, isGathered, checked };
   }
 
   /** Routes a request that this node or a peer has admitted, which may thus be administrative. */
@@ -214,8 +226,8 @@ export class CommandRouter {
     throw new MetadError('RULE_VIOLATED', message, { rule: 'feature-level', featureLevel });
   }
 
-  private readonly partitionOf = ({ key, prefix }: PartitionRouting): number =>
-    this.directory.partitionOf(key, prefix);
+  private readonly partitionOf = ({ key, prefix }: PartitionRouting, namespace: string): number =>
+    this.directory.partitionOf(key, prefix, namespace);
 }
 
 /** Makes the validation error of a part name its steps by their positions in the whole transaction. */

@@ -56,6 +56,7 @@ async function commit() {
 
 const router = new CommandRouter(new KnownKinds(), {
   partitionOf: () => 1,
+  isGathered: () => false,
   cluster: () => ({ featureLevel }),
 });
 const releaseSlots = (submission) => (submission.slots = 0);

@@ -68,6 +68,7 @@ function node({ learn, propose = () => applied, forward, quota }: NodeOptions = 
   const handler = new SubmitCommandHandler(
     new CommandRouter(known, {
       partitionOf: () => 1,
+      isGathered: () => false,
       cluster: () => ({ featureLevel: 3 }),
     } as never),
     new KindsRefresher({ linearize }, known),

@@ -142,7 +142,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       await this.kinds.refreshOrRethrow(refusal);
       routed = this.router.route(namespace, command, envelope);
     }
-    if (partition !== null) this.router.mustBelongTo(partition, routed);
+    if (partition !== null) this.requireOwnPartition(partition, routed, submission);
     else if (!this.consensus.serves(routed.partition)) return this.forward(routed, submission);
 
     const turn =
@@ -165,6 +165,21 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     const { outcome, duplicate } = result;
     if (outcome.accepted) this.count(submission, replyOutcomeName(outcome, duplicate));
     return encodeReply(encoder.encode(result), routed);
+  }
+
+  /**
+   * Clients before release 0.7 hash the keys of a gathered namespace, and so call another partition's
+   * subject. This node saves them a retry if it leads the right one too, unless a later leader of the
+   * called partition may be telling the client that the command had no effect.
+   */
+  private requireOwnPartition(
+    called: PartitionId,
+    routed: RoutedCommand,
+    { request }: InFlightCommand,
+  ): void {
+    const isAccepted =
+      routed.isGathered && !request.mayHaveCopies && this.consensus.serves(routed.partition);
+    if (!isAccepted) this.router.mustBelongTo(called, routed);
   }
 
   /** Puts a command with expressions into the work queue, once. Returns null if it need not wait. */

@@ -3,6 +3,7 @@ import {
   DEFAULT_API_LIMITS,
   INVALID_NAME_MESSAGE,
   NAME_PATTERN,
+  parseGatheredNamespaces,
 } from '@metad/contract';
 import {
   asNodeName,
@@ -28,6 +29,7 @@ export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', '
 /** The maximum number of user partitions. Only a cluster of release 0.1 can have so many. */
 export const PARTITIONS_MAX = 16_384;
 export const NEW_CLUSTER_PARTITIONS_MAX = 4_096;
+export const DEFAULT_PARTITIONS = 8;
 
 const token = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const list = z.string().transform((text) => text.split(',').map((part) => part.trim()));
@@ -43,6 +45,13 @@ const brokers = 'must be a comma-separated list of NATS URLs, such as nats://127
 const secretFiles = Object.fromEntries(
   SECRET_FILE_VARIABLES.map((variable) => [variable, optional]),
 ) as Record<SecretFileVariable, typeof optional>;
+const gatheredNamespaces = z.string().superRefine((text, context) => {
+  try {
+    parseGatheredNamespaces(text);
+  } catch (error) {
+    context.addIssue((error as SyntaxError).message);
+  }
+});
 const archive = z.union([z.enum(['keep', 'off']), durationSchema], {
   error: 'must be keep, off or a duration such as 30d',
 });
@@ -57,7 +66,8 @@ export const environmentSchema = z.object({
   METAD_MEMBERS: list.pipe(z.array(token).min(1).max(15)).optional(),
   METAD_ZONE: token.optional(),
   METAD_DATA_DIR: optional,
-  METAD_PARTITIONS: integer(1, PARTITIONS_MAX).default(8),
+  METAD_PARTITIONS: integer(1, PARTITIONS_MAX).default(DEFAULT_PARTITIONS),
+  METAD_GATHERED_NAMESPACES: gatheredNamespaces.optional(),
   METAD_REPLICAS: z
     .enum(['all', '3', '5'], { error: 'must be all, 3 or 5' })
     .transform((text) => (text === 'all' ? text : (Number(text) as 3 | 5)))
@@ -331,6 +341,8 @@ function toConfiguration(env: Environment) {
     ...place,
     zone: env.METAD_ZONE ?? null,
     partitions: env.METAD_PARTITIONS,
+    /** The valid text of the setting for a new cluster, or null if it is not set. */
+    gatheredNamespaces: env.METAD_GATHERED_NAMESPACES ?? null,
     /** The replication factor of a new cluster. An existing cluster stores its own factor. */
     replicas: env.METAD_REPLICAS,
     tables: tableSharing(env),

@@ -72,6 +72,7 @@ import { NodeTransactionPorts } from './transactions/node-transaction-ports.js';
 import { RemotePartLeaders } from './transactions/remote-part-leaders.js';
 import { TransactionMetrics } from './transactions/transaction-metrics.js';
 import { TransactionSweepTask } from './transactions/transaction-sweep-task.js';
+import { LayoutWarner } from './membership/configured-layout.js';
 
 /** Opens the data directory and creates the Raft node. `ConsensusLifecycle` starts and stops it. */
 const openedRaftProvider: Provider = {
@@ -172,6 +173,7 @@ const exported: Provider[] = [
     ...exported,
     BackgroundTasks,
     ClusterBootstrapper,
+    LayoutWarner,
     RulesChangeGuard,
     SharedTablesGuard,
     StateMachineNotifier,

@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { getPartitionKey, getPrefixPartitionKey, MetadError, PartitionMap } from '@metad/contract';
+import { MetadError, PartitionMap } from '@metad/contract';
 import { asNodeName, type NodeName, type PartitionId } from '@metad/foundation';
 import type { SystemState } from '@metad/state-machine';
 
@@ -23,8 +23,9 @@ export class PartitionDirectory {
    * Stores the new cluster state and notifies the listeners. Called whenever partition 0 changes.
    */
   update(state: ClusterState): void {
+    if (state.incarnation !== this.state?.incarnation) this.current = null;
     this.state = state;
-    this.current ??= PartitionMap.withEqualRanges(state.began.partitions);
+    this.current ??= PartitionMap.fromLayout(state.began);
     for (const listener of this.listeners) listener(state);
   }
 
@@ -54,13 +55,13 @@ export class PartitionDirectory {
     );
   }
 
-  /**
-   * Returns the partition that owns a key. Normally only the part of the key before its last slash
-   * is hashed to choose the partition. If `prefix` is true, `key` consists of that part alone, so
-   * all of it is hashed.
-   */
-  partitionOf(key: string, prefix: boolean): PartitionId {
-    return this.map().ownerOf(prefix ? getPrefixPartitionKey(key) : getPartitionKey(key));
+  /** See `PartitionMap.partitionOf`. */
+  partitionOf(key: string, isPrefix: boolean, namespace: string): PartitionId {
+    return this.map().partitionOf(key, isPrefix, namespace);
+  }
+
+  isGathered(namespace: string): boolean {
+    return this.map().isGathered(namespace);
   }
 }
 

@@ -7,6 +7,7 @@ import { KnownKinds } from '../consensus/known-kinds.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { createQueryService } from './testing/create-query-service.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
+import { spreadMap } from './testing/spread-map.js';
 
 const known = new KnownKinds();
 const before = queryCatalogOf(known.now);
@@ -48,10 +49,10 @@ describe('the outcome of a command', () => {
 describe('a query about a dynamic kind', () => {
   const asked: string[] = [];
   const lookup = {
-    partitionOf: (key) => {
+    map: spreadMap((key) => {
       asked.push(key);
       return asPartitionId(1);
-    },
+    }),
     findJson: () => null,
     find: (_partition, kind, namespace, key) => {
       asked.push(`${kind} ${namespace} ${key}`);

@@ -5,6 +5,7 @@ import { KnownKinds } from '../consensus/known-kinds.js';
 import { encodeJson } from '../transport/pre-encoded-json-reply.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 import { createQueryService } from './testing/create-query-service.js';
+import { spreadMap } from './testing/spread-map.js';
 
 const tables = new Map([1, 2].map((partition) => [asPartitionId(partition), asLogIndex(9)]));
 /** Partition 1 has lost its quorum. */
@@ -26,7 +27,7 @@ const model: ReadModel = {
 };
 /** All records of acme are in partition 2, and all others in partition 1. */
 const lookup = {
-  partitionOf: (key) => asPartitionId(key.includes('acme') ? 2 : 1),
+  map: spreadMap((key) => asPartitionId(key.includes('acme') ? 2 : 1)),
 } as Partial<RecordLookup> as RecordLookup;
 const service = createQueryService(new KnownKinds(), lookup, barrier, model);
 

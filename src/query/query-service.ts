@@ -110,7 +110,7 @@ export class QueryService {
     switch (query.mode) {
       case 'record': {
         const partition = this.partitionOfRecord(query, checked);
-        this.requireOwningPartition(at, [partition]);
+        this.requireOwningPartition(at, [partition], namespace);
         return await (this.lookUpRemotely(partition, namespace, name, request) ??
           this.readRecord(query, checked, partition));
       }
@@ -152,8 +152,9 @@ export class QueryService {
     const checked = parseQueryRequest(namespace, query.params, request);
     if (query.mode === 'outcome') return this.readOutcome(partition, checked);
     if (query.mode !== 'record') throw noLookUp(name);
-    this.requireOwningPartition(partition, [this.partitionOfRecord(query, checked)]);
-    return this.readRecord(query, checked, partition);
+    const owner = this.partitionOfRecord(query, checked);
+    this.requireOwningPartition(partition, [owner], namespace);
+    return this.readRecord(query, checked, owner);
   }
 
   /** Sends a look-up to another replica. Returns null if this node can serve the partition. */
@@ -198,7 +199,8 @@ export class QueryService {
     { namespace, params }: ValidatedQueryRequest,
   ): PartitionId {
     checkQueryNamespaceScope(namespace, query.name);
-    return this.lookup.partitionOf(query.partitionKey(namespace, params as never) ?? '', true);
+    const key = query.partitionKey(namespace, params as never) ?? '';
+    return this.lookup.map().partitionOf(key, true, namespace);
   }
 
   private async readRecord(
@@ -240,16 +242,18 @@ export class QueryService {
     at: PartitionId | null,
     lookUpRemotely: (partition: PartitionId) => Promise<QueryReply> | null,
   ): Promise<QueryReply> {
-    checkQueryNamespaceScope(request.namespace, query.name);
+    const { namespace } = request;
+    checkQueryNamespaceScope(namespace, query.name);
+    const map = this.lookup.map();
     const { key } = request.params as { key?: string };
     // A key has two candidate partitions. Some kinds (record types) are partitioned by the whole key
     // and others by a key prefix, and this request does not name the kind.
     const candidates =
       key === undefined
-        ? this.barrier.partitions()
-        : [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
+        ? (map.partitionsOf(null, namespace) ?? this.barrier.partitions())
+        : [map.partitionOf(key, false, namespace), map.partitionOf(key, true, namespace)];
     const partitions = [...new Set(candidates)];
-    this.requireOwningPartition(at, partitions);
+    this.requireOwningPartition(at, partitions, namespace);
     let missing: unknown;
     for (const partition of partitions) {
       try {
@@ -342,8 +346,9 @@ export class QueryService {
     const { namespace, params } = request;
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
     const key = query.partitionKey?.(spanned, params as never) ?? null;
+    const partitionKeys = key === null ? null : [key];
     const partitions =
-      key === null ? this.barrier.partitions() : [this.lookup.partitionOf(key, true)];
+      this.lookup.map().partitionsOf(partitionKeys, spanned) ?? this.barrier.partitions();
     this.freshness.checkMoments(query, request, partitions);
     if (request.consistency !== 'linearizable') {
       return this.freshness.waitForTables(model, query.projection, request, partitions);
@@ -352,7 +357,7 @@ export class QueryService {
     const scope = {
       selects,
       ...query.dependsOn?.(params as never),
-      partitionKeys: key === null ? null : [key],
+      partitionKeys,
     };
     const affects = selects && changeTestOf(selects, namespace);
     return this.freshness.waitForTables(
@@ -367,12 +372,19 @@ export class QueryService {
 
   /**
    * Throws PARTITION_MOVED if a request was sent to the wrong partition. `at` is the partition that
-   * received the request, and `owners` are the partitions that may hold its key.
+   * received the request, and `owners` are the partitions that may hold its key. Clients before
+   * release 0.7 hash the keys of a gathered namespace, so any node with its partition answers them.
    */
-  private requireOwningPartition(at: PartitionId | null, owners: readonly PartitionId[]): void {
+  private requireOwningPartition(
+    at: PartitionId | null,
+    owners: readonly PartitionId[],
+    namespace: string,
+  ): void {
     const [owner] = owners;
     if (at === null || owner === undefined || owners.includes(at)) return;
-    throw partitionMovedError(owner, this.lookup.mapGeneration());
+    const map = this.lookup.map();
+    if (map.isGathered(namespace) && !this.remote.isRemote(owner)) return;
+    throw partitionMovedError(owner, map.generation);
   }
 
   private unknownQueryError(name: string): MetadError {

@@ -11,6 +11,7 @@ import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';
 import { createQueryService } from './testing/create-query-service.js';
+import { spreadMap } from './testing/spread-map.js';
 
 const [one, two, three] = [asPartitionId(1), asPartitionId(2), asPartitionId(3)];
 
@@ -19,8 +20,7 @@ const [one, two, three] = [asPartitionId(1), asPartitionId(2), asPartitionId(3)]
  * partition 1.
  */
 const lookup: RecordLookup = {
-  partitionOf: (key) => (key.includes('far') ? two : key.includes('other') ? three : one),
-  mapGeneration: () => 7,
+  map: spreadMap((key) => (key.includes('far') ? two : key.includes('other') ? three : one), 7),
   find: () => null,
   findJson: () => null,
   bodyOf: () => {

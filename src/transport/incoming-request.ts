@@ -65,6 +65,11 @@ export abstract class IncomingRequest {
     this.provedBy = provedBy;
   }
 
+  /** True if another node may have received the same request. */
+  get mayHaveCopies(): boolean {
+    return false;
+  }
+
   /** Returns the value of a header, or an empty string if the request does not have it. */
   abstract header(name: string): string;
 

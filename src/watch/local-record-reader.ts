@@ -66,12 +66,9 @@ export class LocalRecordReader {
     return this.directory.known ? this.directory.map().partitions() : [];
   }
 
-  /**
-   * Hashes the whole `key` and returns the partition that owns it. This node need not have a
-   * replica of that partition.
-   */
-  partitionOf(key: string): PartitionId {
-    return this.directory.partitionOf(key, true);
+  /** See `PartitionMap.partitionsOf`. This node need not have replicas of the partitions. */
+  partitionsOf(keys: readonly string[] | null, namespace: string | null): PartitionId[] | null {
+    return this.directory.known ? this.directory.map().partitionsOf(keys, namespace) : null;
   }
 
   /** Returns the generation of the kind declarations, on which the partitions of a filter depend. */

@@ -18,7 +18,8 @@ const inSecond = { kind: 'resource', tenantId: 'zeta' };
 function startNode() {
   const clock = new ManualClock();
   const log = new FakeWatchLog(2);
-  log.partitionOf = (key = '') => asPartitionId(key.includes('zeta') ? 2 : 1);
+  log.partitionsOf = (keys) =>
+    keys && keys.map((key) => asPartitionId(key.includes('zeta') ? 2 : 1));
   const { sessions, kinds } = new WatchTestNode(log);
   const connection = Object.assign(new MemoryBroker().connect(), { isDraining: () => false });
   const delivery = new InboxDelivery(

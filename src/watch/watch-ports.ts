@@ -3,7 +3,7 @@ import type { LocalRecordReader } from './local-record-reader.js';
 /** The information about the cluster's partitions that watches need. */
 export type WatchPartitionStatusSource = Pick<
   LocalRecordReader,
-  'incarnation' | 'partitions' | 'partitionOf' | 'onChange' | 'kindsGeneration'
+  'incarnation' | 'partitions' | 'partitionsOf' | 'onChange' | 'kindsGeneration'
 >;
 export type WatchRecordSource = Pick<
   LocalRecordReader,

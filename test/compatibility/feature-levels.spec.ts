@@ -26,6 +26,7 @@ const GOLDEN_FILE_OF = {
   absentPartners: 'absent-partners',
   namedCheckSteps: 'check-steps',
   fieldHistory: 'field-history',
+  gatheredNamespaces: 'gathered-namespaces',
 };
 
 const featuresUpTo = (last: number) =>

@@ -15,6 +15,7 @@ import { LocalReadBarrier } from '../../src/query/local/local-read-barrier.js';
 import { createQueryService } from '../../src/query/testing/create-query-service.js';
 import { SnapshotBarrier } from '../../src/watch/snapshot-barrier.js';
 import { AT_HOME, PartitionWithParts } from '../fixtures/open-parts.js';
+import { spreadMap } from '../../src/query/testing/spread-map.js';
 
 const place = (cell, tenantId = 'acme') => ({ command: 'PlaceTenant', data: { tenantId, cell } });
 const filterOf = (filter) => parseWatchFilter('prod', filter, new KnownKinds());
@@ -36,8 +37,7 @@ function createNode(isLocal = true, featureLevel = 5) {
   const node = { appliedIndex: applied, leaderOf: () => 'n1' };
   const consensus = { node, readIndex, linearize: readIndex, reach: async () => undefined };
   const directory = {
-    partitionOf: () => 1,
-    map: () => ({ partitions: () => [1] }),
+    map: () => ({ ...spreadMap(() => 1)(), partitions: () => [1] }),
     cluster: () => ({ incarnation: 'abc', featureLevel }),
   };
   const atReplica = { isLocal: () => true };

@@ -57,6 +57,11 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning:
       'Number of user partitions of a new cluster, 1 to 4,096. An existing cluster keeps its number, and accepts a value of up to 16,384.',
   },
+  METAD_GATHERED_NAMESPACES: {
+    meaning:
+      'The namespaces that a new cluster [gathers](../operations/layout.md) in one partition each: a list such as `prod,staging`, or `*` with exceptions, such as `*,-events`. `prod=3` names the partition. An existing cluster keeps its layout.',
+    otherwise: '`none`',
+  },
   METAD_REPLICAS: {
     meaning:
       'Replication factor of a new cluster: `all`, `3` or `5`. It must be the same on all initial members, and a number needs `METAD_TABLES=shared`. An existing cluster keeps its factor; see [Replica placement](../operations/members.md#set-a-replication-factor).',

@@ -1030,7 +1030,7 @@ ${limitTable(metactlRows())}
   node holds every partition, so more nodes add storage and write throughput only with a
   [replication factor](operations/members.md#set-a-replication-factor). A restore needs one machine that can hold
   all records.
-- The number of partitions is fixed when the cluster is created. Partitions do not split or merge.
+- Only [a restore](operations/layout.md#change-the-layout) changes the number of partitions or the gathered namespaces, and it ends the history.
 - While transactions span partitions, [one node writes all rows](reference/sql.md#whole-reads) of the shared tables.
 - Give all nodes the same amount of memory. Without a replication factor, a leader checks a command only
   against its own memory, so it can accept more data than a smaller follower can hold.

@@ -590,7 +590,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       payload: core.requestSerializer.serialize(name, body),
       isBrief: brief,
       // Most locks are free, so a first claim may share a message, where it only gets a ticket.
-      isSentAlone: name === 'Transaction' || wait?.ticket !== undefined,
+      isSentAlone:
+        (name === 'Transaction' && !this.isLikeBatch(data)) || wait?.ticket !== undefined,
       isRenewal: isRenewal(name, data, expect),
       parkedMsMax: wait?.ms ?? 0,
       subject:
@@ -598,9 +599,19 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
           ? core.subjects.command(namespace, name)
           : core.subjects.commandBy(user, namespace, name),
       point: isDirect ? core.points.ofCommand(namespace, name, data) : null,
+      isForLeader: isDirect,
       timeoutMs: options.timeoutMs ?? core.options.timeoutMs ?? timeoutMsDefault,
       signal: options.signal,
     };
+  }
+
+  /** A transaction of a gathered namespace waits for no lock, and only `get` steps enlarge its reply. */
+  private isLikeBatch({ commands }: Fields): boolean {
+    return (
+      this.core.routes.isGathered(this.namespace) &&
+      Array.isArray(commands) &&
+      commands.every((step) => isObject(step) && step['command'] !== 'get')
+    );
   }
 
   private queryCall(name: string, params: Fields, options: QueryOptions): SerializedRequest {

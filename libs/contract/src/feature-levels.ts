@@ -104,4 +104,7 @@ export const LEVEL_OF = {
   namedCheckSteps: 6,
   /** A dynamic kind remembers its ended computations and its removed fields. */
   fieldHistory: 6,
+
+  /** The layout may have gathered namespaces, whose entries enforce all rules by themselves. */
+  gatheredNamespaces: 7,
 } as const;

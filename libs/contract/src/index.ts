@@ -64,6 +64,12 @@ export { startsWithJsonArray, splitJsonArray } from './list-elements.js';
 export { chooseVoters } from './partitioning/choose-voters.js';
 export type { VoterCandidate } from './partitioning/choose-voters.js';
 export { hashHigh32Bits, loadKeyHashFunction } from './partitioning/key-hash.js';
+export {
+  findLayoutError,
+  formatGatheredNamespaces,
+  parseGatheredNamespaces,
+} from './partitioning/layout.js';
+export type { GatheredNamespaces, Layout } from './partitioning/layout.js';
 export type { PartitionMapData } from './partitioning/partition-map-data.js';
 export { PartitionMap } from './partitioning/partition-map.js';
 export { getPartitionKey, getPrefixPartitionKey } from './partitioning/routing-key.js';

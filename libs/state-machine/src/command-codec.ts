@@ -25,9 +25,11 @@ import type {
  * client's bytes pass unchanged from the transport to the state machine, which parses them once. A
  * command with an authenticated sender has the type `provedCommand`, and its payload starts with
  * `u16 length, sender (UTF-8)`. The payloads of the other types are JSON (see `Payloads`), because
- * those entries are rare or batched.
+ * those entries are rare or batched. The type of a command of a gathered namespace also has the bit
+ * `GATHERED`, so that a replay needs no layout.
  */
 const ENTRY_FORMAT = 1;
+const GATHERED = 0x80;
 const HEADER_BYTES = 20;
 const SLAB_BYTES = 16 * 1024;
 
@@ -171,6 +173,8 @@ export interface StateDigestAtLogIndex {
 export interface LogEntryHeaderFields extends LeaderClockReading {
   /** Feature level that was active when the entry was proposed. */
   readonly level: number;
+  /** True if the entry is a command of a gathered namespace. */
+  readonly isGathered?: boolean;
 }
 
 export function encodeCommandLogEntry(entry: CommandEntry): Uint8Array {
@@ -185,6 +189,7 @@ export function encodeCommandLogEntry(entry: CommandEntry): Uint8Array {
   );
   const bytes = allocateEntry(start + body.length);
   writeHeader(bytes, provedBy === null ? 'command' : 'provedCommand', entry);
+  if (entry.isGathered === true) bytes[1] = (bytes[1] as number) | GATHERED;
   if (provedBy !== null) {
     bytes.writeUInt16LE(proofBytes - 2, HEADER_BYTES);
     bytes.write(provedBy, HEADER_BYTES + 2);
@@ -273,7 +278,7 @@ export function readEntryTime(data: Uint8Array): LogTime {
 
 /** Reads the stored type of an entry of any feature level. An unknown type is undefined. */
 export const readEntryType = (data: Uint8Array): (typeof TYPES)[number] | undefined =>
-  TYPES[(data[1] ?? 0) - 1];
+  TYPES[((data[1] ?? 0) & ~GATHERED) - 1];
 
 /** Reads the needs of an entry of any feature level. Like its timestamp, they must stay in place. */
 export function readEntryNeeds(data: Uint8Array): readonly EntryReference[] {
@@ -292,7 +297,7 @@ export function decodeStateMachineEntry(
   const bytes = Buffer.isBuffer(data)
     ? data
     : Buffer.from(data.buffer, data.byteOffset, data.length);
-  const type = TYPES[(bytes[1] ?? 0) - 1];
+  const type = readEntryType(bytes);
   if (bytes[0] !== ENTRY_FORMAT || type === undefined) {
     throw new UnreadableEntry(`entry format ${bytes[0]}, type ${bytes[1]}`);
   }
@@ -308,7 +313,7 @@ export function decodeStateMachineEntry(
   const names = isProved ? HEADER_BYTES + 2 + bytes.readUInt16LE(HEADER_BYTES) : HEADER_BYTES;
   const namespaceEnd = names + 1 + (bytes[names] as number);
   const commandEnd = namespaceEnd + 1 + (bytes[namespaceEnd] as number);
-  return {
+  const entry: DecodedStateMachineEntry = {
     type: 'command',
     level,
     time,
@@ -318,6 +323,7 @@ export function decodeStateMachineEntry(
     provedBy: isProved ? bytes.toString('utf8', HEADER_BYTES + 2, names) : null,
     body: withBody ? bytes.toString('utf8', commandEnd) : '',
   };
+  return (bytes[1] as number) < GATHERED ? entry : Object.assign(entry, { isGathered: true });
 }
 
 /**

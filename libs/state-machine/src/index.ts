@@ -52,7 +52,7 @@ export type { AcceptedCommandOutcome, ApplyResult, PartitionAndIncarnation } fro
 export { readSnapshotClock, readSnapshotNeeds } from './state/machine-snapshot.js';
 export { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
 export type { NamespaceQuota } from './checks/namespace-quota.js';
-export { checkNamespaceRecordQuota } from './checks/quota.js';
+export { checkNamespaceRecordQuota, recordsPerPartitionMax } from './checks/quota.js';
 export { NamespaceMemoryLimiter } from './checks/namespace-memory-limiter.js';
 export { checkRecordBytesPerCommand, maxRecordBytesPerCommand } from './checks/work.js';
 export {
@@ -204,3 +204,4 @@ export type { KindChangePorts } from './kind-change/kind-change-ports.js';
 export type { KindChangeGrowth } from './kind-change/growth-estimate.js';
 export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';
 export type { UnparsedRecord } from './records/stored-record.js';
+export type { PartitionProgress } from './layout-change.js';

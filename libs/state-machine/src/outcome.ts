@@ -87,6 +87,8 @@ export interface DryRunResult extends ApplyResult {
   readonly claims: readonly ClaimChange[];
   /** What the changes would do to references, if anything. The dry run has not probed them. */
   readonly references?: ReferenceEffects;
+  /** In a gathered namespace, the net number of claims that the command would add. `claims` is empty. */
+  readonly addedClaims?: number;
 }
 
 /**

@@ -30,6 +30,12 @@ import { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 import { CommandRunner } from './command-runner.js';
 import { FEATURE_LEVELS, UnreadableEntry, type FeatureLevels } from './feature-level.js';
 import { applyKindsFragment } from './kinds-fragments.js';
+import {
+  beginLayout,
+  progressOf,
+  type LayoutOrigin,
+  type PartitionProgress,
+} from './layout-change.js';
 import { LogClock, type InheritedAge } from './log-clock.js';
 import {
   DEFAULT_STATE_MACHINE_SETTINGS,
@@ -122,7 +128,7 @@ interface CommandAttachment {
  * The result depends only on the state and on the entry's bytes, term and index. It never depends
  * on a local clock, randomness or iteration order.
  *
- * Moving records between partitions (split and merge) is not implemented.
+ * Records change their partition only in a restore; see `layout-change.ts`.
  */
 export class PartitionStateMachine extends DigestCheckedStateMachine implements StateMachine {
   private state: UserPartitionState;
@@ -385,6 +391,22 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     await loadCarriedSnapshot(this.state, snapshot);
   }
 
+  /** Returns what a partition of a new layout must continue from, if it receives these records. */
+  progress(): PartitionProgress {
+    return progressOf(this.state);
+  }
+
+  /** Gives an empty state machine its first state in a new layout. `adopt` then adds the records. */
+  beginLayout(origin: LayoutOrigin): void {
+    beginLayout(this.state, origin);
+    this.rules = this.rulesOf(this.state);
+  }
+
+  /** Stores a record of the former layout unchanged, without a log entry. */
+  adopt(record: StoredRecord): void {
+    this.state.records.replace(null, record);
+  }
+
   /** Advances the clocks to the first timestamped entry of a term, and extends the leases. */
   private beginTerm(decoded: DecodedStateMachineEntry): void {
     const { clock, term, level, records } = this.state;
@@ -504,7 +526,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       attachment === undefined
         ? (JSON.parse(decoded.body) as CommandRequest)
         : (attachment as CommandAttachment).request;
-    const execution = this.execution();
+    const execution = this.execution(decoded.isGathered);
     const result = this.rules.executor.execute(
       { namespace, command, request },
       provedBy,
@@ -601,9 +623,10 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     }
   }
 
-  private execution(): EntryExecution {
+  private execution(isGathered?: boolean): EntryExecution {
     const { clock, index, term, version, level } = this.state;
-    return new EntryExecution({ now: clock.time, index, term, level }, clock.age, version);
+    const context = { now: clock.time, index, term, level };
+    return new EntryExecution(context, clock.age, version, isGathered);
   }
 
   private dispatch(done: EntryEffect): void {

@@ -34,6 +34,7 @@ import {
   SYNC_CLAIMS_COMMAND_NAME,
   type ClaimChange,
   type SyncClaimsData,
+  netClaimCount,
 } from './transactions/claims.js';
 import { lockKeysOfCommand, lockKeysOfPrepare } from './transactions/lock-keys.js';
 import type { PrepareEntryPayload } from './transactions/transaction-entries.js';
@@ -49,6 +50,8 @@ import {
 } from './transactions/transaction-results.js';
 import type { TransactionsView } from './transactions/transactions-view.js';
 
+type DryRunEffects = Pick<DryRunResult, keyof ForeignEffects | 'addedClaims'>;
+
 /**
  * Executes commands and the parts of transactions, each at most once. The executor:
  *
@@ -56,6 +59,9 @@ import type { TransactionsView } from './transactions/transactions-view.js';
  * 2. returns the stored result if the request is a retry;
  * 3. checks the deadline, and runs the request;
  * 4. stores the result for later retries, or opens a part if other partitions must agree first.
+ *
+ * A gathered namespace has no other partitions, so its command takes its claims and checks its
+ * references at once. Such a command must never open a part, which would lock only the command's keys.
  */
 export class RequestExecutor {
   constructor(
@@ -77,9 +83,15 @@ export class RequestExecutor {
     const answer = this.answerRetry(addressed, execution);
     if (answer !== null) return answer;
     const outcome = this.runCommand(addressed, execution);
-    if (!outcome.accepted || !needsOtherPartitions(this.foreignEffectsOf(namespace, execution))) {
-      return this.remember(addressed, outcome, execution);
+    if (!outcome.accepted) return this.remember(addressed, outcome, execution);
+    const effects = this.foreignEffectsOf(namespace, execution);
+    if (execution.isGathered) {
+      const completed = this.completeGathered(namespace, outcome, effects, execution);
+      if (completed !== 'uncounted') return this.remember(addressed, completed, execution);
+      this.commandRunner.undo(execution);
+      return { status: completed };
     }
+    if (!needsOtherPartitions(effects)) return this.remember(addressed, outcome, execution);
     const requestHash = hashRequest(addressed);
     const part = { ...request, namespace, command, provedBy, home: null, requestHash };
     const keys = lockKeysOfCommand(this.state.kinds.registry, namespace, command, request.data);
@@ -133,11 +145,19 @@ export class RequestExecutor {
     const level = Math.max(this.state.level, now.level);
     const context = { now: now.time, index: (index + 1) as LogIndex, term, level };
     const age = clock.term === term ? clock.ageAt(now.monotonic) : clock.age;
-    const execution = new EntryExecution(context, age, version);
+    const execution = new EntryExecution(context, age, version, now.isGathered);
     const { bytes } = records.shareOf(namespace);
     try {
       const answer = request && this.answerRetry(request, execution);
-      const outcome = answer?.outcome ?? run(execution);
+      let outcome = answer?.outcome ?? run(execution);
+      let effects: DryRunEffects = this.foreignEffectsOf(namespace, execution);
+      if (execution.isGathered && answer === null && outcome.accepted) {
+        const completed = this.completeGathered(namespace, outcome, effects, execution);
+        // A dry run is not replicated, so its probes may read the counts of a pending reference.
+        const probed = completed === 'uncounted' && effects;
+        effects = { ...probed, claims: [], addedClaims: netClaimCount(effects.claims) };
+        if (completed !== 'uncounted') outcome = completed;
+      }
       const changes = [...execution.changes];
       const managedGrowth = managedGrowthOf(kinds.registry, changes);
       return {
@@ -145,11 +165,32 @@ export class RequestExecutor {
         outcome: outcome.index > index ? { ...outcome, index } : outcome,
         changes,
         grownBytes: records.shareOf(namespace).bytes - bytes - managedGrowth,
-        ...this.foreignEffectsOf(namespace, execution),
+        ...effects,
       };
     } finally {
       this.commandRunner.undo(execution);
     }
+  }
+
+  /** Does the work of the other parts and of the probes. Undoes the command if they reject it. */
+  private completeGathered(
+    namespace: string,
+    outcome: AcceptedCommandOutcome,
+    { claims, references }: ForeignEffects,
+    execution: EntryExecution,
+  ): CommandOutcome | 'uncounted' {
+    const taken =
+      claims.length === 0
+        ? null
+        : execution.withoutEvents(() =>
+            applyClaimChanges(this.state, namespace, claims, execution),
+          );
+    const verdict =
+      taken ?? (references ? this.referenceReader.check(namespace, references) : null);
+    if (verdict === null) return outcome;
+    if (verdict === 'uncounted') return verdict;
+    this.commandRunner.undo(execution);
+    return refused(verdict, undefined, execution);
   }
 
   /** Answers a request whose id is in the deduplication table or may have been evicted from it. */

@@ -140,7 +140,7 @@ export class ErasureService {
     if (declaration === null || id === undefined) return null;
     const fields = keyFieldsOf(declaration, id);
     const key = fields && partitionKeyOf(declaration, namespace, fields);
-    return key === null ? null : this.directory.partitionOf(key, true);
+    return key === null ? null : this.directory.partitionOf(key, true, namespace);
   }
 
   /**

@@ -112,7 +112,7 @@ export class FlatFormAdapter extends OldNamesAdapter {
   private readonly currentTtlOf: OwnershipTtlLookup = ({ namespace, id, fence, data }) => {
     if (!this.directory.known) return undefined;
     const partitionKey = partitionKeyOf(resourceKindDeclaration, namespace, data) ?? '';
-    const partition = this.directory.partitionOf(partitionKey, true);
+    const partition = this.directory.partitionOf(partitionKey, true, namespace);
     if (!this.machines.has(partition)) return undefined;
     const ownership = this.machines.user(partition).lookup('resource', namespace, id)?.ownership;
     return ownership?.fence === fence ? ownership?.lease?.ttlMs : undefined;

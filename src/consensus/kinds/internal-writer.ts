@@ -58,7 +58,7 @@ export class InternalWriter {
 
   private enlargesRecord({ partition, namespace, command, request }: DrivenCommand): boolean {
     const machine = this.ports.machine(partition);
-    const { changes } = machine.dryRun(namespace, command, request, this.ports.stamp());
+    const { changes } = machine.dryRun(namespace, command, request, this.ports.stamp(namespace));
     return changes.some(({ before, after }) => bytesOf(after) > bytesOf(before));
   }
 }

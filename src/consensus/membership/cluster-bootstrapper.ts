@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
+import { findLayoutError } from '@metad/contract';
 import { NEW_CLUSTER_PARTITIONS_MAX, type Configuration } from '../../config/configuration.js';
 import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import type { Logger } from '../../common/logger.js';
@@ -17,6 +18,7 @@ import { SYSTEM_PARTITION } from '../system-partition.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN, LOGGER } from '../../common/tokens.js';
 import { RaftNodeResources } from '../raft-node-resources.js';
 import { PeerHandshake } from './peer-handshake.js';
+import { configuredLayout } from './configured-layout.js';
 
 const roundMs = 200;
 
@@ -66,15 +68,17 @@ export class ClusterBootstrapper implements BackgroundTask {
     if (this.isProposing || disks === undefined || !this.consensus.serves(SYSTEM_PARTITION)) return;
     if (this.configuration.partitions > NEW_CLUSTER_PARTITIONS_MAX) {
       const reason = `a new cluster can have at most ${NEW_CLUSTER_PARTITIONS_MAX} partitions`;
-      void this.rounds.stop();
-      return this.fatalErrors.report(new Error(`METAD_PARTITIONS: ${reason}`));
+      return this.fail(`METAD_PARTITIONS: ${reason}`);
     }
+    const layout = configuredLayout(this.configuration);
+    const layoutError = findLayoutError(layout);
+    if (layoutError !== null) return this.fail(`METAD_GATHERED_NAMESPACES: ${layoutError}`);
     this.isProposing = true;
     try {
-      const { cluster: clusterId, partitions } = this.configuration;
-      this.logger.info({ members: Object.keys(disks), partitions }, 'bootstrapping a new cluster');
+      const { cluster: clusterId } = this.configuration;
+      this.logger.info({ members: Object.keys(disks), ...layout }, 'bootstrapping a new cluster');
       const incarnation = randomBytes(6).toString('hex');
-      const began = { disks, partitions, ...(await this.placementSettings()) };
+      const began = { disks, ...layout, ...(await this.placementSettings()) };
       const about = { clusterId, incarnation, began };
       const command: SystemCommand = {
         type: 'InitCluster',
@@ -89,6 +93,11 @@ export class ClusterBootstrapper implements BackgroundTask {
     } finally {
       this.isProposing = false;
     }
+  }
+
+  private fail(reason: string): void {
+    void this.rounds.stop();
+    this.fatalErrors.report(new Error(reason));
   }
 
   /**

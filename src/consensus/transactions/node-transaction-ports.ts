@@ -77,16 +77,18 @@ export class NodeTransactionPorts implements TransactionPorts {
     return this.partitionDirectory.map().partitions();
   }
 
-  partitionOf({ key, prefix }: PartitionRouting): PartitionId {
-    return this.partitionDirectory.partitionOf(key, prefix);
+  partitionOf({ key, prefix }: PartitionRouting, namespace: string): PartitionId {
+    return this.partitionDirectory.partitionOf(key, prefix, namespace);
   }
 
   machine(partition: PartitionId): PartitionStateMachine {
     return requireLocalMachine(this.partitionStateMachines, partition);
   }
 
-  stamp(): LogEntryHeaderFields {
-    return createLogEntryHeaderFields(this.clock, this.partitionDirectory.cluster().featureLevel);
+  stamp(namespace?: string): LogEntryHeaderFields {
+    const { clock, partitionDirectory: directory } = this;
+    const isGathered = namespace !== undefined && directory.isGathered(namespace);
+    return createLogEntryHeaderFields(clock, directory.cluster().featureLevel, isGathered);
   }
 
   propose(partition: PartitionId, entry: Uint8Array): Promise<unknown> {

@@ -11,6 +11,7 @@ import {
 } from '@metad/contract/node-report';
 import { newestBackupTime, TransactionDriver } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
+import { formatGatheredNamespaces } from '@metad/contract';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
 import type { Configuration } from '../../config/configuration.js';
@@ -78,7 +79,9 @@ export class NodeReporter {
     this.refreshDiskAndJobs(now);
     const { nodeInfo: facts, nats, raft, disk } = this;
     const memoryBytes = process.memoryUsage.rss();
-    const backedUpUntil = newestBackupTime(this.machines.system.state());
+    const system = this.machines.system.state();
+    const backedUpUntil = newestBackupTime(system);
+    const gathered = system?.began.gathered;
     const figures = { ...facts, ...raft.node.stats(), ...raft.log.stats(), backedUpUntil };
     const report = nodeReportSchema.parse({
       node: facts.node,
@@ -93,11 +96,12 @@ export class NodeReporter {
         withdrawal: this.projections?.link.reason,
         links: this.links.reports(),
         leaderZones: this.configuration.leaderZones,
+        gathered: gathered && formatGatheredNamespaces(gathered),
         waits: this.waitMonitor.reports(),
       },
       ...this.replicas(),
       ...reportTransactions(this.machines, this.clock.now(), this.transactionDriver),
-      placement: encodePlacement(this.machines.system.state()),
+      placement: encodePlacement(system),
       projections: (this.projections?.list() ?? []).map(summarizeProjection),
       writers: this.projections?.schema().nodes ?? [],
       schemaId: this.projections?.schemaId ?? undefined,

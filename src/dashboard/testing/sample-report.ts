@@ -34,6 +34,7 @@ const figures: NodeReport['facts'] = {
   withdrawal: null,
   links: [],
   leaderZones: null,
+  gathered: null,
 };
 
 /** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */

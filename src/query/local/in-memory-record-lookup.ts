@@ -1,11 +1,16 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError, type RecordBody } from '@metad/contract';
+import { MetadError, type RecordBody, type PartitionMap } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
 import { toCommandReply, toApiRecordBody } from '@metad/state-machine';
+
+type PartitionRouter = Pick<
+  PartitionMap,
+  'partitionOf' | 'partitionsOf' | 'isGathered' | 'generation'
+>;
 
 /** Looks up records by key in this node's own state machines. */
 @Injectable()
@@ -15,17 +20,8 @@ export class InMemoryRecordLookup {
     private readonly directory: PartitionDirectory,
   ) {}
 
-  /**
-   * Returns the partition that owns a routing key. Normally only the key's prefix is hashed. If
-   * `prefix` is true, the caller has already extracted that prefix, so all of `key` is hashed.
-   */
-  partitionOf(key: string, prefix: boolean): PartitionId {
-    return this.directory.partitionOf(key, prefix);
-  }
-
-  /** Returns the generation of the partition map, which increases whenever a key may have moved. */
-  mapGeneration(): number {
-    return this.directory.map().generation;
+  map(): PartitionRouter {
+    return this.directory.map();
   }
 
   find(partition: PartitionId, kind: string, namespace: string, key: string): StoredRecord | null {

@@ -77,6 +77,10 @@ export class NatsRequest extends IncomingRequest {
     super(endpoint.settings, address, data);
   }
 
+  override get mayHaveCopies(): boolean {
+    return this.endpoint.mayHaveCopies === true;
+  }
+
   header(name: string): string {
     return this.message.headers?.get(name) ?? '';
   }
@@ -99,7 +103,7 @@ export class NatsRequest extends IncomingRequest {
 
   /** Sends an error reply to this request. */
   reject(exception: unknown): void {
-    const isUncertain = this.endpoint.mayHaveCopies === true && isTemporaryRefusal(exception);
+    const isUncertain = this.mayHaveCopies && isTemporaryRefusal(exception);
     const { error, body: whole } = this.formatError(
       isUncertain ? copiedError(exception) : exception,
     );

@@ -75,10 +75,9 @@ export class PartitionReaders {
     const everywhere: WatchFilter[] = [];
     const narrow = new Map(this.partitions.partitions().map((one) => [one, [] as WatchFilter[]]));
     for (const filter of this.filters) {
-      if (filter.partitionKeys === null) everywhere.push(filter);
-      for (const key of filter.partitionKeys ?? []) {
-        narrow.get(this.partitions.partitionOf(key))?.push(filter);
-      }
+      const covered = this.partitions.partitionsOf(filter.partitionKeys, filter.namespace);
+      if (covered === null) everywhere.push(filter);
+      for (const partition of covered ?? []) narrow.get(partition)?.push(filter);
     }
     const shared = mergeSelectors(everywhere);
     for (const [partition, filters] of narrow) this.select(partition, [...shared, ...filters]);

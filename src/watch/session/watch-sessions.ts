@@ -141,7 +141,10 @@ export class WatchSessions {
         if (!hub.follows(watcher)) continue;
         // All up-to-date watchers that cover every partition have the same position. Format that
         // position only once, because it may list thousands of partitions.
-        const isLevel = watcher.isLiveEverywhere && watcher.filter.partitionKeys === null;
+        const { partitionKeys, namespace } = watcher.filter;
+        const isLevel =
+          watcher.isLiveEverywhere &&
+          this.partitions.partitionsOf(partitionKeys, namespace) === null;
         const position = isLevel ? (shared ??= hub.positionOf(watcher)) : hub.positionOf(watcher);
         watcher.progressAt = now;
         watcher.progressEntries = hub.entriesDispatched;
@@ -189,12 +192,10 @@ export class WatchSessions {
     }
     if (stale.size === 0) return () => null;
     const overall = highestOf([...stale.values()]);
-    return ({ partitionKeys }) =>
-      partitionKeys === null
-        ? overall
-        : highestOf(
-            partitionKeys.map((key) => stale.get(this.partitions.partitionOf(key)) ?? null),
-          );
+    return ({ partitionKeys, namespace }) => {
+      const covered = this.partitions.partitionsOf(partitionKeys, namespace);
+      return covered === null ? overall : highestOf(covered.map((one) => stale.get(one) ?? null));
+    };
   }
 
   /** Returns the `staleMs` of one filter or, without a filter, of this node's own replicas. */

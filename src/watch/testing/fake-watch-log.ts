@@ -182,8 +182,8 @@ export class FakeWatchLog
   }
 
   /** Maps every key to partition 1, regardless of where the test wrote it. */
-  partitionOf(): PartitionId {
-    return asPartitionId(1);
+  partitionsOf(keys: readonly string[] | null): PartitionId[] | null {
+    return keys && [asPartitionId(1)];
   }
 
   kindsGeneration(): number {

@@ -7,6 +7,7 @@ import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { AppliedLog } from '../../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
+import { spreadMap } from '../../../src/query/testing/spread-map.js';
 
 // The golden file holds the replies to the queries and parameters that release 0.4 added, with
 // requests that continue from its cursors.
@@ -50,7 +51,7 @@ beforeAll(async () => {
   kinds.learn({ kinds: machine.kinds });
   const lookup = new InMemoryRecordLookup(
     { has: () => true, user: (partition) => (partition === 1 ? machine : partitionWith().machine) },
-    { partitionOf: () => 1, map: () => ({ generation: 1 }), cluster: () => node },
+    { map: spreadMap(() => 1), cluster: () => node },
   );
   database = await openTestDatabase();
   node = new ProjectedNode({ url: database.url, log, kinds, lookup });

@@ -6,6 +6,7 @@ describe('launch options', () => {
     expect(parseLaunchOptions(['--data', '/d'], {})).toEqual({
       nodes: 3,
       partitions: 8,
+      gather: false,
       replicas: 'all',
       dataDir: '/d',
       program: null,

@@ -10,6 +10,8 @@ const DATABASES = ['auto', 'postgres', 'pglite'] as const;
 export interface LaunchOptions {
   readonly nodes: number;
   readonly partitions: number;
+  /** True to gather all namespaces of a new cluster. */
+  readonly gather: boolean;
   /** The replication factor of a new cluster. */
   readonly replicas: (typeof REPLICATION_FACTORS)[number];
   readonly dataDir: string;
@@ -37,6 +39,7 @@ Runs a cluster on this machine for development, with one process per node.
 
   --nodes <n>        number of nodes, named n1, n2, … (default 3, at most 15)
   --partitions <n>   user partitions of a new cluster (default 8, at most ${NEW_CLUSTER_PARTITIONS_MAX})
+  --gather           keep each namespace of a new cluster in one partition
   --replicas <n>     nodes that hold each partition of a new cluster: 3, 5 or
                      all (default)
   --data <folder>    folder for all data and logs (default ./data)
@@ -77,6 +80,7 @@ export function parseLaunchOptions(
   return {
     nodes: number('nodes', '3', 1, nodesMax),
     partitions: number('partitions', env['METAD_PARTITIONS'] || '8', 1, PARTITIONS_MAX),
+    gather: values.gather === true,
     replicas: oneOf(
       '--replicas',
       values.replicas ?? (env['METAD_REPLICAS'] || 'all'),
@@ -101,6 +105,7 @@ function parse(args: readonly string[]) {
       options: {
         nodes: { type: 'string' },
         partitions: { type: 'string' },
+        gather: { type: 'boolean' },
         replicas: { type: 'string' },
         data: { type: 'string' },
         program: { type: 'string' },

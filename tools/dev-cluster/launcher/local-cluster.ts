@@ -194,7 +194,8 @@ export class LocalCluster {
       DATABASE_URL: given.infrastructure.databaseUrl,
     };
     const { DATABASE_SCHEMA: schema, METAD_FORM: form } = given.env;
-    const { replicas } = this.options;
+    const { replicas, gather } = this.options;
+    if (gather) own['METAD_GATHERED_NAMESPACES'] = '*';
     if (replicas !== 'all' || given.env['METAD_REPLICAS']) own['METAD_REPLICAS'] = replicas;
     if (form) own['METAD_FORM'] = form;
     const tables = tableSharing(parseEnvironmentVariables(given.env).values);

@@ -6,6 +6,9 @@ METAD_CLUSTER: {{ quote .Release.Name }}
 {{- end }}
 METAD_MEMBERS: {{ join "," $members }}
 METAD_PARTITIONS: '{{ int .Values.partitions }}'
+{{- with .Values.gatheredNamespaces }}
+METAD_GATHERED_NAMESPACES: {{ join "," . | quote }}
+{{- end }}
 METAD_DATA_DIR: /data
 METAD_HTTP_HOST: 0.0.0.0
 METAD_HTTP_PORT: '8080'

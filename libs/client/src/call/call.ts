@@ -28,6 +28,8 @@ export interface SerializedRequest {
    * Null if the call should be sent to an arbitrary node.
    */
   readonly point: RoutingKeyHash | null;
+  /** True if the leader of a gathered namespace takes the call even without a `point`. */
+  readonly isForLeader?: boolean;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   /**

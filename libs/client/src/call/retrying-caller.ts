@@ -207,7 +207,8 @@ export class RetryingCaller {
     const requester = call.isRenewal === true ? this.parts.renewalRequester : this.parts.requester;
     const { point, parkedMsMax = 0 } = call;
     const mayBeParked = parkedMsMax > 0;
-    const partition = point === null || progress.avoidsLeader ? null : routes.partitionOf(point);
+    const isDirect = (point !== null || call.isForLeader === true) && !progress.avoidsLeader;
+    const partition = isDirect ? routes.partitionOf(point, call.namespace) : null;
     progress.partition = partition;
     progress.attempts += 1;
     const leftMs = progress.dueAt - clock.monotonic();
@@ -261,6 +262,7 @@ export class RetryingCaller {
     const wasLeader = progress.partition !== null;
     if (error.code === 'PARTITION_MOVED') void this.parts.routes.refresh();
     const { reason, limit } = error.details;
+    if (wasLeader && reason === 'nobody') this.parts.routes.refreshIfOld();
     // The server reports the limit `listReplyBytesMax` when a query result does not fit into a NATS
     // message shared with other replies. The client retries the query in a separate message.
     const isCrowded = limit === 'listReplyBytesMax';

@@ -11,6 +11,7 @@ import type { NatsRequester } from '../wire/nats-requester.js';
 const fetchTimeoutMs = 2_000;
 const retryWaitMs = 1_000;
 const deniedWaitMs = 60_000;
+const freshMs = 10_000;
 
 /**
  * The last two tokens of the subject on which the client requests the partition map:
@@ -29,6 +30,7 @@ export class PartitionMapCache {
   private map: PartitionMap | null = null;
   private incarnation: unknown = null;
   private fetching: Promise<void> | null = null;
+  private fetchedAt = 0;
   private notBefore = 0;
   private leadersDeniedUntil = 0;
   /** Number of times the partition map was fetched, for statistics. */
@@ -41,16 +43,28 @@ export class PartitionMapCache {
   ) {}
 
   /**
-   * Returns the partition whose hash range contains the given key hash. Returns null if the
-   * partition map is not loaded yet, or if the broker forbids calling partition leaders directly.
+   * Returns the partition of a gathered namespace, or else the owner of the key's hash. Returns null
+   * if the partition is not known, or if the broker forbids calling partition leaders directly.
    */
-  partitionOf(point: RoutingKeyHash): PartitionId | null {
+  partitionOf(point: RoutingKeyHash | null, namespace: string): PartitionId | null {
     if (this.map === null) {
-      void this.refresh();
+      if (point !== null) void this.refresh();
       return null;
     }
     if (this.clock.monotonic() < this.leadersDeniedUntil) return null;
-    return this.map.ownerOf(point);
+    return (
+      this.map.gatheredPartition(namespace) ?? (point === null ? null : this.map.ownerOf(point))
+    );
+  }
+
+  /** Returns false until the partition map is loaded. */
+  isGathered(namespace: string): boolean {
+    return this.map?.isGathered(namespace) === true;
+  }
+
+  /** Called when a partition has no leader, because a restore may have removed that partition. */
+  refreshIfOld(): void {
+    if (this.clock.monotonic() - this.fetchedAt >= freshMs) void this.refresh();
   }
 
   get generation(): number | null {
@@ -100,6 +114,7 @@ export class PartitionMapCache {
       const older = this.map !== null && map.generation < this.map.generation;
       if (!older || reply['incarnation'] !== this.incarnation) this.map = map;
       this.incarnation = reply['incarnation'];
+      this.fetchedAt = this.clock.monotonic();
       this.refreshes += 1;
       return true;
     } catch {

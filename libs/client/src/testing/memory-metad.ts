@@ -1,4 +1,12 @@
-import { MetadError, formatIdentity, createNatsSubjectBuilders } from '@metad/contract';
+import {
+  MetadError,
+  formatIdentity,
+  createNatsSubjectBuilders,
+  findLayoutError,
+  invalidFieldError,
+  parseGatheredNamespaces,
+  type Layout,
+} from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
@@ -29,6 +37,8 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
    * commands is rejected if its records are in different partitions.
    */
   readonly partitions?: number;
+  /** The gathered namespaces, as in `METAD_GATHERED_NAMESPACES`, such as `*`. Default: none. */
+  readonly gathered?: string;
   /**
    * If true, a batch whose records have different partition keys is rejected with CROSS_PARTITION,
    * even if the keys happen to share a partition. Default false, as in a real cluster.
@@ -41,6 +51,17 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
 }
 
 const runPendingPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+function layoutOf(partitions: number, gathered = 'none'): Layout {
+  try {
+    const layout = { partitions, gathered: parseGatheredNamespaces(gathered) };
+    const reason = findLayoutError(layout);
+    if (reason !== null) throw new RangeError(`is not possible: ${reason}`);
+    return layout;
+  } catch (error) {
+    throw invalidFieldError('gathered', (error as Error).message);
+  }
+}
 
 type Answer = (names: readonly string[], data: Uint8Array) => object;
 
@@ -62,7 +83,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
     this.kinds = parseKinds(copyData(kinds)) as K[];
     this.strict = options.strict ?? false;
-    this.partitions = new MemoryPartitions(this.kinds, partitions, now.getTime());
+    this.partitions = new MemoryPartitions(
+      this.kinds,
+      layoutOf(partitions, options.gathered),
+      now.getTime(),
+    );
     this.clocks.push(this.partitions.lockClock);
     runCascades(this.partitions);
     const subjects = createNatsSubjectBuilders('metad.v1');

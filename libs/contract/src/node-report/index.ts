@@ -81,6 +81,8 @@ const figures = z.object({
     .default([]),
   /** The value of `METAD_LEADER_ZONES`, or null if it is not set. */
   leaderZones: names.nullable().default(null),
+  /** The cluster's gathered namespaces, in the form of `METAD_GATHERED_NAMESPACES`, or null. */
+  gathered: z.string().nullable().default(null),
   /** The retention policy and the time of the latest horizon. Older releases send none. */
   retention: z
     .object({ keepMs: count.nullable(), maxEntries: count.nullable(), horizonAt: count.nullable() })

@@ -1,4 +1,5 @@
 import type { PartitionId } from '@metad/foundation';
+import type { GatheredNamespaces } from './layout.js';
 
 /** A range [start, end) of the hash space that belongs to one partition. */
 export interface HashRange {
@@ -15,4 +16,6 @@ export interface PartitionMapData {
   readonly generation: number;
   /** Sorted hash ranges that cover [0, 2³¹) without gaps or overlaps. */
   readonly ranges: readonly HashRange[];
+  /** The namespaces to which the ranges do not apply key by key. Absent if there are none. */
+  readonly gathered?: GatheredNamespaces;
 }

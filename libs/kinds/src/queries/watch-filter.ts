@@ -1,4 +1,4 @@
-import { ALL_NAMESPACES, invalidFieldError } from '@metad/contract';
+import { ALL_NAMESPACES, invalidFieldError, type PartitionMap } from '@metad/contract';
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { isObject, type PartitionId } from '@metad/foundation';
 import {
@@ -24,8 +24,7 @@ interface Kinds {
 }
 interface Partitions {
   partitions(): readonly PartitionId[];
-  /** Returns the partition that owns `key`. The whole key is hashed, not just a prefix. */
-  partitionOf(key: string): PartitionId;
+  readonly partitionsOf: PartitionMap['partitionsOf'];
 }
 type Wanted = Readonly<Record<string, unknown>>;
 
@@ -143,12 +142,10 @@ export function parseWatchConsistency(value: unknown): WatchConsistency {
 
 /** Returns, in order, this node's partitions that can hold records which match the filter. */
 export function partitionsForFilter(
-  { partitionKeys }: WatchFilter,
+  { partitionKeys, namespace }: WatchFilter,
   all: Partitions,
 ): readonly PartitionId[] {
-  if (partitionKeys === null) return all.partitions();
-  const owners = new Set(partitionKeys.map((key) => all.partitionOf(key)));
-  return all.partitions().filter((partition) => owners.has(partition));
+  return all.partitionsOf(partitionKeys, namespace)?.sort((a, b) => a - b) ?? all.partitions();
 }
 
 export const kindMatchesFilter = (filter: WatchFilter, kind: string): boolean =>

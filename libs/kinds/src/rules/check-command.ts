@@ -92,7 +92,7 @@ interface UncheckedRequest {
   readonly knownFields?: unknown;
   readonly ifExists?: unknown;
 }
-type PartitionOf = (routing: PartitionRouting) => number;
+type PartitionOf = (routing: PartitionRouting, namespace: string) => number;
 
 /**
  * Validates a command, batch or transaction and finds its partition. Has no side effects.
@@ -187,7 +187,7 @@ function checkOne(
     faults.push({ field: 'expect', reason: `is not possible with ${definition.name}` });
   }
   refuseIf(faults);
-  const partition = partitionOf(definition.routing(namespace, data));
+  const partition = partitionOf(definition.routing(namespace, data), namespace);
   return { partition, grows: mayGrow(registered, expect), steps: [{ registered, data }] };
 }
 
@@ -200,7 +200,8 @@ function checkBatch(
   const { commands, steps: checked } = validateSteps(registry, request, 'batch');
   const keys = checked.map(({ registered: { definition }, data }, at) => {
     const routing = definition.routing(namespace, data);
-    return { at, command: definition.name, key: routing.key, partition: partitionOf(routing) };
+    const partition = partitionOf(routing, namespace);
+    return { at, command: definition.name, key: routing.key, partition };
   });
   const partition = keys[0]?.partition ?? 0;
   if (keys.some((key) => key.partition !== partition)) {
@@ -220,7 +221,7 @@ function splitIntoParts(
   partitionOf: PartitionOf,
 ): ValidatedCommand {
   const partitions = all.steps.map(({ registered, data }) =>
-    partitionOf(registered.definition.routing(namespace, data)),
+    partitionOf(registered.definition.routing(namespace, data), namespace),
   );
   const parts = [...new Set(partitions)]
     .sort((a, b) => a - b)
@@ -389,7 +390,8 @@ export const isDeleteCommand = ({ kind, definition: { name } }: RegisteredComman
   kind.declaration.commands[name] === 'delete' || name === 'DropShardMap';
 
 function expectationFaults({ kind }: RegisteredCommand, expect: unknown, path: string) {
-  return expect === undefined ? [] : collectFieldErrors(kind.expectation(), expect, path);
+  if (expect === undefined || kind.plainExpectation?.()(expect) === true) return [];
+  return collectFieldErrors(kind.expectation(), expect, path);
 }
 
 function refuseIf(faults: readonly FieldError[]): void {

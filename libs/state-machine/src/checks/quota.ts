@@ -5,8 +5,10 @@ import type { RecordStore } from '../records/record-store.js';
 import type { NamespaceQuota } from './namespace-quota.js';
 
 /** Maximum number of records in one partition, across all kinds and namespaces. */
-const recordsPerPartitionMax = 4_000_000;
+export const recordsPerPartitionMax = 4_000_000;
 const retryAfterMs = 5_000;
+const SPREAD =
+  '; the namespace is gathered in one partition, and metad restore --gather can spread it over all';
 
 /**
  * Throws QUOTA_EXCEEDED, naming the limit, if a command would exceed its namespace's record quota.
@@ -25,13 +27,16 @@ export function checkNamespaceRecordQuota(
   grownBytes: () => number,
   /** The number of records that claims of unique values would add. */
   addedClaims = 0,
+  isGathered = false,
 ): void {
   if (!command.grows) return;
-  checkCount(records, namespace, command.steps, quota.records, addedClaims);
+  const spread = isGathered ? SPREAD : '';
+  checkCount(records, namespace, command.steps, quota.records, addedClaims, spread);
   const { recordBytes } = quota;
   if (records.shareOf(namespace).bytes < recordBytes || grownBytes() <= 0) return;
   const bytes = `${formatByteSize(recordBytes)} of records`;
-  throw quotaExceededError('recordBytes', recordBytes, quotaReachedMessage(namespace, bytes));
+  const message = quotaReachedMessage(namespace, bytes) + spread;
+  throw quotaExceededError('recordBytes', recordBytes, message);
 }
 
 function checkCount(
@@ -40,6 +45,7 @@ function checkCount(
   steps: ValidatedCommand['steps'],
   recordsMax: number,
   addedClaims: number,
+  furtherRemedy: string,
 ): void {
   const inNamespace = records.shareOf(namespace).records;
   const left = Math.min(recordsMax - inNamespace, recordsPerPartitionMax - records.size);
@@ -50,11 +56,11 @@ function checkCount(
     throw quotaExceededError(
       'records',
       recordsMax,
-      quotaReachedMessage(namespace, `${recordsMax} records`),
+      quotaReachedMessage(namespace, `${recordsMax} records`) + furtherRemedy,
     );
   }
   const max = recordsPerPartitionMax;
-  const message = `the partition has reached its limit of ${max} records; remove some records`;
+  const message = `the partition has reached its limit of ${max} records; remove some records${furtherRemedy}`;
   throw quotaExceededError('recordsPerPartitionMax', max, message);
 }
 

@@ -42,7 +42,7 @@ export interface EvictedCommandIdsSnapshot {
   readonly runs: readonly (readonly number[])[];
   /**
    * In every namespace, a command id with a timestamp up to this time may have been evicted.
-   * Present only if the partition began at a snapshot of release 0.1.
+   * Present only if the partition began at a snapshot of release 0.1, or in a new layout.
    */
   readonly allUntil?: number;
 }

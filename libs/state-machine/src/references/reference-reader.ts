@@ -1,4 +1,4 @@
-import type { JsonRecordData, RecordChange } from '@metad/eventsourcing';
+import type { JsonRecordData, RecordChange, Rejection } from '@metad/eventsourcing';
 import { isBeingDeleted } from '@metad/kinds';
 import type { CountedReference } from '../records/reference-counts.js';
 import type { EntryExecution } from '../state/entry-execution.js';
@@ -15,6 +15,7 @@ import {
   type StepTarget,
   type TargetName,
 } from './reference-effects.js';
+import { inUseRejection, missingTargetRejection } from './reference-rejections.js';
 
 /** A record before the first and after the last step that writes it. */
 interface NetWrite extends Pick<RecordChange, 'kind' | 'key' | 'before' | 'after'> {
@@ -82,6 +83,36 @@ export class ReferenceReader {
       }
     }
     return { missing, referrers, isBusy };
+  }
+
+  /**
+   * Checks the effects of a command of a gathered namespace, with the result that probes would have.
+   * The store must still hold its changes. Replicas differ in their counts of a pending reference, so
+   * the deletion of such a reference's target is `uncounted`.
+   */
+  check(
+    namespace: string,
+    { required, deleted }: ReferenceEffects,
+  ): Rejection | 'uncounted' | null {
+    const { records } = this.state;
+    const missing = required.find(
+      ({ kind, id, hasWitness }) =>
+        deleted.some((one) => one.kind === kind && one.id === id) ||
+        (!hasWitness && !this.isLive(kind, records.get(kind, namespace, id)?.value)),
+    );
+    if (missing !== undefined) return missingTargetRejection(missing);
+    let isUncounted = false;
+    for (const target of deleted) {
+      const referrers: ReferrerCount[] = [];
+      for (const counted of records.references.to(target.kind)) {
+        isUncounted ||= counted.isPending;
+        const count = counted.isPending ? 0 : counted.countOf(namespace, target.id);
+        if (count > 0)
+          referrers.push({ target: targetName(target), kind: counted.referringKind, count });
+      }
+      if (referrers.length > 0) return inUseRejection(target, referrers);
+    }
+    return isUncounted ? 'uncounted' : null;
   }
 
   private readonly isInvolved = ({ kind }: RecordChange): boolean =>

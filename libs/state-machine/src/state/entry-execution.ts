@@ -22,11 +22,8 @@ export class EntryExecution {
   readonly prolonged: RecordChange[] = [];
   /** Total size, in bytes, of the records that the command's result refers to. */
   recordBytes = 0;
-  /**
-   * Number of record changes that were dropped from `changes` by merging them with another change
-   * to the same record. They are counted because each of them has used up a version number.
-   */
-  private joined = 0;
+  /** The number of changes that have used up a version, but are merged or have no event. */
+  private unlisted = 0;
 
   constructor(
     readonly context: DecideContext,
@@ -34,6 +31,8 @@ export class EntryExecution {
     readonly age: CumulativeLeaderTimeMs,
     /** The highest record version that the partition had assigned before this log entry. */
     private readonly versionBefore: number,
+    /** True if this partition has every record of the command's namespace. */
+    readonly isGathered = false,
   ) {}
 
   /**
@@ -41,7 +40,7 @@ export class EntryExecution {
    * share one version counter, and every change increments it.
    */
   get version(): number {
-    return this.versionBefore + this.changes.length + this.joined;
+    return this.versionBefore + this.changes.length + this.unlisted;
   }
 
   /** Records a change. `bytes` is the size of the record after the change. */
@@ -50,6 +49,17 @@ export class EntryExecution {
     this.changes.push(change);
     this.steps.push(change.before, change.after);
     this.recordBytes += bytes;
+  }
+
+  /** Runs `work`, whose changes get versions and can be undone, but emit no events. */
+  withoutEvents<Result>(work: () => Result): Result {
+    const { changes, recordBytes } = this;
+    const listed = changes.length;
+    const result = work();
+    this.unlisted += changes.length - listed;
+    changes.length = listed;
+    this.recordBytes = recordBytes;
+    return result;
   }
 
   /**
@@ -85,7 +95,7 @@ export class EntryExecution {
       if (keptPositions.length < kept.length) keptPositions.push(positions[at] as number);
     }
     this.positions = keptPositions;
-    this.joined = changes.length - kept.length;
+    this.unlisted = changes.length - kept.length;
     changes.splice(0, changes.length, ...kept);
   }
 }

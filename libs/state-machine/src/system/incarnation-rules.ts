@@ -52,7 +52,7 @@ export function beginClusterIncarnation(
   const forks = fork && [...(state.forks ?? []), fork].slice(-formerMax);
   // The restored nodes hold every partition, whatever the replication factor at bootstrap was.
   const { replicas: _replicas, zones: _zones, ...formerBegan } = state.began;
-  const began = { ...formerBegan, disks };
+  const began = { ...(command.layout ?? formerBegan), disks };
   const { placement, placementGeneration } = state;
   return acceptSystemCommand({
     clusterId,

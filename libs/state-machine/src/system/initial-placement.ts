@@ -1,7 +1,8 @@
 import type { InitialClusterConfig } from '@metad/raft';
+import type { Layout } from '@metad/contract';
 
 /** The settings with which a cluster was created or restored. */
-export interface ClusterBootstrapConfig extends InitialClusterConfig {
+export interface ClusterBootstrapConfig extends InitialClusterConfig, Layout {
   /** The initial replication factor. Absent if every initial member holds every partition. */
   readonly replicas?: 3 | 5;
   /** The zone of each initial member that has one. Present only together with `replicas`. */

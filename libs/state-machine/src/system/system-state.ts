@@ -1,5 +1,6 @@
 import type { DynamicKindsDiff, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode } from '@metad/raft';
+import type { Layout } from '@metad/contract';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
 import type { RetentionPolicy, RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import type { ClusterBusinessRulesFingerprints, BusinessRulesFingerprint } from './active-rules.js';
@@ -212,6 +213,8 @@ export type SystemCommand =
        */
       readonly expected: readonly string[];
       readonly featureLevel: number;
+      /** Present if the restore has moved the records into new partitions. */
+      readonly layout?: Layout;
       /**
        * The newest declarations of run-time record kinds that the restored user partitions contain.
        * Set only if they are newer than the declarations in the restored system partition.

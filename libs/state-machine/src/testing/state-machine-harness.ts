@@ -56,6 +56,8 @@ export class StateMachineHarness {
   term: Term = asRaftTerm(1);
   /** The feature level of the entries for which a test names none. */
   level = 1;
+  /** True to mark the commands as those of a gathered namespace. */
+  isGathered = false;
   private nextId = 1;
 
   constructor(
@@ -167,7 +169,8 @@ export class StateMachineHarness {
 
   /** Returns the header fields for a new log entry: the leader's clocks and the feature level. */
   stamp(level = this.level): LogEntryHeaderFields {
-    return { time: asLogTime(this.now + this.wallOffset), monotonic: this.now, level };
+    const { now, wallOffset, isGathered } = this;
+    return { time: asLogTime(now + wallOffset), monotonic: now, level, isGathered };
   }
 
   commit(data: Uint8Array): unknown {

@@ -1,6 +1,6 @@
 // A value of `uniqueInNamespace` is held by a claim: a hidden record in the partition of the
-// value's digest. The state machine turns any command that changes such a value into the first part
-// of a transaction, so no writer can bypass the constraint. A claim stores a digest of its holder,
+// value's digest, or of its gathered namespace. The state machine changes the claims together with
+// any command that changes such a value, so no writer can bypass the constraint. A claim stores a digest of its holder,
 // which makes taking and releasing it repeatable.
 import { LEVEL_OF } from '@metad/contract';
 import {
@@ -148,7 +148,7 @@ function claimIdOf(record: StoredRecord | null, fields: readonly string[]): stri
 
 /**
  * Creates and removes the records of claims. Returns a rejection if a value is taken. The caller
- * undoes the execution in either case.
+ * must then undo the execution.
  */
 export function applyClaimChanges(
   { records }: Pick<UserPartitionState, 'records'>,

@@ -18,6 +18,14 @@ export interface FullResult {
   readonly status: 'full';
 }
 
+/**
+ * A command of a gathered namespace deletes a target whose referrers are still being counted. Nothing
+ * changed or is remembered.
+ */
+export interface UncountedResult {
+  readonly status: 'uncounted';
+}
+
 /** The entry opened a part, which keeps its keys locked until a `resolve` names it. */
 export interface PreparedResult {
   readonly status: 'prepared';
@@ -38,15 +46,15 @@ export const needsOtherPartitions = ({ claims, references }: ForeignEffects): bo
 
 /**
  * The result of a `command` entry. It is `prepared` if the command changes a unique value or needs
- * a probe, which makes the command the home's part of a transaction.
+ * a probe in a spread namespace, which makes the command the home's part of a transaction.
  */
-export type CommandResult = ApplyResult | LockedResult | FullResult | PreparedResult;
+export type CommandResult = PrepareResult | UncountedResult;
 
 /**
  * The result of a `prepare` entry. An `ApplyResult` opens no part. At the home it is the final
  * answer: a duplicate or a rejection. Elsewhere it is a rejection, which is not remembered there.
  */
-export type PrepareResult = CommandResult;
+export type PrepareResult = ApplyResult | LockedResult | FullResult | PreparedResult;
 
 /** The result of one request in a `renewals` entry. */
 export type RenewalResult = ApplyResult | LockedResult;

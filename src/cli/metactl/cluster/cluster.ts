@@ -105,12 +105,14 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
   ]);
   const historyCopies = history?.copies ?? null;
   const openTransactions = buildOpenTransactionViews(reports, groups);
+  const gathered = reports.find(({ facts }) => facts.gathered !== null)?.facts.gathered;
   if (printer.format !== 'table') {
     printer.value({
       nodes: all,
       partitions: rows,
       backedUpUntil: backup || null,
       historyCopies,
+      ...(gathered && { gathered }),
       ...(openTransactions.length > 0 && { openTransactions }),
       ...(placement !== null && { placement }),
     });
@@ -118,7 +120,8 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
     printer.rows(all, NODE_COLUMNS);
     printer.text('');
     printer.rows(rows);
-    if (until !== null || historyCopies !== null) printer.text('');
+    if (until !== null || historyCopies !== null || gathered) printer.text('');
+    if (gathered) printer.text(`gathered namespaces: ${gathered}`);
     if (until !== null) printer.text(`newest backup: ${backup || 'none'}`);
     if (historyCopies !== null) printer.text(`copies of the history: ${historyCopies}`);
     if (placement !== null) printer.text(describeFactor(placement.factor, placement.moving));

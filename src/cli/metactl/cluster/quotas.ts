@@ -27,7 +27,10 @@ const LIMITS = {
 } satisfies Record<keyof NamespaceQuota, unknown>;
 const FLAGS = { ...LIMITS, reset: booleanFlag('remove all quota overrides of the namespace') };
 
-type ListedRow = Partial<NodeNamespaceUsage> & { readonly quota: NamespaceQuota };
+type ListedRow = Partial<NodeNamespaceUsage> & {
+  readonly quota: NamespaceQuota;
+  readonly gatheredIn?: number;
+};
 
 const column = (title: string, of: (row: ListedRow) => unknown): OutputTableColumn => ({
   title,
@@ -55,9 +58,24 @@ const USED = [
   ...ON_NODE,
 ];
 
+/** A gathered namespace has only one partition, so its quota is the limit of its size. */
+const GATHERED = [
+  column('partition', ({ gatheredIn, most }) => gatheredIn ?? (most && 'spread')),
+  column('used', ({ most, quota }) => {
+    if (most === undefined) return undefined;
+    const share = Math.max(
+      most.records / (quota.records || 1),
+      most.bytes / (quota.recordBytes || 1),
+    );
+    return `${Math.floor(100 * share)}%`;
+  }),
+];
+
 export const listQuotas = subcommandWithRequestTimeout({}, async (session) => {
   const reply = await session.admin('_any', 'quota', 'list');
-  session.printer.rows(replyItemsToTableRows(reply), USED);
+  const rows = replyItemsToTableRows(reply);
+  const hasGathered = rows.some((row) => 'gatheredIn' in row);
+  session.printer.rows(rows, hasGathered ? USED.toSpliced(1, 0, ...GATHERED) : USED);
   session.printer.note(
     'record and byte limits apply per partition, so the usage shown is that of the fullest partition; the other limits apply per node',
   );

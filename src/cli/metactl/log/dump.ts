@@ -41,12 +41,11 @@ function describeEntry({ index, term, kind, change, data }: Entry): object {
   if (kind === 'conf') return { ...plain, change };
   if (kind !== 'command') return plain;
   try {
-    const { type, level, time, namespace, command, provedBy, body } = decodeStateMachineEntry(
-      data,
-      true,
-    );
+    const decoded = decodeStateMachineEntry(data, true);
+    const { type, level, time, namespace, command, provedBy, isGathered, body } = decoded;
     const proof = provedBy === null ? {} : { provedBy };
-    const named = type === 'command' ? { namespace, command, ...proof } : {};
+    const named =
+      type === 'command' ? { namespace, command, ...proof, ...(isGathered && { isGathered }) } : {};
     const at = { type, level, time: new Date(time).toISOString() };
     return { ...plain, ...at, ...named, body: parsed(body) };
   } catch (error) {

@@ -18,6 +18,7 @@ export function PartitionsPage({ by, nodes, partitions, placement }: DashboardSt
   const [onlyTroubled, setOnlyTroubled] = useState(false);
   const [wantedPage, turnTo] = useState(0);
   const all = formatCount(partitions.length);
+  const gathered = nodes.find(({ figures }) => figures?.gathered)?.figures?.gathered;
   const troubled = partitions.filter(({ problems }) => problems.length > 0);
   const found = (onlyTroubled ? troubled : partitions)
     .filter((view) => matches(view, text, placement !== null))
@@ -33,6 +34,7 @@ export function PartitionsPage({ by, nodes, partitions, placement }: DashboardSt
           ? `All ${all} are in order.`
           : `${formatCount(troubled.length)} of ${all} need attention and are listed first.`}
         {placement && ` The replication factor is ${placement.factor}.`}
+        {gathered && ` Gathered namespaces: ${gathered}.`}
         {nodes.some(({ figures }) => (figures?.partitions ?? 0) > replicasMax) &&
           ` Only the first ${formatCount(replicasMax)} replicas of each node are shown.`}
       </Heading>

@@ -41,7 +41,7 @@ export async function decideCommand(
   const request = parseCommandEnvelope(value, command);
   requireSingleNamespaceForCommand(namespace);
   const checked = validateCommand(registry, namespace, command, request, ({ key, prefix }) =>
-    partitions.partitionOf(key, prefix),
+    partitions.map.partitionOf(key, prefix, namespace),
   );
   const { warnings } = checked;
   const spansKeys = warnings?.find(({ code }) => code === 'BATCH_SPANS_PARTITION_KEYS');

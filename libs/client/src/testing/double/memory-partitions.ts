@@ -9,13 +9,7 @@ import {
   type LogEntryHeaderFields,
 } from '@metad/state-machine';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import {
-  asLogIndex,
-  asLogTime,
-  asPartitionId,
-  asRaftTerm,
-  type PartitionId,
-} from '@metad/foundation';
+import { asLogIndex, asLogTime, asRaftTerm, type PartitionId } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import {
   diffDynamicKinds,
@@ -23,7 +17,7 @@ import {
   type DynamicKindSet,
   type KindRegistry,
 } from '@metad/kinds/rules';
-import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
+import { PartitionMap, type Layout } from '@metad/contract';
 import { MemoryClientClock } from './memory-client-clock.js';
 import { createMemoryKinds } from './memory-kinds.js';
 
@@ -48,15 +42,15 @@ export class MemoryPartitions {
     clock: this.lockClock,
     leads: () => true,
     partitions: () => this.partitions(),
-    partitionOf: ({ key, prefix }) => this.partitionOf(key, prefix),
+    partitionOf: ({ key, prefix }, namespace) => this.map.partitionOf(key, prefix, namespace),
     machine: (partition) => this.machine(partition),
-    stamp: () => this.stamp(),
+    stamp: (namespace) => this.stamp(namespace),
     propose: (partition, entry) => Promise.resolve(this.apply(partition, entry)),
     linearize: () => Promise.resolve(),
     readIndex: (partition) => Promise.resolve(this.machine(partition).appliedIndex()),
     admit: () => null,
   });
-  private readonly map: PartitionMap;
+  readonly map: PartitionMap;
   private readonly machines = new Map<PartitionId, PartitionStateMachine>();
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
   private readonly listeners = new Set<(entry: AppliedEntry) => void>();
@@ -64,12 +58,12 @@ export class MemoryPartitions {
   /** `time` is the current time in milliseconds since 1970. Only `advance` changes it. */
   constructor(
     kinds: readonly KindDeclaration[],
-    partitions: number,
+    layout: Layout,
     public time: number,
   ) {
     this.now = createMemoryKinds(kinds);
-    this.map = PartitionMap.withEqualRanges(partitions);
-    for (let at = 1; at <= partitions; at += 1) this.begin(asPartitionId(at), this.now.builtIn);
+    this.map = PartitionMap.fromLayout(layout);
+    for (const partition of this.map.partitions()) this.begin(partition, this.now.builtIn);
     this.changeKinds(this.now);
   }
 
@@ -86,12 +80,8 @@ export class MemoryPartitions {
     return [...this.machines.keys()];
   }
 
-  /**
-   * Returns the partition that owns a key. If `isWhole` is true, the whole key is hashed. Otherwise
-   * only the part before the key's last slash is hashed.
-   */
-  partitionOf(key: string, isWhole = true): PartitionId {
-    return this.map.ownerOf(isWhole ? getPrefixPartitionKey(key) : getPartitionKey(key));
+  partitionsOf(keys: readonly string[] | null, namespace: string | null): PartitionId[] | null {
+    return this.map.partitionsOf(keys, namespace);
   }
 
   machine(partition: PartitionId): PartitionStateMachine {
@@ -121,8 +111,9 @@ export class MemoryPartitions {
     return resolved.length === 0 ? work() : Promise.all(resolved).then(work);
   }
 
-  stamp(): LogEntryHeaderFields {
-    return { time: asLogTime(this.time), monotonic: this.time, level: this.level };
+  stamp(namespace?: string): LogEntryHeaderFields {
+    const isGathered = namespace !== undefined && this.map.isGathered(namespace);
+    return { time: asLogTime(this.time), monotonic: this.time, level: this.level, isGathered };
   }
 
   apply(partition: PartitionId, data: Uint8Array): unknown {

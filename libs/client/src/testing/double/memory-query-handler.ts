@@ -72,7 +72,8 @@ export class MemoryQueryHandler {
   ): QueryReply {
     const { partitions: state } = this;
     checkQueryNamespaceScope(namespace, query.name);
-    const partition = state.partitionOf(query.partitionKey(namespace, params as never) ?? '');
+    const partitionKey = query.partitionKey(namespace, params as never) ?? '';
+    const partition = state.map.partitionOf(partitionKey, true, namespace);
     const key = query.key(params as never);
     const record = state.machine(partition).lookup(query.kind, namespace, key);
     const item =
@@ -89,7 +90,7 @@ export class MemoryQueryHandler {
     const candidates =
       key === undefined
         ? state.partitions()
-        : [state.partitionOf(key, false), state.partitionOf(key)];
+        : [false, true].map((isPrefix) => state.map.partitionOf(key, isPrefix, namespace));
     for (const partition of candidates) {
       const outcome = state.machine(partition).outcomeOf(namespace, commandId);
       if (outcome === null) continue;
@@ -123,7 +124,8 @@ export class MemoryQueryHandler {
       cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
     const key = query.partitionKey?.(spanned, params as never) ?? null;
-    const partitions = key === null ? state.partitions() : [state.partitionOf(key)];
+    const partitions =
+      state.partitionsOf(key === null ? null : [key], spanned) ?? state.partitions();
     const records = (kind: string) =>
       partitions.flatMap((one) => [...state.machine(one).records.records(kind, spanned)]);
     const sign = order.isDescending ? -1 : 1;

@@ -155,7 +155,7 @@ export class ReferenceProber {
   ): PartitionId | null {
     if (id.length > TRANSACTION_LIMITS.targetIdCharsMax) return null;
     const key = lockKeyOfRecord(this.ports.machine(partition).kinds.registry, kind, namespace, id);
-    return key === null ? null : this.ports.partitionOf({ key, prefix: true });
+    return key === null ? null : this.ports.partitionOf({ key, prefix: true }, namespace);
   }
 }
 

@@ -20,7 +20,7 @@ import { PartLeader } from './part-leader.js';
 import { ReferenceProber, type ProbeOrigin } from './reference-prober.js';
 import { RunningTransactions } from './running-transactions.js';
 import { TransactionCoordinator, type Interruption } from './transaction-coordinator.js';
-import { partitionFullError } from './transaction-errors.js';
+import { partitionFullError, referenceBusyError } from './transaction-errors.js';
 import { homePrepareOf, type DrivenCommand } from './transaction-plan.js';
 import type { TransactionPorts } from './transaction-ports.js';
 import { TransactionSweeper } from './transaction-sweeper.js';
@@ -175,6 +175,7 @@ export class TransactionDriver {
   ): Promise<AttemptResult> {
     if (home.status === undefined) return this.coordinator.answerRetry(driven, home);
     if (home.status === 'full') throw partitionFullError(driven.partition);
+    if (home.status === 'uncounted') throw referenceBusyError(driven.partition);
     return this.coordinator.drive(driven, home, deadline);
   }
 
@@ -229,12 +230,14 @@ export class TransactionDriver {
   }
 
   private predict({ partition, namespace, command, request }: DrivenCommand): DryRunResult {
-    return this.ports.machine(partition).dryRun(namespace, command, request, this.ports.stamp());
+    return this.ports
+      .machine(partition)
+      .dryRun(namespace, command, request, this.ports.stamp(namespace));
   }
 
   private append(driven: DrivenCommand): Promise<CommandResult> {
     const body = Buffer.from(JSON.stringify(driven.request));
-    const entry = encodeCommandLogEntry({ ...driven, ...this.ports.stamp(), body });
+    const entry = encodeCommandLogEntry({ ...driven, ...this.ports.stamp(driven.namespace), body });
     return this.ports.propose(driven.partition, entry) as Promise<CommandResult>;
   }
 }

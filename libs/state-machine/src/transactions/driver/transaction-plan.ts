@@ -80,7 +80,7 @@ export function* planClaimParts(
   const all = sumClaimChanges(evaluated.flatMap(({ claims }) => claims));
   checkClaimCount(all);
   const { namespace, command, request } = driven;
-  const partitions = all.map((claim) => ports.partitionOf(claimRouting(claim)));
+  const partitions = all.map((claim) => ports.partitionOf(claimRouting(claim), namespace));
   const groups = [...new Set(partitions)]
     .sort((a, b) => a - b)
     .map((partition) => {

@@ -43,10 +43,11 @@ export interface TransactionPorts {
   lacksLeader?(partition: PartitionId): boolean;
   /** Returns all user partitions of the cluster. */
   partitions(): readonly PartitionId[];
-  partitionOf(routing: PartitionRouting): PartitionId;
+  partitionOf(routing: PartitionRouting, namespace: string): PartitionId;
   /** Returns this node's replica, or throws if there is none. */
   machine(partition: PartitionId): PartitionStateMachine;
-  stamp(): LogEntryHeaderFields;
+  /** Returns the header of a new entry. That of a command depends on its `namespace`. */
+  stamp(namespace?: string): LogEntryHeaderFields;
   /**
    * Appends entries in the order of the calls, and resolves with the state machine's result. Any
    * error but OUTCOME_UNKNOWN means that the entry will never commit.
