@@ -122,6 +122,7 @@ export const OUTSIDE_GATE = [
   'test/system/releases/build.spec.ts',
   'test/system/releases/compatibility.spec.ts',
   'test/system/releases/dropped-fields.spec.ts',
+  'test/system/releases/gathered.spec.ts',
   'test/system/releases/migration/',
   'test/system/releases/placement.spec.ts',
   'test/system/rules-change.spec.ts',

@@ -24,6 +24,7 @@ const USAGE = `metad — run one node of a metad cluster
   metad serve [--node n1] [--members n1,n2,n3] [--nats-url nats://…] …
   metad restore <backup> [--at <time>] --node n1 [--members …] [--data-dir …]
                 [--keep-partial-transactions]
+                [--partitions <n>] [--gather <namespaces>|none] [--drop-history]
   metad migrate <old directory>… --node n1 [--members …] --data-dir <new directory>
   metad config print [--output table|json] [flags of serve]
   metad schema print [--schema metad] [--role metad_node] [--upgrade]

@@ -1,3 +1,4 @@
+import { formatGatheredNamespaces, parseGatheredNamespaces, type Layout } from '@metad/contract';
 import { BackupFault } from '../backup/manifest.js';
 import { restoreDataDirectoryFromBackup, type RestoreOptions } from '../backup/restore/restore.js';
 import { RestoreRefused } from '../backup/restore/restore-time.js';
@@ -5,14 +6,16 @@ import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
-import { UnknownFlagError } from '../config/command-line.js';
+import { UnknownFlagError, flagsToEnvironment } from '../config/command-line.js';
 import {
   readNonEmptyEnvVariable,
   readNodeIdentityAndDataDirectory,
+  NEW_CLUSTER_PARTITIONS_MAX,
 } from '../config/configuration.js';
 import { mergeSettingsFromAllSources } from '../config/sources.js';
 import { systemClock } from '@metad/client';
 import { ProgressBar } from './metactl/output/progress-bar.js';
+import type { LayoutChange } from '../backup/restore/change-layout.js';
 
 /** Options of `metad restore`, parsed from its arguments and environment. */
 type RestoreArgs = Pick<
@@ -25,16 +28,23 @@ type RestoreArgs = Pick<
   | 'expected'
   | 'cluster'
   | 'keepsPartialTransactions'
->;
+  | 'layoutChange'
+> & {
+  /** The value of `--partitions` without `--drop-history`, which earlier releases ignored too. */
+  readonly ignoredPartitions?: string;
+};
 
 /**
- * Parses the arguments of `metad restore`: `<backup> [--at <time>] [--keep-partial-transactions]`,
- * followed by node settings. Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws
+ * Parses the arguments of `metad restore`: the backup and the flags of the restore, followed
+ * by node settings. Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws
  * `UnknownFlagError` or `ConfigurationError`.
  */
 export function parseRestoreArgs(args: readonly string[], process: NodeJS.ProcessEnv): RestoreArgs {
-  const flags = args.filter((arg) => arg !== '--keep-partial-transactions');
-  const keepsPartialTransactions = flags.length < args.length;
+  const flags = args.filter(
+    (arg) => !['--keep-partial-transactions', '--drop-history'].includes(arg),
+  );
+  const keepsPartialTransactions = args.includes('--keep-partial-transactions');
+  const dropsHistory = args.includes('--drop-history');
   const named = flags[0]?.startsWith('--') === false ? flags.shift() : undefined;
   const backup = named ?? process['METAD_BACKUP'] ?? '';
   if (backup === '') {
@@ -50,7 +60,15 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
       '--at requires a time with a time zone, such as 2026-12-22T12:00:00Z',
     );
   }
-  const { environment } = mergeSettingsFromAllSources(flags, process);
+  const settings = flags.map((flag) => flag.replace(/^--gather(?==|$)/, '--gathered-namespaces'));
+  const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } =
+    flagsToEnvironment(settings);
+  if (gathered !== undefined && !dropsHistory) {
+    throw new UnknownFlagError(
+      '--gather ends the history of all records, also in SQL: dump what you need, and add --drop-history',
+    );
+  }
+  const { environment } = mergeSettingsFromAllSources(settings, process);
   const { node, members, dataDir } = readNodeIdentityAndDataDirectory(environment);
   return {
     backup,
@@ -61,7 +79,42 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     expected: members.filter((member) => member !== node),
     cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,
     ...(keepsPartialTransactions && { keepsPartialTransactions }),
+    ...(dropsHistory && { layoutChange: parseLayoutChange(partitions, gathered) }),
+    ...(!dropsHistory && partitions !== undefined && { ignoredPartitions: partitions }),
   };
+}
+
+function parseLayoutChange(partitions?: string, gathered?: string): LayoutChange {
+  const count = /^\d+$/.test(partitions ?? '') ? Number(partitions) : 0;
+  if (partitions !== undefined && (count < 1 || count > NEW_CLUSTER_PARTITIONS_MAX))
+    throw new UnknownFlagError(
+      `--partitions must be a number from 1 to ${NEW_CLUSTER_PARTITIONS_MAX}`,
+    );
+  try {
+    return {
+      ...(partitions !== undefined && { partitions: count }),
+      ...(gathered !== undefined && { gathered: parseGatheredNamespaces(gathered) ?? null }),
+    };
+  } catch (error) {
+    throw new UnknownFlagError(`--gather ${(error as SyntaxError).message}`);
+  }
+}
+
+function describeLayout(
+  { layoutChange, ignoredPartitions }: RestoreArgs,
+  layout: Layout,
+): string[] {
+  const { partitions, gathered } = layout;
+  if (layoutChange === undefined) {
+    if (ignoredPartitions === undefined || Number(ignoredPartitions) === partitions) return [];
+    return [
+      `the cluster keeps its ${partitions} partitions, because --partitions needs --drop-history`,
+    ];
+  }
+  return [
+    `the records are equal in the new layout: METAD_PARTITIONS=${partitions} METAD_GATHERED_NAMESPACES='${formatGatheredNamespaces(gathered)}'`,
+    'the history has ended: subscriptions get HistoryLost, and the event handlers of server modules skip what they had not handled',
+  ];
 }
 
 /** Explains how long clients of the old cluster may still act on their locks and leases. */
@@ -95,6 +148,7 @@ export async function restoreBackup(
     const lines = [
       `restored ${made.records} records of cluster ${made.cluster}, as of ${formatIsoTime(made.moment)}`,
       ...made.notes,
+      ...describeLayout(wanted, made.layout),
       ...describeLeaseWait(made.longestLeaseMs),
       `start ${node} with the data directory ${directory}; the restored cluster has incarnation id ${made.incarnation}`,
     ];

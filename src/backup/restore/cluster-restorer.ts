@@ -9,9 +9,11 @@ import {
   type AvailableLog,
   type ConsistentCut,
   type SystemState,
+  type PartitionProgress,
 } from '@metad/state-machine';
-import type { KindRegistry } from '@metad/kinds/rules';
+import type { KindRegistry, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode, SnapshotMeta } from '@metad/raft';
+import type { Layout } from '@metad/contract';
 import { BackupFault, partitionFault, type BackupManifest } from '../manifest.js';
 import {
   describeLosses,
@@ -40,6 +42,7 @@ import {
 import { RestoredKindsResolver } from './restored-kinds-resolver.js';
 import { RestoredLog } from './restored-log.js';
 import { describeUncheckedReferences } from './restored-references.js';
+import { redistribute, resolveLayout, type LayoutChange } from './change-layout.js';
 
 const SYSTEM = asPartitionId(0);
 
@@ -56,6 +59,8 @@ export interface ClusterRestorerOptions extends RestoreCutoff {
    * fence can then have been used without being in the backup, so the restore changes neither.
    */
   readonly isLossless?: boolean;
+  /** If present, the records move into new partitions, which have no history. */
+  readonly layoutChange?: LayoutChange;
   /** Nodes that will join the restored cluster with empty data directories. */
   readonly expected: readonly string[];
   /**
@@ -90,6 +95,7 @@ export class ClusterRestorer {
   notes: string[] = [];
   /** The index of the last entry that each partition took from the backup. */
   private readonly lastIndexes: number[] = [];
+  private readonly progress: PartitionProgress[] = [];
   private readonly startedAt: number;
   private readonly first: RestoreMarkerEntryEncoder;
   private readonly histories: ReadonlyMap<PartitionId, BackedUpLogRange>;
@@ -98,7 +104,8 @@ export class ClusterRestorer {
 
   constructor(
     private readonly manifest: BackupManifest,
-    private readonly stores: Readonly<Record<'from' | 'to', LogAndSnapshotStores>>,
+    /** `users` receives the user partitions of the backup. It is `to`, unless the layout changes. */
+    private readonly stores: Readonly<Record<'from' | 'to' | 'users', LogAndSnapshotStores>>,
     private readonly disks: DiskIdsByNode,
     private readonly options: ClusterRestorerOptions,
     now: LogTime,
@@ -124,28 +131,64 @@ export class ClusterRestorer {
       throw new RestoreRefused('the cluster had not been initialized at the requested time');
     const { expected, program } = options;
     checkCluster(state, manifest, program.fingerprint);
-    const { snapshots } = this.stores.to;
+    const layout = options.layoutChange && resolveLayout(state.began, options.layoutChange);
+    const { snapshots } = this.stores.users;
     const resolver = new RestoredKindsResolver(state.kinds, program.registry, snapshots);
-    await this.restoreUsers(resolver);
+    await this.restoreUsers(resolver, state.began);
     const kinds = await resolver.resolve();
     this.notes.push(...resolver.notes);
     if (options.keepsPartialTransactions) this.notes.push(...describeUncheckedReferences(kinds));
+    if (layout) await this.changeLayout(layout, state, kinds, resolver);
     const clusterId = options.cluster ?? manifest.clusterId;
     const incarnation = createIncarnationId(manifest, state, clusterId, this.startedAt);
     const after = { incarnation, clusterId, disks, expected, kinds, rules: program.fingerprint };
+    const command = {
+      ...buildBeginIncarnationCommand(state, after),
+      ...(layout ? { layout } : this.describeFork()),
+    };
+    await this.begin(new RestoredLog(SYSTEM, system, end), this.first.ofSystem(command));
+    return system.state() ?? state;
+  }
+
+  /** Returns where the restored logs leave those of the backup, so that their readers can continue. */
+  private describeFork(): Partial<Record<'lastIndexes' | 'markerIndexes', readonly number[]>> {
     const { lastIndexes } = this;
     const markerIndexes = lastIndexes.map(
       (last, at) => this.begun.get(asPartitionId(at))?.index ?? last + 1,
     );
     const hasAddedEntries = lastIndexes.some((last, at) => markerIndexes[at] !== last + 1);
     // A lossless restore migrates release 0.1, which has no event delivery to continue.
-    const command = {
-      ...buildBeginIncarnationCommand(state, after),
-      ...(!options.isLossless && { lastIndexes }),
+    return {
+      ...(!this.options.isLossless && { lastIndexes }),
       ...(hasAddedEntries && { markerIndexes }),
     };
-    await this.begin(new RestoredLog(SYSTEM, system, end), this.first.ofSystem(command));
-    return system.state() ?? state;
+  }
+
+  /** Replaces the restored user partitions. Their markers have already raised versions and fences. */
+  private async changeLayout(
+    layout: Layout,
+    system: SystemState,
+    kinds: DynamicKindSet,
+    resolver: RestoredKindsResolver,
+  ): Promise<void> {
+    const { progress, moment: restoredUntil, disks, stores } = this;
+    const { registry } = this.options.program;
+    const former = {
+      registry,
+      kinds,
+      system,
+      restoredUntil,
+      progress,
+      partitions: resolver.loadAll(),
+    };
+    const machines = await redistribute(former, layout);
+    this.begun.clear();
+    for (const [partition, machine] of machines) {
+      const end = { index: machine.appliedIndex(), term: machine.appliedTerm() };
+      const log = new RestoredLog(partition, machine, end);
+      await log.writeBase(disks, stores.to);
+      this.begun.set(partition, await log.finish(this.first.ofUsers(true), disks, stores.to));
+    }
   }
 
   private findCut(logs: readonly AvailableLog[]): Promise<ConsistentCut> {
@@ -157,7 +200,7 @@ export class ClusterRestorer {
     );
   }
 
-  private async restoreUsers(resolver: RestoredKindsResolver): Promise<void> {
+  private async restoreUsers(resolver: RestoredKindsResolver, layout: Layout): Promise<void> {
     const { moment, keepsPartialTransactions } = this.options;
     const cut = await this.findCut(await openUserLogs(this.manifest, this.stores.from, moment));
     const transactions = new RestoredTransactions();
@@ -187,7 +230,7 @@ export class ClusterRestorer {
     this.notes =
       partial === null
         ? describeLosses(cut)
-        : [...partial.describe(), ...recomputeClaims(waiting, stamp)];
+        : [...partial.describe(), ...recomputeClaims(waiting, stamp, layout)];
     for (const log of waiting) await this.finishUser(log, resolver);
   }
 
@@ -210,6 +253,7 @@ export class ClusterRestorer {
   private async finishUser(log: UserLog, resolver: RestoredKindsResolver): Promise<void> {
     const { partition, machine } = log;
     await this.begin(log, this.first.ofUsers(this.options.isLossless));
+    this.progress.push(machine.progress());
     this.records += machine.records.sizeWithoutClaims;
     for (const record of machine.records.records()) this.recordLease(record);
     resolver.add(partition, machine);
@@ -225,7 +269,7 @@ export class ClusterRestorer {
    * newest one at or before the horizon, or the first one if the backup begins after the horizon.
    */
   private async copyBase(partition: PartitionId, horizon: number): Promise<void> {
-    const { from, to } = this.stores;
+    const { from, users: to } = this.stores;
     const { after } = this.histories.get(partition) ?? NO_HISTORY;
     const meta = from.snapshots.newestUpTo(partition, asLogIndex(Math.max(horizon, after)))?.meta;
     if (meta === undefined) return;
@@ -242,7 +286,8 @@ export class ClusterRestorer {
     const history = this.histories.get(partition) ?? NO_HISTORY;
     const { limit = 0, end: consistentEnd = 0 } = cut.logs.get(partition) ?? {};
     const end = await replayPartition(machine, {
-      ...stores,
+      from: stores.from,
+      to: this.targetOf(partition),
       partition,
       after: history.after,
       last: keepsPartialTransactions ? limit : consistentEnd,
@@ -260,7 +305,12 @@ export class ClusterRestorer {
   }
 
   private async begin(log: RestoredLog, marker: Uint8Array): Promise<void> {
-    this.begun.set(log.partition, await log.finish(marker, this.disks, this.stores.to));
+    const { partition } = log;
+    this.begun.set(partition, await log.finish(marker, this.disks, this.targetOf(partition)));
+  }
+
+  private targetOf(partition: PartitionId): LogAndSnapshotStores {
+    return partition === SYSTEM ? this.stores.to : this.stores.users;
   }
 }
 

@@ -23,6 +23,9 @@ const isNodeFile = (name: string): boolean =>
   );
 /** Name of the folder in the staging directory in which a migration keeps its converted backup. */
 export const CONVERTED_BACKUP_FOLDER = 'converted';
+/** Name of the folder in the staging directory that holds the partitions of a layout that is replaced. */
+export const FORMER_LAYOUT_FOLDER = 'former-layout';
+const SCRATCH_FOLDERS = [CONVERTED_BACKUP_FOLDER, FORMER_LAYOUT_FOLDER];
 
 /**
  * Creates a data directory completely or not at all, after removing the remains of an interrupted
@@ -76,7 +79,7 @@ async function isInterruptedRestore(directory: string, names: readonly string[])
   const staged = await readdir(work);
   return (
     names.every((name) => name === WORK || isNodeFile(name)) &&
-    staged.every((name) => name === CONVERTED_BACKUP_FOLDER || isNothing(name) || isNodeFile(name))
+    staged.every((name) => SCRATCH_FOLDERS.includes(name) || isNothing(name) || isNodeFile(name))
   );
 }
 

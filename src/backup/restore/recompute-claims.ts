@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { getPrefixPartitionKey, PartitionMap } from '@metad/contract';
+import { PartitionMap, type Layout } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { CLAIM_KIND, TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
 import {
@@ -25,10 +25,14 @@ interface WantedClaim {
  * Makes the claims of unique values equal to the values in the records, after transactions were
  * restored in part. `logs` are all user partitions. Returns messages for the operator.
  */
-export function recomputeClaims(logs: readonly UserLog[], stamp: LogEntryHeaderFields): string[] {
+export function recomputeClaims(
+  logs: readonly UserLog[],
+  stamp: LogEntryHeaderFields,
+  layout: Layout,
+): string[] {
   const notes: string[] = [];
   const wanted = findWantedClaims(logs, notes);
-  const map = PartitionMap.withEqualRanges(logs.length);
+  const map = PartitionMap.fromLayout(layout);
   for (const log of logs) {
     const unused: StoredRecord[] = [];
     for (const record of log.machine.records.records(CLAIM_KIND.kind)) {
@@ -40,7 +44,7 @@ export function recomputeClaims(logs: readonly UserLog[], stamp: LogEntryHeaderF
       changeClaim(log, namespace, { id, delta: -1, kind, fields: [] }, stamp);
   }
   for (const { namespace, key, claim } of wanted.values()) {
-    const owner = map.ownerOf(getPrefixPartitionKey(claim.id));
+    const owner = map.partitionOf(claim.id, true, namespace);
     const log = logs.find(({ partition }) => partition === owner) as UserLog;
     if (changeClaim(log, namespace, claim, stamp)) continue;
     notes.push(

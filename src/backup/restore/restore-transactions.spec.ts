@@ -69,7 +69,7 @@ function restore(manifest, options = {}) {
     const settings = { ...defaults, overruled, ...options };
     const restorer = new ClusterRestorer(
       manifest,
-      { from, to },
+      { from, to, users: to },
       { n1: 'd2' },
       settings,
       clock.now(),

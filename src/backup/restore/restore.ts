@@ -1,11 +1,13 @@
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { asLogTime, type Clock, type LogTime } from '@metad/foundation';
-import { loadKeyHashFunction } from '@metad/contract';
+import { loadKeyHashFunction, type Layout } from '@metad/contract';
 import { FileDiskIdentity, openArchive, openNodeLog, openSnapshotStore } from '@metad/raft';
 import { readBackup, type OpenedBackup } from '../read/open-backup.js';
-import { openBackupStores } from '../read/stores.js';
+import { openBackupStores, type LogAndSnapshotStores } from '../read/stores.js';
 import { initializeRestoredLogs } from './begin-incarnation.js';
 import { checkRestoreTime } from './restore-time.js';
-import { checkRestoreTarget, createDataDirectory } from './new-directory.js';
+import { checkRestoreTarget, createDataDirectory, FORMER_LAYOUT_FOLDER } from './new-directory.js';
 import { ClusterRestorer, type ClusterRestorerOptions } from './cluster-restorer.js';
 import { retryWithoutOverruledDecisions } from './overruled-decisions.js';
 import { retryUntilKindsAgree } from './restored-kinds-resolver.js';
@@ -29,6 +31,7 @@ export interface RestoreOptions extends ClusterRestorerOptions {
 export interface RestoreResult {
   readonly cluster: string;
   readonly incarnation: string;
+  readonly layout: Layout;
   readonly records: number;
   readonly moment: LogTime;
   /** See `ClusterRestorer.longestLeaseMs`. */
@@ -83,20 +86,27 @@ export async function fillDataDirectory(
   try {
     const identity = await FileDiskIdentity.create(directory, false);
     const disks = { [node]: identity.own };
-    const to = {
-      archive: openArchive({ directory, clock, retention: 'keep' }),
-      snapshots: openSnapshotStore({ directory }),
-    };
+    const scratch = join(directory, FORMER_LAYOUT_FOLDER);
+    if (options.layoutChange) await mkdir(scratch);
+    const to = openStores(directory, clock);
+    const users = options.layoutChange ? openStores(scratch, clock) : to;
     const now = asLogTime(Math.floor(clock.now()));
-    const restoration = new ClusterRestorer(manifest, { from, to }, disks, options, now);
-    const { incarnation, former = [] } = await restoration.run();
+    const restoration = new ClusterRestorer(manifest, { from, to, users }, disks, options, now);
+    const { incarnation, former = [], began: layout } = await restoration.run();
+    await rm(scratch, { recursive: true, force: true });
     const { begun, records, moment, longestLeaseMs } = restoration;
     await initializeRestoredLogs(log, begun);
     // A member list with an incarnation but no log position marks a restored directory that has
     // never been started. See `JoinHandshake.restored`.
     await identity.remember({ disks, asOf: 0, incarnation, former });
-    return { cluster, incarnation, records, moment, longestLeaseMs, notes: restoration.notes };
+    const { notes } = restoration;
+    return { cluster, incarnation, layout, records, moment, longestLeaseMs, notes };
   } finally {
     await log.close();
   }
 }
+
+const openStores = (directory: string, clock: Clock): LogAndSnapshotStores => ({
+  archive: openArchive({ directory, clock, retention: 'keep' }),
+  snapshots: openSnapshotStore({ directory }),
+});

@@ -369,7 +369,8 @@ export class RestoredKindsResolver {
     return recordsFit(machine, definition, after, isJsonEqual(declared.next, candidate.written));
   }
 
-  private async *loadAll(): AsyncGenerator<PartitionStateMachine> {
+  /** Loads the restored partitions one at a time. */
+  async *loadAll(): AsyncGenerator<PartitionStateMachine> {
     for (const partition of this.partitions.keys()) yield await this.load(partition);
   }
 

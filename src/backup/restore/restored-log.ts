@@ -41,8 +41,25 @@ export class RestoredLog<Machine extends StateMachine = StateMachine> {
     const { partition, next } = this;
     this.append(marker);
     await to.archive.write(partition, only(this.appended));
+    return this.writeSnapshot(next, disks, to);
+  }
+
+  /** Writes the state before the appended entries, which is all the history of a new partition. */
+  async writeBase(disks: DiskIdsByNode, to: LogAndSnapshotStores): Promise<void> {
+    await this.writeSnapshot(this.end, disks, to);
+  }
+
+  private async writeSnapshot(
+    position: LastLogEntryPosition,
+    disks: DiskIdsByNode,
+    to: LogAndSnapshotStores,
+  ): Promise<SnapshotMeta> {
+    const { partition } = this;
     const conf = { votersOutgoing: [], learnersNext: [], autoLeave: false };
-    const meta = { ...next, conf: { ...initialPartitionReplicas({ disks }, partition), ...conf } };
+    const meta = {
+      ...position,
+      conf: { ...initialPartitionReplicas({ disks }, partition), ...conf },
+    };
     const snapshot = this.machine.capture();
     await to.snapshots.write(partition, meta, snapshot.chunks());
     snapshot.release();

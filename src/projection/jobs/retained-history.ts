@@ -24,7 +24,12 @@ interface RetainedHistoryDependencies {
   readonly database: SqlDatabase;
   readonly source: Pick<RebuildRecordSource, 'horizon' | 'refresh'>;
   readonly incarnation: string;
+  partitions(): readonly PartitionId[];
 }
+
+/** The history of higher partitions has ended with the restore that removed them. */
+const lastPartitionOf = (ports: RetainedHistoryDependencies): number =>
+  ports.partitions().at(-1) ?? Infinity;
 
 /**
  * Returns the SQL condition for rows that the horizon has passed, given SQL expressions for its
@@ -46,10 +51,11 @@ const historyTableName = (version: number): string => quoteIdentifier(`history_v
  * also covered by the change that produced this state. Rows up to the horizon are not copied.
  */
 export async function retainHistoryRows(
-  { database, source, incarnation }: RetainedHistoryDependencies,
+  ports: RetainedHistoryDependencies,
   versions: { readonly replaced: number; readonly live: number },
   turn: () => Promise<void>,
 ): Promise<number> {
+  const { database, source, incarnation } = ports;
   const [replaced, live] = [historyTableName(versions.replaced), historyTableName(versions.live)];
   if (!(await exists(database, replaced))) return 0;
   const inRange = (table: string): string =>
@@ -66,6 +72,7 @@ export async function retainHistoryRows(
   for await (const range of indexRangesOf(database, replaced)) {
     await turn();
     const partition = asPartitionId(range[0]);
+    if (partition > lastPartitionOf(ports)) break;
     await source.refresh?.([partition]);
     const { index, at } = source.horizon(partition);
     const values = [...range, HISTORY_START_EVENT_TYPE, versions.replaced, incarnation, index, at];
@@ -82,17 +89,19 @@ export async function retainHistoryRows(
   return count;
 }
 
-/** Deletes a partition's rows of `RETAINED_HISTORY_TABLE` that the horizon has passed. */
+/** Deletes a partition's rows of `RETAINED_HISTORY_TABLE` that the horizon has passed, and those of removed partitions. */
 export async function trimRetainedHistory(
-  { database, source, incarnation }: RetainedHistoryDependencies,
+  ports: RetainedHistoryDependencies,
   partition: PartitionId,
 ): Promise<void> {
+  const { database, source, incarnation } = ports;
   if (!(await exists(database, RETAINED_HISTORY_TABLE))) return;
   const { index, at } = source.horizon(partition);
   const text = `DELETE FROM ${RETAINED_HISTORY_TABLE} WHERE ctid = ANY(ARRAY(
     SELECT ctid FROM ${RETAINED_HISTORY_TABLE}
-    WHERE partition = $1 AND ${isBehindHorizon('incarnation = $2', '$3', '$4')} LIMIT ${rowsPerDelete}))`;
-  const values = [partition, incarnation, index, at];
+    WHERE partition = $1 AND ${isBehindHorizon('incarnation = $2', '$3', '$4')}
+      OR partition > $5 LIMIT ${rowsPerDelete}))`;
+  const values = [partition, incarnation, index, at, lastPartitionOf(ports)];
   let deleted: number;
   do deleted = (await database.run({ text, values })).count;
   while (deleted === rowsPerDelete);

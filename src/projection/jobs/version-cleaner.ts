@@ -21,6 +21,7 @@ export class VersionCleaner {
       readonly database: SqlDatabase;
       readonly source: Pick<RebuildRecordSource, 'horizon' | 'refresh'>;
       readonly incarnation: string;
+      partitions(): readonly PartitionId[];
       onTrouble(reason: string, error: unknown): void;
     },
   ) {}
