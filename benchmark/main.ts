@@ -6,6 +6,7 @@ import { capacity } from './control-plane/capacity.js';
 import { constraints } from './control-plane/constraints.js';
 import { example } from './control-plane/example.js';
 import { kindChange } from './control-plane/kind-change.js';
+import { ruleCost } from './control-plane/rule-cost.js';
 import { reconciler } from './control-plane/reconciler.js';
 import { instructions } from './instructions/instructions.js';
 import { ensureFolder } from './load/system-under-test.js';
@@ -29,9 +30,10 @@ import { projection } from './measures/projection.js';
 import { rebuild } from './measures/rebuild.js';
 import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
 import { retention, trimming } from './measures/retention/retention.js';
-import { backup } from './measures/lifecycle/backup.js';
+import { backup, layoutChange } from './measures/lifecycle/backup.js';
 import { recovery } from './measures/lifecycle/recovery.js';
 import { restart } from './measures/lifecycle/restart.js';
+import { largeNamespace } from './measures/lifecycle/large-namespace.js';
 import { members } from './measures/lifecycle/members.js';
 import { silence } from './measures/silence.js';
 import { tenants } from './measures/tenants.js';
@@ -72,10 +74,13 @@ const usage = `usage: npm run bench -- <what> [options]
   kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
   example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
-  transactions            transactions over two partitions, compared with writes and with etcd's Txn
+  transactions            transactions in both layouts, compared with writes and with etcd's Txn
   transactions hot-key    transactions on one key, with 16 and with 512 callers
   whole-reads             the lag of tables and the latency of lists, beside transactions
   backup                  throughput during a backup of a million records, and the restore time
+  layout-change           downtime for gathering a million records with a restore
+  large-namespace         snapshot, catch-up, rebuild and restart of 600,000 records in both layouts
+  rule-cost               CPU time of puts with a unique value or a new reference, in both layouts
   retention               disk use over ten retention periods
   trimming                throughput with a retention policy, compared with none
   placement               memory and CPU per node: six nodes with three replicas against three nodes
@@ -150,6 +155,9 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'whole-reads': wholeReads,
   example,
   backup,
+  'layout-change': layoutChange,
+  'large-namespace': largeNamespace,
+  'rule-cost': ruleCost,
   retention,
   trimming,
   placement,

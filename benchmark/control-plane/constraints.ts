@@ -1,18 +1,14 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isRuleViolation, MetadClient } from '@metad/client';
-import { formatLoadResult } from '../load/rounds.js';
-import { runLoad } from '../load/run-load.js';
 import { ensureFolder } from '../load/system-under-test.js';
 import type { VersusOptions } from '../measures/versus.js';
-import { connectMetad } from '../peers/metad/client.js';
-import { declarations, namespace, type BenchKind } from '../peers/metad/records.js';
+import { declarations, namespace } from '../peers/metad/records.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
-import type { PeerClient } from '../peers/peer.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { fillInBatches, repeatConcurrently, sumOfTerms, timeKindChange } from './filled-kinds.js';
-import { PLAN, readRecords } from './load.js';
+import { fillInBatches, sumOfTerms, timeKindChange, createPlans, TARGET } from './filled-kinds.js';
+import { readRecords, insertRecords } from './load.js';
 
 const FULL = {
   turns: 10,
@@ -31,7 +27,6 @@ const SIDES = [
   ['checked', 'puts with three checks'],
 ] as const;
 
-const TARGET = { kind: 'plan', about: 'A target', key: ['plan'] };
 const FOLDER = {
   kind: 'folder',
   about: 'A parent',
@@ -88,11 +83,6 @@ const figure = (name: string, unit: string, value: number): Figure => ({
   value: Number(value.toPrecision(3)),
 });
 
-const createPlans = (metad: MetadClient, count: number): Promise<void> =>
-  repeatConcurrently(count, 256, (at) =>
-    metad.command<string>('PutPlan', { plan: `r${at}` }, { brief: true }),
-  );
-
 const assertInUse = (metad: MetadClient, plan: number): Promise<void> =>
   assert.rejects(metad.command<string>('DeletePlan', { plan: `r${plan}` }), (error) =>
     isRuleViolation(error, 'in-use'),
@@ -109,7 +99,9 @@ async function comparePuts(
   for (let turn = 0; turn < turns; turn += 1) {
     for (const [kind] of turn % 2 === 0 ? SIDES : [...SIDES].reverse()) {
       await servers.settled?.();
-      seconds[kind] += await timeInserts(servers, kind, turn * putsPerTurn, putsPerTurn);
+      seconds[kind] += (
+        await insertRecords(servers, kind, turn * putsPerTurn, putsPerTurn)
+      ).seconds;
     }
   }
   await assertInUse(metad, records - 1);
@@ -119,26 +111,6 @@ async function comparePuts(
       figure(`${name}, of plain`, 'ratio', seconds.item / seconds[kind]),
     ),
   ];
-}
-
-/** Returns the seconds until all records are acknowledged, including the retries of failed puts. */
-async function timeInserts(
-  servers: MetadServers,
-  kind: BenchKind,
-  first: number,
-  records: number,
-): Promise<number> {
-  const { address } = servers;
-  const client = await connectMetad({ ...address, settings: { ...address.settings, kind } });
-  const insert: PeerClient['insert'] = (at, value, done) => client.insert(first + at, value, done);
-  const plan = { ...PLAN, operation: 'insert', records, warmupSeconds: 0, seconds: 0 } as const;
-  try {
-    const result = await runLoad({ ...client, insert }, { ...plan, serverPids: servers.pids() });
-    console.log(`  ${kind} from ${first}: ${formatLoadResult(result)}`);
-    return result.seconds;
-  } finally {
-    await client.close();
-  }
 }
 
 async function timeCascade(

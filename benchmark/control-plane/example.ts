@@ -15,7 +15,12 @@ import { cpuByComponent } from '../load/cpu-breakdown.js';
 import { ensureFolder } from '../load/system-under-test.js';
 import { planLoads } from '../measures/transactions.js';
 import type { VersusOptions } from '../measures/versus.js';
-import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import {
+  startMetad,
+  type MetadServers,
+  LAYOUTS,
+  type MetadOptions,
+} from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { startFilledLoad } from './load.js';
@@ -38,8 +43,9 @@ const PLACEMENT_TIMES = `SELECT greatest(updated_at, written_at) AS at FROM work
 export async function example(options: VersusOptions, folder: string): Promise<FigureReport> {
   const trace =
     folder === '' ? generateTrace(options.quick ? 100 : 1_500, tenants) : readTrace(folder);
+  const gathered = { ...options, ...LAYOUTS.gathered };
   const rows = await withCluster(
-    options,
+    gathered,
     'backlog',
     async (cluster, servers): Promise<Figure[]> => {
       const { times, cpu } = await placeBacklog(cluster, servers, trace);
@@ -61,12 +67,16 @@ export async function example(options: VersusOptions, folder: string): Promise<F
       ];
     },
   );
+  const spread = await withCluster(options, 'spread', (cluster, servers) =>
+    placeBacklog(cluster, servers, trace),
+  );
   const plain = rateOf(await placeInPostgres(options.directory, trace));
   rows.push(
+    { name: 'spread', value: rateOf(spread.times), unit: 'per second' },
     { name: 'PostgreSQL', value: plain, unit: 'per second' },
     { name: 'ratio to PostgreSQL', value: Number(rows[0]?.value) / plain, unit: 'ratio' },
   );
-  const counts = await withCluster(options, 'kills', (cluster) =>
+  const counts = await withCluster(gathered, 'kills', (cluster) =>
     replayWithKills(cluster, trace, 128),
   );
   rows.push(...Object.entries(counts).map(([name, value]) => ({ name, value, unit: 'workloads' })));
@@ -102,7 +112,7 @@ function readTrace(folder: string): Trace {
 }
 
 async function withCluster<Result>(
-  options: VersusOptions,
+  options: VersusOptions & Pick<MetadOptions, 'isGathered'>,
   name: string,
   work: (cluster: TraceCluster, servers: MetadServers) => Promise<Result>,
 ): Promise<Result> {

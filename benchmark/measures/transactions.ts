@@ -29,7 +29,7 @@ type LoadName = 'oneWrite' | 'oneTransaction' | 'writes' | 'transactions' | 'hot
 type Loads = Record<LoadName, Load['plan']>;
 type Round = Record<LoadName, LoadResult>;
 
-/** Compares transactions over two records with plain writes, on metad and on etcd. */
+/** Compares transactions over two records with plain writes, in both layouts and on etcd. */
 export async function transactions(options: VersusOptions, variant = ''): Promise<FigureReport> {
   if (options.partitions < 2) throw new CannotStart('transactions needs at least 2 partitions');
   await loadKeyHashFunction();
@@ -41,7 +41,10 @@ export async function transactions(options: VersusOptions, variant = ''): Promis
   const loads = planLoads(options.partitions);
   const results = new Map<SystemUnderTest, Round[]>();
   try {
-    for (const [label, start] of Object.entries({ metad: startMetad, etcd: startEtcd })) {
+    const gathered: typeof startMetad = (given) =>
+      startMetad({ ...given, isGathered: true, place: 1 });
+    const starts = { spread: startMetad, gathered, etcd: startEtcd };
+    for (const [label, start] of Object.entries(starts)) {
       const system = await SystemUnderTest.start<PeerServers>(
         label,
         options.directory,
@@ -62,7 +65,9 @@ export async function transactions(options: VersusOptions, variant = ''): Promis
       }
     }
     const rows = [...results].flatMap(([{ label }, measured]) => figuresOf(label, measured));
-    rows.push(ratioToEtcd([...results.values()]));
+    const etcd = [...results.values()].at(-1) ?? [];
+    for (const [{ label }, measured] of [...results].slice(0, -1))
+      rows.push(...ratiosToEtcd(label, measured, etcd));
     const note = [`${rounds} rounds`, ...systems.map(({ servers }) => servers.version)].join('; ');
     return { what: 'transactions', machine: describeMachine(), note, rows };
   } finally {
@@ -117,9 +122,12 @@ async function measureRound(
 }
 
 /** Takes the median of the per-round ratios, because the machine's speed drifts. */
-function ratioToEtcd(systems: readonly Round[][]): Figure {
-  const [metad, etcd] = systems.map((rounds) => medians(rounds.map((one) => one.transactions)));
-  return { name: 'ratio to etcd', unit: 'ratio', value: medianThroughputRatio(metad, etcd) };
+function ratiosToEtcd(label: string, own: readonly Round[], etcd: readonly Round[]): Figure[] {
+  const ratio = (name: string, load: LoadName): Figure => {
+    const [one, other] = [own, etcd].map((rounds) => medians(rounds.map((round) => round[load])));
+    return { name: `${label}: ${name}`, unit: 'ratio', value: medianThroughputRatio(one, other) };
+  };
+  return [ratio('ratio to etcd', 'transactions'), ratio('ratio to etcd on a hot key', 'hotKey')];
 }
 
 function figuresOf(label: string, rounds: readonly Round[]): Figure[] {

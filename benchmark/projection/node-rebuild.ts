@@ -15,12 +15,12 @@ interface Job {
 const pollIntervalMs = 250;
 
 /**
- * Rebuilds the `resource` projection on node n1, and waits for the end of the job. Returns the
+ * Rebuilds a projection on node n1, and waits for the end of the job. Returns the
  * milliseconds until queries used the new table, which includes its indexes and its verification.
  */
-export async function rebuildInNode(servers: MetadServers): Promise<number> {
+export async function rebuildInNode(servers: MetadServers, name = 'resource'): Promise<number> {
   const startedAt = Date.now();
-  const body = { name: 'resource', activate: true };
+  const body = { name, activate: true };
   const { jobId } = (await servers.admin('n1', 'projection', 'rebuild', body)) as { jobId: string };
   let job: Job;
   do {
@@ -32,7 +32,8 @@ export async function rebuildInNode(servers: MetadServers): Promise<number> {
   const { rows } = await withDatabase(servers, (database) =>
     database.run<{ activated_at: Date }>({
       text: `SELECT activated_at FROM projection_version
-        WHERE projection = 'resource' AND state = 'live'`,
+        WHERE projection = $1 AND state = 'live'`,
+      values: [name],
     }),
   );
   return Number(rows[0]?.activated_at) - startedAt;

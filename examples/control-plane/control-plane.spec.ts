@@ -76,7 +76,11 @@ describe('the tutorial', () => {
 
   beforeAll(async () => {
     // The application uses the default subjects, so it needs a broker of its own.
-    cluster = await TestCluster.start({ broker: await startOwnBroker(), database: true });
+    cluster = await TestCluster.start({
+      broker: await startOwnBroker(),
+      database: true,
+      env: { METAD_GATHERED_NAMESPACES: '*' },
+    });
     folder = join(cluster.folder, 'control-plane');
     for (const [, path, text] of listings) {
       mkdirSync(dirname(join(folder, path)), { recursive: true });

@@ -25,6 +25,8 @@ export interface RunOptions {
   /** If true, members are removed and added again throughout the run. */
   readonly changeMembers: boolean;
   readonly partitions: number;
+  /** If true, all namespaces are gathered. */
+  readonly gather: boolean;
   readonly plant: Plant;
   /** If true, runs once with each planted bug and expects every run to fail. */
   readonly teeth: boolean;
@@ -50,6 +52,7 @@ export const usage = `usage: npm run test:cluster -- [options]
   --minutes N          override the profile's duration
   --nodes N (5)        3 to ${NODES_MAX}
   --partitions N (8)
+  --gather             keep each namespace in one partition
   --replicas all|3|5   the replication factor (3); with more nodes than replicas, replicas keep moving
   --change-members     remove members and add them again during the faults; needs 4 nodes or more
   --faults a,b         inject only these kinds of fault; older-database, read-only-database
@@ -71,6 +74,7 @@ export function readRunOptions(args: readonly string[]): RunOptions {
       replicas: { type: 'string', default: '3' },
       'change-members': { type: 'boolean', default: false },
       partitions: { type: 'string', default: '8' },
+      gather: { type: 'boolean', default: false },
       faults: { type: 'string' },
       plant: { type: 'string', default: 'none' },
       teeth: { type: 'boolean', default: false },
@@ -101,6 +105,7 @@ export function readRunOptions(args: readonly string[]): RunOptions {
     replicas,
     changeMembers,
     partitions: parseInteger('--partitions', values.partitions, 1),
+    gather: values.gather,
     plant: values.plant as Plant,
     teeth: values.teeth,
     faults: FAULT_KINDS.filter((kind) => faults.includes(kind)),

@@ -63,7 +63,11 @@ export async function runCluster(
       options.plant in MUTATIONS
         ? join(packageRoot(), 'test/fixtures/unbundled-node.mjs')
         : undefined,
-    environment: { METAD_PLANT: options.plant, METAD_SNAPSHOT_ENTRIES: '300' },
+    environment: {
+      METAD_PLANT: options.plant,
+      METAD_SNAPSHOT_ENTRIES: '300',
+      ...(options.gather && { METAD_GATHERED_NAMESPACES: '*' }),
+    },
   });
   try {
     const administration = await Administration.connect(cluster.brokerUrls, options.partitions);
@@ -86,7 +90,7 @@ async function exercise(
   const workload = new Workload({
     seed,
     brokerUrls,
-    map: PartitionMap.withEqualRanges(partitions),
+    map: PartitionMap.fromLayout({ partitions, gathered: { '*': options.gather } }),
     // Resources have the most commands, and each command must succeed at least once.
     kinds: [...ALL_KINDS, 'resource', 'resource'],
     workers,

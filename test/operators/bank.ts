@@ -48,7 +48,7 @@ export class Bank {
       );
       partitions.add(position.split('.')[2]);
     }
-    assert(partitions.size === 2, 'the accounts must be in different partitions');
+    assert.equal(partitions.size, deployment.isGathered ? 1 : 2, 'the partitions of the accounts');
   }
 
   /** Makes one attempt at a transfer, and throws unless it is accepted. */

@@ -53,10 +53,11 @@ export class Deployment {
     readonly cluster: TestCluster,
     readonly natsServer: NatsServer,
     readonly postgresServer: PostgresServer,
+    readonly isGathered: boolean,
   ) {}
 
   /** Starts a broker and a database, but no node. */
-  static async open(folder: string, program: string): Promise<Deployment> {
+  static async open(folder: string, program: string, isGathered: boolean): Promise<Deployment> {
     await mkdir(join(folder, 'postgres'));
     // PostgreSQL runs as another user.
     for (const path of [folder, join(folder, 'postgres')]) await chmod(path, 0o755);
@@ -74,11 +75,12 @@ export class Deployment {
       database: { url: postgres.url, close: () => postgres.stop() },
       env: {
         ...SMALL_SEGMENTS,
+        ...(isGathered && { METAD_GATHERED_NAMESPACES: '*' }),
         HANDLER_EVENTS: join(folder, 'events'),
         HANDLER_HOLD: join(folder, 'hold'),
       },
     });
-    return new Deployment(folder, cluster, nats, postgres);
+    return new Deployment(folder, cluster, nats, postgres, isGathered);
   }
 
   /** Ends all processes and waits, and writes the output of each node process into the folder. */

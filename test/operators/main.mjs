@@ -18,6 +18,7 @@ const { minutes, ...options } = program
   .option('--minutes <n>', 'start one seed after another for this long', positiveInteger)
   .addOption(new Option('--sequence <steps>', 'run these steps').conflicts(['seed', 'minutes']))
   .option('--step-seconds <n>', 'time after which a step counts as hung', positiveInteger, 90)
+  .option('--gather', 'keep each namespace in one partition')
   .option('--verbose', 'print when each step begins and ends')
   .parse()
   .opts();

@@ -19,6 +19,7 @@ interface RunOptions {
   /** The time after which a step counts as hung. */
   readonly stepMsMax: number;
   readonly isVerbose: boolean;
+  readonly isGathered: boolean;
 }
 
 /**
@@ -28,7 +29,7 @@ interface RunOptions {
 export async function runSequence(sequence: string, options: RunOptions): Promise<void> {
   const calls = parseSequence(sequence.endsWith('check') ? sequence : `${sequence} check`);
   const folder = await mkdtemp(join(tmpdir(), 'metad-operators-'));
-  const deployment = await Deployment.open(folder, options.program);
+  const deployment = await Deployment.open(folder, options.program, options.isGathered);
   const world = { deployment, model: new Model(), bank: new Bank(deployment) };
 
   const log = (text: string): void => {

@@ -8,12 +8,24 @@ import { runSequence } from '../operators/run-sequence.js';
 
 // `npm run test:operators` passes its options in this variable.
 const options = process.env['METAD_OPERATORS'];
-const { seed, sequence, stepSeconds, verbose = false } = JSON.parse(options ?? '{}');
+const {
+  seed,
+  sequence,
+  stepSeconds,
+  verbose = false,
+  gather = false,
+} = JSON.parse(options ?? '{}');
 const stepMsMax = stepSeconds ? stepSeconds * 1_000 : patienceMs;
-const cases: string[][] =
+const caseOf = (one, isGathered) => ({
+  name: `seed ${one}${isGathered ? ' and --gather' : ''}`,
+  steps: generateSequence(one),
+  isGathered,
+});
+const cases =
   sequence === undefined
-    ? (seed ? [seed] : CI_SEEDS).map((one) => [`seed ${one}`, generateSequence(one)])
-    : [['the given sequence', sequence]];
+    ? (seed ? [seed] : CI_SEEDS).map((one) => caseOf(one, gather))
+    : [{ name: 'the given sequence', steps: sequence, isGathered: gather }];
+if (!sequence && !seed && !gather) cases.push(caseOf(CI_SEEDS[0], true));
 
 const missing = missingNatsServer() ?? (await missingPostgres());
 // A soak that skipped every seed must not pass.
@@ -28,8 +40,9 @@ describeWith(missing, "an operator's sequence", () => {
   afterAll(() => program.remove());
 
   it.each(cases)(
-    'keeps every invariant with %s',
-    (_, steps) => runSequence(steps, { program: program.path, stepMsMax, isVerbose: verbose }),
+    'keeps every invariant with $name',
+    ({ steps, isGathered }) =>
+      runSequence(steps, { program: program.path, stepMsMax, isVerbose: verbose, isGathered }),
     patienceFor(60),
   );
 });

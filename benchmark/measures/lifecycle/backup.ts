@@ -7,6 +7,8 @@ import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
+import { fillItems } from '../../control-plane/filled-kinds.js';
+import { namespace } from '../../peers/metad/records.js';
 
 const recordsWanted = 1_000_000;
 const recordsWantedQuick = 100_000;
@@ -43,13 +45,8 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
     const place = join(options.directory, 'backup');
     const without = [await rate(), await rate()];
     const startedAt = performance.now();
-    const env = { ...process.env, NATS_URL: servers.natsUrl };
     let isMade = false;
-    const making = run(
-      process.execPath,
-      [programOf('cli/metactl/main.js'), 'backup', 'create', place],
-      { env },
-    ).finally(() => (isMade = true));
+    const making = createBackup(servers, place).finally(() => (isMade = true));
     const during: number[] = [];
     while (!isMade && during.length < turnsDuring) during.push(await rate());
     await making;
@@ -71,15 +68,45 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
+/** Measures the downtime for gathering a million records: a backup, a restore and a start. */
+export async function layoutChange(options: VersusOptions): Promise<FigureReport> {
+  const records = options.quick ? recordsWantedQuick : recordsWanted;
+  const servers = await startMetad({
+    ...options,
+    projections: false,
+    directory: options.directory,
+  });
+  try {
+    await fillItems(servers, records);
+    const place = join(options.directory, 'backup');
+    const startedAt = performance.now();
+    await createBackup(servers, place);
+    const madeMs = performance.now() - startedAt;
+    const restoredMs = await restored(servers, place, '--gather', namespace, '--drop-history');
+    const rows = Object.entries({ backup: madeMs, 'restored to ready': restoredMs }).map(
+      ([name, ms]) => ({ name, unit: 's', value: Math.round(ms / 1_000) }),
+    );
+    const note = `${records} records of 256 bytes, without tables`;
+    return { what: 'layout-change', machine: describeMachine(), note, rows };
+  } finally {
+    await servers.stop();
+  }
+}
+
+function createBackup({ natsUrl }: MetadServers, place: string): Promise<unknown> {
+  const args = [programOf('cli/metactl/main.js'), 'backup', 'create', place];
+  return run(process.execPath, args, { env: { ...process.env, NATS_URL: natsUrl } });
+}
+
 /**
  * Returns the milliseconds from `metad restore` until the node is ready, with all others stopped.
  */
-async function restored(servers: MetadServers, place: string): Promise<number> {
+async function restored(servers: MetadServers, place: string, ...flags: string[]): Promise<number> {
   await Promise.all(servers.nodes.map((node) => node.stop()));
   const node = servers.another('r1');
   const startedAt = performance.now();
   const to = ['--data-dir', node.dataDirectory, '--node', node.name, '--members', node.name];
-  await run(process.execPath, [programOf('main.js'), 'restore', place, ...to]);
+  await run(process.execPath, [programOf('main.js'), 'restore', place, ...to, ...flags]);
   await node.start(startMsMax);
   return performance.now() - startedAt;
 }

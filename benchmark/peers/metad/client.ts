@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import type { Msg } from '@nats-io/transport-node';
 import {
-  getPrefixPartitionKey,
   DEFAULT_API_LIMITS,
   loadKeyHashFunction,
   PartitionMap,
   createNatsSubjectBuilders,
+  parseGatheredNamespaces,
 } from '@metad/contract';
 import { InboxRequester } from '../inbox-requester.js';
 import type { Done, PeerAddress, PeerClient } from '../peer.js';
@@ -30,7 +30,10 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   const requester = await InboxRequester.connect(address.endpoints);
   const { partitions = 8, kind = 'item', namespace: own = namespace } = address.settings ?? {};
   const written = benchRecords[kind as BenchKind];
-  const partitionOf = owners(Number(partitions), kind as BenchKind, String(own));
+  const gathered = parseGatheredNamespaces(String(address.settings?.['gathered'] ?? 'none'));
+  const map = PartitionMap.fromLayout({ partitions: Number(partitions), gathered });
+  const isGathered = map.isGathered(String(own));
+  const partitionOf = owners(map, kind as BenchKind, String(own));
   const { command, query, partitions: ofTenant } = leadersOf(requester, partitionOf);
   const tenantsUsed = Math.min(Number(address.settings?.['tenants'] ?? tenants), tenants);
   const ids = commandIds();
@@ -57,6 +60,7 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
     const body =
       `{"commandId":"${ids()}","namespace":"${own}","command":"Transaction",` +
       `${brief}"data":${JSON.stringify({ commands })}}`;
+    if (isGathered) return command[0]?.ask(body, done);
     // The leader of the lowest partition coordinates a transaction.
     const home = Math.min(...records.map((record) => ofTenant[record % tenantsUsed] as number));
     command[ofTenant.indexOf(home)]?.askAlone(body, done);
@@ -96,7 +100,7 @@ class Leader {
     if (this.bodies.length === DEFAULT_API_LIMITS.listRequestsMax) this.send();
   }
 
-  /** The client library never puts a transaction into a batch. */
+  /** The client library never puts a transaction of a spread namespace into a batch. */
   askAlone(body: string, done: Done): void {
     this.requester.request(this.subject, body, requestMsMax, (error, message) =>
       done(message === null ? error : (errorsIn(message, 1)[0] ?? null)),
@@ -151,18 +155,13 @@ export function partitionOfRecord(
   partitions: number,
   kind: BenchKind = 'item',
 ): number {
-  return owners(partitions, kind, namespace)(tenantOf(record));
+  return owners(PartitionMap.withEqualRanges(partitions), kind, namespace)(tenantOf(record));
 }
 
 /** Returns a function that maps a tenant to the partition that stores its records. */
-function owners(
-  partitions: number,
-  kind: BenchKind,
-  namespace: string,
-): (tenant: string) => number {
-  const map = PartitionMap.withEqualRanges(partitions);
+function owners(map: PartitionMap, kind: BenchKind, namespace: string): (tenant: string) => number {
   const { place } = benchRecords[kind] as BenchRecord;
-  return (tenant) => map.ownerOf(getPrefixPartitionKey(place(tenant, namespace)));
+  return (tenant) => map.partitionOf(place(tenant, namespace), true, namespace);
 }
 
 /** Returns a generator of version 7 UUIDs: 48 bits of time, a counter and a fixed random suffix. */

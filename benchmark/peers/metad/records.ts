@@ -60,6 +60,13 @@ export const declarations = {
   },
   subscriber: { kind: 'subscriber', about: 'An item that shares its plan', ...referrer },
   licensee: { kind: 'licensee', about: 'An item that has its own plan', ...referrer },
+  named: {
+    kind: 'named',
+    about: 'An item with a unique value',
+    key,
+    fields: itemFields,
+    uniqueInNamespace: ['node'],
+  },
   checked: {
     kind: 'checked',
     about: 'An item with checks',
@@ -128,6 +135,12 @@ export const benchRecords = {
     put: 'PutLicensee',
     get: 'GetLicensee',
     place: (tenant: string, namespace: string) => `kinds/licensee/${namespace}/${tenant}`,
+    data: (tenantId, resourceId, _node, value) => plain(tenantId, resourceId, resourceId, value),
+  },
+  named: {
+    put: 'PutNamed',
+    get: 'GetNamed',
+    place: (tenant: string, namespace: string) => `kinds/named/${namespace}/${tenant}`,
     data: (tenantId, resourceId, _node, value) => plain(tenantId, resourceId, resourceId, value),
   },
   checked: {

@@ -21,6 +21,8 @@ const pidsOf = (nodes: readonly MetadNode[]): number[] => nodes.map((node) => no
 
 export interface MetadOptions extends PeerOptions {
   readonly partitions: number;
+  /** If true, all namespaces are gathered. */
+  readonly isGathered?: boolean;
   /** If true, all nodes write projections to one PostgreSQL server. */
   readonly projections: boolean;
   /** Whether each node writes its own schema or all share one. Defaults to `shared`. */
@@ -54,6 +56,9 @@ export interface MetadServers extends PeerServers {
   admin(node: string, noun: string, verb: string, body?: object): Promise<unknown>;
 }
 
+/** The two layouts, by their names in the results. */
+export const LAYOUTS = { spread: { isGathered: false }, gathered: { isGathered: true } };
+
 export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const { directory, partitions, tables, kind = 'item', binary = await deployedNode() } = options;
   const names = Array.from({ length: options.members ?? 3 }, (_, at) => `n${at + 1}`);
@@ -61,7 +66,12 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const clientPort = brokerPort + shift;
   const broker = await NatsServer.start({ name: 'nats', directory, clientPort });
   const database = options.projections ? await startDatabase(directory, shift) : null;
-  const environment = { ...TABLES[tables ?? 'shared'], ...options.environment };
+  const gathered = options.isGathered === true ? '*' : 'none';
+  const environment = {
+    ...TABLES[tables ?? 'shared'],
+    ...(options.isGathered && { METAD_GATHERED_NAMESPACES: gathered }),
+    ...options.environment,
+  };
   const nodes: MetadNode[] = [];
   const another = (name: string): MetadNode => {
     const node = new MetadNode({
@@ -93,7 +103,7 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
     const written = { ...declarations[kind], ...(options.isMinimal && { history: false }) };
     await admin('_any', 'kind', 'apply', { written });
   }
-  const settings = { partitions, kind, replies: options.isMinimal ? 'brief' : 'full' };
+  const settings = { partitions, gathered, kind, replies: options.isMinimal ? 'brief' : 'full' };
   const servers: MetadServers = {
     name: 'metad',
     address: { peer: 'metad', endpoints: [broker.url], settings },

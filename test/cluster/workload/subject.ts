@@ -1,9 +1,4 @@
-import {
-  getPartitionKey,
-  getPrefixPartitionKey,
-  createNatsSubjectBuilders,
-  type PartitionMap,
-} from '@metad/contract';
+import { createNatsSubjectBuilders, type PartitionMap } from '@metad/contract';
 import type { Json } from '../check/json.js';
 
 export const namespace = 'chaos';
@@ -81,8 +76,7 @@ export function createWorkloadRecord(
 ): WorkloadRecord {
   const names = KINDS[kind].names(serial);
   const { key, prefix } = KINDS[kind].routing(names);
-  const point = prefix ? getPrefixPartitionKey(key) : getPartitionKey(key);
-  return { kind, serial, names, partition: map.ownerOf(point) };
+  return { kind, serial, names, partition: map.partitionOf(key, prefix, namespace) };
 }
 
 export const idOf = ({ kind, names }: WorkloadRecord): string =>
