@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
@@ -9,6 +9,7 @@ import { RetryPacer } from '../limits/retry-pacer.js';
 import type { RoutedCommand } from './command-router.js';
 import { ProgressLimit, type Period } from './progress-limit.js';
 import { WaitingCommands } from './waiting-commands.js';
+import { backlogError } from '../limits/concurrency-limiter.js';
 
 /** Each namespace may have this many times as many commands in Raft as the least busy one has. */
 const demandRatio = 2;
@@ -133,7 +134,7 @@ export class FairQueue {
     ticket.hasStarted = false;
     if (ticket.begunId !== null) ticket.commands.begunIds.delete(ticket.begunId);
     this.progressLimit.countCompletion(ticket.entries);
-    this.retryPacer.countCompletion(ticket.entries);
+    this.retryPacer.countCompletion();
     this.standAside(ticket);
   }
 
@@ -233,8 +234,6 @@ export class FairQueue {
   };
 
   private refuse(namespace: string): MetadError {
-    const message = `the namespace ${namespace} sends this node more commands than it can finish in time; retry later`;
-    const retryAfterMs = this.retryPacer.countRefusal();
-    return new MetadError('OVERLOADED', message, { namespace, limit: 'backlog', retryAfterMs });
+    return backlogError(namespace, 'commands', this.retryPacer.countRefusal());
   }
 }

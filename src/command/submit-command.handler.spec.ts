@@ -368,3 +368,26 @@ describe('a renewal', () => {
     expect(proposed.filter((name) => name === 'prod/RenewInstances')).toHaveLength(256);
   });
 });
+
+describe("a leader's refusal of a namespace's excess", () => {
+  it('makes the forwarding node refuse what exceeds the commands in flight, for a while', async () => {
+    const answers = [];
+    const { send, clock } = node({
+      forward: () => new Promise((resolve) => answers.push(resolve)),
+    });
+    const sendMany = (count) => Array.from({ length: count }, () => send());
+    const [first] = sendMany(100);
+    await clock.advance(1);
+    answers[0](new MetadError('OVERLOADED', 'too many', { limit: 'backlog' }));
+    await first;
+
+    const refused = sendMany(10).at(-1);
+    expect(await refused).toMatchObject({ code: 'OVERLOADED', details: { limit: 'backlog' } });
+    void send(['other', 'PlaceTenant']);
+    await clock.advance(10_000);
+    expect(answers).toHaveLength(102);
+    void sendMany(10);
+    await clock.advance(1);
+    expect(answers).toHaveLength(112);
+  });
+});

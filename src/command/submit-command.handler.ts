@@ -96,7 +96,10 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       trace?.end(null);
       return reply;
     } catch (exception) {
-      throw this.recordFailure(submission, asMetadError(exception));
+      const error = asMetadError(exception);
+      if (submission.slots > 0 && isRefusalOfNamespace(error))
+        this.commands.slots.narrow(submission.namespace);
+      throw this.recordFailure(submission, error);
     } finally {
       this.releaseSlots(submission);
     }
@@ -260,6 +263,10 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     this.metrics.commandAnswered(routed.command, outcome, startedAt);
   }
 }
+
+/** Returns true if this node's queue, or the leader, gets too many commands of the namespace. */
+const isRefusalOfNamespace = ({ code, details: { limit } }: MetadError): boolean =>
+  code === 'OVERLOADED' && (limit === 'backlog' || limit === 'commands');
 
 /**
  * Adds a command's warnings to the JSON object of its reply. Warnings depend only on the request,

@@ -13,6 +13,14 @@ const waitMsMax = 2_000;
  */
 const shownMax = 50;
 const OTHERS = '_other';
+/** A window never has fewer slots, grows by one for this many releases, and lasts this long. */
+const WINDOW = { sizeMin: 64, releasesPerSlot: 8, keptMs: 10_000 };
+
+/** A temporary limit below a namespace's quota. */
+interface Window {
+  size: number;
+  readonly endsAt: number;
+}
 
 interface ConcurrencyLimiterOptions {
   /** Plural name of the limited resource, such as `watches`. */
@@ -35,6 +43,7 @@ export class ConcurrencyLimiter {
   private total = 0;
   /** Wait queues by namespace, in the order in which they are served. Empty queues are removed. */
   private readonly queues = new Map<string, Set<() => void>>();
+  private readonly windows = new Map<string, Window>();
   private readonly refusals = new Map<string, number>();
   private readonly retryPacer: RetryPacer;
 
@@ -68,7 +77,21 @@ export class ConcurrencyLimiter {
   release(namespace: string, count = 1): void {
     this.add(namespace, -count);
     this.retryPacer.countCompletion();
+    const window = this.windowOf(namespace);
+    if (window !== undefined) window.size += 1 / WINDOW.releasesPerSlot;
     if (this.queues.size > 0) this.grant();
+  }
+
+  /**
+   * Called when a later stage has refused a request that holds a slot, because it gets too many. For a
+   * while, the namespace then gets only the slots that were in use, so that its excess is refused here.
+   */
+  narrow(namespace: string): void {
+    const now = this.clock.monotonic();
+    const before = this.windowOf(namespace)?.size ?? Infinity;
+    if (before === Infinity) for (const other of this.windows.keys()) this.windowOf(other);
+    const size = Math.max(WINDOW.sizeMin, Math.min(before, this.taken.get(namespace) ?? 0) - 1);
+    this.windows.set(namespace, { size, endsAt: now + WINDOW.keptMs });
   }
 
   /**
@@ -144,7 +167,16 @@ export class ConcurrencyLimiter {
 
   hasRoom(namespace: string): boolean {
     const { of, max } = this.limits;
-    return this.total < max && (this.taken.get(namespace) ?? 0) < of(namespace);
+    const share = Math.min(of(namespace), this.windowOf(namespace)?.size ?? Infinity);
+    return this.total < max && (this.taken.get(namespace) ?? 0) < share;
+  }
+
+  /** Returns a namespace's window, and removes one that has ended. */
+  private windowOf(namespace: string): Window | undefined {
+    const window = this.windows.size === 0 ? undefined : this.windows.get(namespace);
+    if (window === undefined || this.clock.monotonic() < window.endsAt) return window;
+    this.windows.delete(namespace);
+    return undefined;
   }
 
   private add(namespace: string, count: number): void {
@@ -162,6 +194,8 @@ export class ConcurrencyLimiter {
     const share = of(namespace);
     const retryAfterMs = this.retryPacer.countRefusal();
     if ((this.taken.get(namespace) ?? 0) < share) {
+      if (this.total < max && this.windows.has(namespace))
+        return backlogError(namespace, name, retryAfterMs);
       const message = `this node has reached its limit of ${max} ${name}; try another node`;
       return new MetadError('OVERLOADED', message, { limit: `${name}Max`, max, retryAfterMs });
     }
@@ -169,4 +203,13 @@ export class ConcurrencyLimiter {
     const details = { namespace, limit: quota, max: share, retryAfterMs };
     return new MetadError('OVERLOADED', message, details);
   }
+}
+
+export function backlogError(
+  namespace: string,
+  requests: string,
+  retryAfterMs: number,
+): MetadError {
+  const message = `the namespace ${namespace} sends this node more ${requests} than it can finish in time; retry later`;
+  return new MetadError('OVERLOADED', message, { namespace, limit: 'backlog', retryAfterMs });
 }

@@ -1,49 +1,55 @@
 import type { Clock } from '@metad/foundation';
 
 const retryAfterMsMin = 250;
-const retryAfterMsMax = 10_000;
-/** The delay is adjusted at most this often. */
-const periodMs = 500;
-/** The number of refusals for each completed request at which the delay stops growing. */
-const refusalsPerCompletion = 0.5;
-/** Refusals at this rate cost a node too little to be worth a longer delay. */
-const harmlessRefusalsPerMs = 0.02;
+/** Beyond this delay, the callers are spread around it, because their turns would be too far away. */
+const scheduleMsMax = 20_000;
+/** The rate of completions is measured over this time. */
+const periodMs = 1_000;
+/** Refusals that last longer than this belong to an overload and not to a burst. */
+const burstMsMax = 5_000;
+/** How fast refused callers return, per completed request and at least per millisecond. */
+const RETURNS = {
+  // A burst must end as early as its work allows, also on a node that has been idle.
+  burst: { perCompletion: 1.5, perMsMin: 1 },
+  // Most of these callers are refused again, which must not take much of the node's time.
+  overload: { perCompletion: 0.3, perMsMin: 0.05 },
+};
 
 /**
  * Chooses the `retryAfterMs` of refusals. A refusal is cheap but not free, so with a fixed delay, the
- * retries of enough callers would take all of a node's time. The delay therefore grows until the
- * refusals are a fraction of the completed requests.
+ * retries of enough callers would take all of a node's time. Each refused caller therefore gets the next
+ * free turn in a schedule whose pace follows the completed requests.
  */
 export class RetryPacer {
-  private delayMs = retryAfterMsMin;
-  private period = { startedAt: -Infinity, completed: 0, refused: 0 };
+  private scheduledUntil = -Infinity;
+  private refusingSince = -Infinity;
+  private refusals = 0;
+  private period = { startedAt: -Infinity, completed: 0 };
+  private completedPerMs = 0;
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
-  /** A request that costs as much as several others counts as that many. */
-  countCompletion(count = 1): void {
-    this.period.completed += count;
+  countCompletion(): void {
+    this.period.completed += 1;
   }
 
   /** Counts a refusal, and returns the time for which its caller should wait. */
   countRefusal(): number {
     const now = this.clock.monotonic();
-    if (now - this.period.startedAt >= periodMs) this.adjust(now);
-    this.period.refused += 1;
-    // Callers that were refused together would otherwise return together.
-    const spread = (this.period.refused % 100) / 100 + 0.5;
-    return Math.round(retryAfterMsMin + (this.delayMs - retryAfterMsMin) * spread);
-  }
-
-  private adjust(now: number): void {
-    const { startedAt, completed, refused } = this.period;
-    const elapsedMs = now - startedAt;
-    const wanted = completed * refusalsPerCompletion + elapsedMs * harmlessRefusalsPerMs;
-    // A new delay shows its effect only as callers return. A full correction would therefore overshoot,
-    // and a lack of refusals says little until the delay has passed.
-    const factor = Math.max(Math.sqrt(refused / wanted), 0.5 ** (elapsedMs / this.delayMs));
-    const delayMs = this.delayMs * factor;
-    this.delayMs = Math.min(retryAfterMsMax, Math.max(retryAfterMsMin, delayMs));
-    this.period = { startedAt: now, completed: 0, refused: 0 };
+    const { startedAt, completed } = this.period;
+    if (now - startedAt >= periodMs) {
+      this.completedPerMs = completed / (now - startedAt);
+      this.period = { startedAt: now, completed: 0 };
+    }
+    if (now > this.scheduledUntil + periodMs) this.refusingSince = now;
+    const { perCompletion, perMsMin } =
+      now - this.refusingSince < burstMsMax ? RETURNS.burst : RETURNS.overload;
+    const gapMs = 1 / Math.max(perMsMin, perCompletion * this.completedPerMs);
+    const turn = Math.max(now + retryAfterMsMin, this.scheduledUntil + gapMs);
+    this.scheduledUntil = Math.min(turn, now + scheduleMsMax);
+    if (turn === this.scheduledUntil) return Math.round(turn - now);
+    // Some delays stay short, because a caller whose time limit a delay exceeds calls again at once.
+    this.refusals += 1;
+    return Math.round(scheduleMsMax * (0.25 + 0.015 * (this.refusals % 100)));
   }
 }
