@@ -84,11 +84,14 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     await sql(`CREATE TABLE metad_checkpoint (name text PRIMARY KEY, position text NOT NULL);
       CREATE TABLE arrival (id text);
       CREATE ROLE app LOGIN PASSWORD 'app';
+      CREATE ROLE writer ROLE app;
       REVOKE CREATE ON SCHEMA public FROM PUBLIC;
-      GRANT SELECT, INSERT, UPDATE ON metad_checkpoint, arrival TO app`);
+      GRANT SELECT, INSERT, UPDATE ON metad_checkpoint, arrival TO writer`);
   });
   beforeEach(async () => {
-    await sql('TRUNCATE metad_checkpoint, arrival; ALTER ROLE app RESET ALL');
+    await sql(
+      'TRUNCATE metad_checkpoint, arrival; ALTER ROLE app RESET ALL; ALTER ROLE app RESET role',
+    );
     const memory = new MemoryMetad({ partitions: 1 });
     client = await memory.client('prod');
     [placed, errors, cleanups, afterInsert] = [[], [], [() => memory.close()], () => {}];
@@ -106,7 +109,8 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     }
   });
 
-  it('replaces a connection that falls silent in a transaction or in the pool', async () => {
+  it.each(['app', 'writer'])('replaces a connection of %s that falls silent', async (role) => {
+    await sql(`ALTER ROLE app SET role = ${role}`);
     const proxy = await FailingProxy.before(url);
     cleanups.push(() => proxy.close());
     await subscribe(proxy.url, 600);

@@ -133,10 +133,13 @@ export class PostgresTransactions {
       client = new this.pool.Client(this.pool.options);
       ignoreErrorEvents(client);
       await client.connect();
+      // After `SET role`, PostgreSQL would hide what the sessions of the login role wait for.
+      await client.query('BEGIN; SET LOCAL ROLE NONE', []);
       const { rows } = await client.query(
         `SELECT 1 FROM pg_stat_activity WHERE pid = $1 AND wait_event_type IS DISTINCT FROM 'Client'`,
         [pid],
       );
+      await client.query('COMMIT', []);
       return rows.length > 0;
     };
     try {
