@@ -15,6 +15,7 @@ import { cacheFailover } from './measures/cache-failover.js';
 import { cacheLoading } from './measures/cache-loading.js';
 import { consensus } from './measures/consensus.js';
 import { coordination } from './measures/coordination.js';
+import { cutLink } from './measures/cut-link.js';
 import { failover } from './measures/failover.js';
 import { growth } from './measures/growth.js';
 import { idle } from './measures/idle.js';
@@ -31,6 +32,7 @@ import { rebuild } from './measures/rebuild.js';
 import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
 import { retention, trimming } from './measures/retention/retention.js';
 import { backup, layoutChange } from './measures/lifecycle/backup.js';
+import { distantSnapshot } from './measures/lifecycle/distant-snapshot.js';
 import { recovery } from './measures/lifecycle/recovery.js';
 import { restart } from './measures/lifecycle/restart.js';
 import { largeNamespace } from './measures/lifecycle/large-namespace.js';
@@ -58,6 +60,7 @@ const usage = `usage: npm run bench -- <what> [options]
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
   silence                 slow calls while a node or a zone is frozen, cut off or slow
+  cut-link                slow calls while the link between two of three zones is cut
   cache-failover          time until 100 caches are current after a node is killed or frozen
   cache-loading [part]    caches that load placements; the parts are one (beside etcd), million,
                           fifty and failover; a single part is not saved
@@ -68,6 +71,7 @@ const usage = `usage: npm run bench -- <what> [options]
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
   restart                 CPU time of a restart with a million records
+  distant-snapshot        rate and memory of a snapshot transfer over a link of 150 ms
   own-kind                a dynamic kind compared with a built-in kind
   capacity                reservations compared with plain puts, under many parents and under one
   constraints             references and checks compared with plain puts, cascades, a new reference
@@ -140,6 +144,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   },
   failover,
   silence,
+  'cut-link': cutLink,
   idle,
   growth,
   partitions: (options, release) =>
@@ -163,6 +168,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   placement,
   recovery,
   restart,
+  'distant-snapshot': distantSnapshot,
   import: importRecords,
   members,
   tenants: (options, load) => (load === 'checks' ? tenantsBesideChecks : tenants)(options),

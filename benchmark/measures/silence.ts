@@ -73,7 +73,7 @@ async function measure(
 }
 
 /** Returns the index of the node that leads the most partitions, or the fewest. */
-async function findNode(cluster: Cluster, role: 'leader' | 'follower'): Promise<number> {
+export async function findNode(cluster: Cluster, role: 'leader' | 'follower'): Promise<number> {
   const administration = await Administration.connect(cluster.brokerUrls, partitions);
   const { leaders } = await administration.ask<{ leaders: string[] }>(0, 'cluster', 'map');
   await administration.close();

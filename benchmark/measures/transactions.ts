@@ -43,7 +43,7 @@ export async function transactions(options: VersusOptions, variant = ''): Promis
   try {
     const gathered: typeof startMetad = (given) =>
       startMetad({ ...given, isGathered: true, place: 1 });
-    const starts = { spread: startMetad, gathered, etcd: startEtcd };
+    const starts = { metad: startMetad, gathered, etcd: startEtcd };
     for (const [label, start] of Object.entries(starts)) {
       const system = await SystemUnderTest.start<PeerServers>(
         label,

@@ -250,7 +250,7 @@ export const SECTIONS: readonly Section[] = [
       ['etcd: relative latency', 'Latency in write latencies, etcd', ''],
       ['metad: rate', 'Distinct keys, metad', 'per second'],
       ['etcd: rate', 'Distinct keys, etcd', 'per second'],
-      ['ratio to etcd', 'Distinct keys, ratio to etcd', ''],
+      [/^(metad: )?ratio to etcd$/, 'Distinct keys, ratio to etcd', ''],
       ['metad: relative rate', 'Distinct keys relative to writes, metad', ''],
       ['etcd: relative rate', 'Distinct keys relative to writes, etcd', ''],
       ['metad: rate on a hot key', 'Hot key, metad', 'per second'],
