@@ -155,6 +155,7 @@ export const OUTSIDE_GATE = [
   'test/system/restore-twice.spec.ts',
   'test/system/restore.spec.ts',
   'test/system/whole-reads.spec.ts',
+  'test/system/zone-links.spec.ts',
   // These take up to a minute, and a cheaper suite of the gate tests the same part of the product.
   'test/contract/log-bit-flips.spec.ts',
   'test/contract/storage-crash-matrix.spec.ts',
