@@ -132,13 +132,15 @@ async function exercise(
       ...(await injectSilences(cluster, options.silences, seededRandom(seed + 4), say)),
     );
   }
+  const transfers = bank.transfers.acknowledged;
   const measure = (): Progress => ({
     counts: Object.fromEntries(workload.history.tally()),
     coverage: {
-      'transfers across partitions': {
-        count: bank.transfers.transfersAcrossPartitions,
-        min: transfersMin,
-      },
+      ...(options.gather
+        ? { 'transfers in one partition': { count: transfers.inOnePartition, min: transfersMin } }
+        : {
+            'transfers across partitions': { count: transfers.acrossPartitions, min: transfersMin },
+          }),
       'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
       ...(movesReplicas && { 'replica moves': { count: moves.completed, min: 1 } }),
     },
@@ -189,6 +191,8 @@ async function exercise(
     await one.stop();
   }
   violations.push(...bank.client.violations, ...bank.transfers.violations);
+  if (options.gather && transfers.acrossPartitions > 0)
+    violations.push(`${transfers.acrossPartitions} gathered transfers used several partitions`);
   if (violations.length === 0) {
     say('cutting power to all nodes and erasing one disk');
     violations.push(...(await loseADisk(cluster, administration, workload.history.acknowledged)));

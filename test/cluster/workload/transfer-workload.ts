@@ -40,8 +40,8 @@ const add = (account: RecordBody, amount: number): Step => ({
 export class TransferWorkload {
   readonly transactions: ObservedTransaction[] = [];
   readonly violations: string[] = [];
-  /** The number of acknowledged transfers whose position names several partitions. */
-  transfersAcrossPartitions = 0;
+  /** The numbers of acknowledged transfers whose position names one partition, and several. */
+  readonly acknowledged = { inOnePartition: 0, acrossPartitions: 0 };
   private isRunning = true;
   private workers: Promise<void>[] = [];
 
@@ -107,8 +107,9 @@ export class TransferWorkload {
     const lookups = this.random.below(3) === 0 ? lookupsPerTransferMax : 0;
     for (let at = 0; at < lookups && isPending; at += 1) await this.lookUp((at % 2 ? to : from).id);
     const { position } = await sending;
-    if (position && parseLogPosition(position).indexes.size > 1)
-      this.transfersAcrossPartitions += 1;
+    if (!position) return;
+    const isAcrossPartitions = parseLogPosition(position).indexes.size > 1;
+    this.acknowledged[isAcrossPartitions ? 'acrossPartitions' : 'inOnePartition'] += 1;
   }
 
   private async audit(names: readonly string[]): Promise<BankResult['records']> {
