@@ -1,7 +1,7 @@
 kind: account
 about: A tenant's domain and quota
 key: [tenantId]
-parent: { kind: tenant, by: [tenantId] } # Shares a partition with the tenant's resources.
+parent: { kind: tenant, by: [tenantId] }
 fields:
   domain: { type: text, pattern: '^[a-z0-9.-]+$' }
   cpuQuota: { type: integer, min: 0 }

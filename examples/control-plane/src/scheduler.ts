@@ -51,8 +51,10 @@ export class Scheduler {
     const from = (await this.metad.kind(ResourceKind).find(workload.id))?.data.node;
     let to = from;
     if (!from || machines.get(from)?.data.draining) {
-      const fitting = [...machines.all()].filter((machine) => fits(workload, machine));
-      to = fitting[Math.floor(Math.random() * fitting.length)]?.id;
+      const all = [...machines.all()];
+      const start = Math.floor(Math.random() * all.length);
+      to = all.find((machine, at) => at >= start && fits(workload, machine))?.id;
+      to ??= all.find((machine) => fits(workload, machine))?.id;
       if (to) {
         const steps = [context.unchanged, ...this.steps(workload, from, to)];
         await this.metad.transaction(steps, { brief: true });
