@@ -7,7 +7,7 @@ import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
 
 const folder = new GuideFolder();
 
-beforeAll(() => folder.start('--broker', 'embedded', '--database', 'pglite'));
+beforeAll(() => folder.start('--gather', '--broker', 'embedded', '--database', 'pglite'));
 afterAll(() => folder.close());
 
 it('every command of the README prints what is shown, on the embedded broker and PGlite', () =>

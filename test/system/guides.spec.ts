@@ -34,7 +34,7 @@ beforeAll(async () => {
   runIn(folder.path, 'tar', ['-xzf', await tarballOf('metactl'), '-C', 'bin']);
   folder.putOnPath('metactl', join(folder.path, 'bin/package/metactl.mjs'));
 }, installTimeoutMs);
-beforeAll(() => folder.start());
+beforeAll(() => folder.start('--gather'));
 afterAll(() => folder.close());
 
 // The README kills the first node, and later guides send HTTP requests to that node.
