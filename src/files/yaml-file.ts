@@ -58,6 +58,8 @@ export interface YamlDocument {
   readonly value: unknown;
   /** Locates the field at a path such as `fields.size.min`, or else its closest ancestor. */
   positionOf(path: string): YamlPosition;
+  /** Like `value`, but every number, boolean and null is the text that was written, such as `1.10`. */
+  valueAsWritten(): unknown;
 }
 
 interface YamlProblem extends YamlPosition {
@@ -80,7 +82,8 @@ export function parseYamlDocument(text: string, options: YamlOptions = {}): Yaml
     const reason = 'a second document begins, but the file must have only one; remove the ---';
     throw new YamlError([{ ...second.positionOf(''), reason }]);
   }
-  return first ?? { value: null, positionOf: () => ({ line: 1, column: 1 }) };
+  const start = { line: 1, column: 1 };
+  return first ?? { value: null, positionOf: () => start, valueAsWritten: () => null };
 }
 
 /** Parses the documents that are separated by `---`, and omits the empty ones. */
@@ -122,9 +125,11 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
         const rejects = found.isCertain && changedExpressions === 'reject';
         (rejects ? report : warn)(found.offset, found.reason);
       }
+      let asWritten: unknown;
       documents.push({
         value: document.toJS() as unknown,
         positionOf: (path) => positionAt(offsetOf(document, path)),
+        valueAsWritten: () => (asWritten ??= toJsAsWritten(document)),
       });
     } catch (error) {
       const node = error instanceof NodeError ? error.node : document.contents;
@@ -333,6 +338,16 @@ function checkNodes(
       }
     },
   });
+}
+
+function toJsAsWritten(document: Document): unknown {
+  const copy = document.clone();
+  visit(copy, {
+    Scalar(role, scalar) {
+      if (role !== 'key' && typeof scalar.value !== 'string') scalar.value = scalar.source;
+    },
+  });
+  return copy.toJS();
 }
 
 function isInexact({ value, source = '' }: Scalar): boolean {

@@ -36,6 +36,7 @@ export function resolveDesiredRecord(
     if (data[name] === undefined) {
       throw new DocumentError(`data.${name}`, 'is required, unless the document has an id');
     }
+    if (kind.numbered?.[name] === undefined) checkKeyText(document, name, data[name]);
     if (name in key && key[name] !== data[name]) {
       throw new DocumentError(`data.${name}`, `must be ${JSON.stringify(key[name])}, as in the id`);
     }
@@ -52,6 +53,22 @@ export function resolveDesiredRecord(
     version: document.version,
     document,
   };
+}
+
+/** YAML reads `1.10` as the number 1.1, whose text is the key of another record. */
+function checkKeyText({ textAt, pathInFile }: RecordDocument, name: string, value: unknown): void {
+  if (typeof value === 'string') return;
+  const path = `data.${name}`;
+  if (typeof value === 'object' && value !== null)
+    throw new DocumentError(path, 'must be a string');
+  const read = JSON.stringify(value);
+  const text = textAt?.(pathInFile?.(path) ?? path) ?? read;
+  if (text === '') throw new DocumentError(path, 'must not be empty');
+  if (text !== read)
+    throw new DocumentError(
+      path,
+      `would be read as ${read}; write ${JSON.stringify(text)}, in quotes`,
+    );
 }
 
 /** Rejections that one document causes, as opposed to failures of the service or of permissions. */

@@ -9,7 +9,7 @@ import { createWarningPrinter } from '../output/file-warnings.js';
 import { ignoredKeyWarnings } from './ignored-keys.js';
 import type { KindSource } from '../kinds/kind-source.js';
 import { isManifestList, parseManifest } from './manifest.js';
-import { DocumentError, type RecordDocument } from './record-document.js';
+import { DocumentError, type RecordDocument, type RecordData } from './record-document.js';
 
 const documentFileBytesMax = 4 * 1024 * 1024;
 const inputBytesMax = 64 * 1024 * 1024;
@@ -113,16 +113,23 @@ function addDocument(
       return `${line}:${column}`;
     };
     const locate = (path: string): string => `${file}:${placeOf(path)}`;
+    const textAt = (path: string): unknown =>
+      `${prefix}${path}`
+        .split('.')
+        .reduce(
+          (part, name) => (part as RecordData | undefined)?.[name],
+          document.valueAsWritten(),
+        );
     try {
       if (isObject(value) && 'apiVersion' in value) {
         const record = parseManifest(value, locate, (path, text) =>
           documents.warnings.push(`warning: ${locate(path)}: ${text}`),
         );
-        if (record !== null) documents.records.push(record);
+        if (record !== null) documents.records.push({ ...record, textAt });
       } else if (isKindDeclaration(value)) {
         const { kind, parent } = value as Pick<KindSource, 'kind' | 'parent'>;
         documents.kinds.push({ written: value, file, kind, parent, placeOf });
-      } else documents.records.push({ ...parseRecord(value), locate });
+      } else documents.records.push({ ...parseRecord(value), locate, textAt });
     } catch (error) {
       if (!(error instanceof DocumentError)) throw error;
       problems.push(formatProblem(locate(error.path), error.path, error.message));
