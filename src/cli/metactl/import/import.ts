@@ -31,6 +31,7 @@ import { connectTarget, readerUntilDenied } from './import-target.js';
 import { ImportCommandsChanged, Importer } from './importer.js';
 import { createNamespaceCheck, findNamespaceFault } from './line-namespace.js';
 import { LineSender } from './line-sender.js';
+import { RepeatedKeyReport } from './repeated-key-report.js';
 
 const patienceMsDefault = 60_000;
 
@@ -200,6 +201,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     session.printer.note(text);
   };
   const pinnedValues = new PinnedValueReport(warn);
+  const repeatedKeys = new RepeatedKeyReport(warn);
   const sender = new LineSender(target, session.kinds, {
     label,
     dryRun,
@@ -216,6 +218,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     {
       onRejected: (line, error) => report.addRejection(line, error),
       onSkipped: (line, record) => report.addSkipped(line, record),
+      onAccepted: (line, kind) => repeatedKeys.add(line, kind),
       onFailed: (line) => (failedLine = line),
       onProgress: (settled, counts) =>
         progress.update(settled, Math.max(input.total, settled), noteOf(counts)),
@@ -241,6 +244,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   const after = await importer.run(input.open()).finally(() => {
     process.off('SIGINT', interrupt);
     pinnedValues.end();
+    repeatedKeys.end();
     progress.end();
     if (failedLine !== null) report.printFailure(failedLine, importer.counts);
   });

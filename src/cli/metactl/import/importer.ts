@@ -34,6 +34,8 @@ interface ImportEvents {
   onRejected(line: ImportLine, error: LineRejection): void;
   /** Called with a line that is not sent, because the record that it names was being deleted. */
   onSkipped(line: ImportLine, record: string): void;
+  /** Called, in the order of the input, with each line of a known kind before it is sent. */
+  onAccepted?(line: ImportLine, kind: KindDeclaration): void;
   /** Called with the line whose error stops the import. */
   onFailed(line: ImportLine): void;
   onProgress(settled: number, counts: ImportCounts): void;
@@ -218,6 +220,7 @@ export class Importer {
       this.settle(pending, 'unsent');
       return;
     }
+    if (kind !== undefined) this.events.onAccepted?.(line, kind);
     const paths = pathsOf(command, layout);
     const sent = { line, pending, content: command, path: paths[0], paths, startedAt: 0 };
     if (kind !== undefined && canTrade(kind)) await this.startAfterReading(kind, sent);
