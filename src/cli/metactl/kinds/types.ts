@@ -63,8 +63,9 @@ async function printTypes(
   if (language === 'json-schema') {
     printer.value((await import('./json-schema.js')).generateJsonSchema(kinds));
   } else {
-    const { generateTypeScript } = await import('./typescript.js');
+    const { describeComputedFields, generateTypeScript } = await import('./typescript.js');
     printer.text(generateTypeScript(kinds, { omitComputed }).trimEnd());
+    if (omitComputed !== true) describeComputedFields(kinds).forEach((text) => printer.note(text));
   }
 }
 

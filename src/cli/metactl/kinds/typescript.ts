@@ -102,3 +102,14 @@ function memberOf(member: unknown, indent: string): string {
   });
   return `{${options.join(',')}}`;
 }
+
+/** Returns a warning for each kind whose puts can store an outdated computed value. */
+export const describeComputedFields = (kinds: readonly KindDeclaration[]): string[] =>
+  kinds.flatMap((kind) => {
+    const names = computedFieldsOf(kind).unpaired.map(({ name }) => name);
+    if (names.length === 0) return [];
+    return [
+      `warning: a put of a ${kind.kind} that was read earlier can store an outdated ${names.join(' and ')}; ` +
+        'pass --omit-computed, so that metad computes it',
+    ];
+  });
