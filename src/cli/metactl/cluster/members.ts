@@ -153,10 +153,10 @@ const dismissSubcommand = (
 
 /**
  * Counts the partitions that a node has fully joined. A learner that awaits promotion does not
- * count, because it adds no fault tolerance yet.
+ * count, because it adds no fault tolerance yet. `toVote` also counts partitions without a replica.
  */
-const countJoinedPartitions = ({ toVote = 0, ...row }: MemberRow): number =>
-  row.state === 'member' ? countReplicas(row) - toVote : 0;
+export const countJoinedPartitions = ({ toVote = 0, ...row }: MemberRow, all: number): number =>
+  row.state === 'member' ? Math.max(0, Math.min(countReplicas(row), all - toVote)) : 0;
 
 export const addMember = subcommandWithRequestTimeout(
   WAIT,

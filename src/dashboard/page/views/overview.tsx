@@ -45,7 +45,8 @@ export function ClusterOverviewPage(seen: DashboardState) {
   return (
     <>
       <Heading title={clusterHealthHeadline(seen)}>
-        {pluralize(partitions.length, 'partition')} on {pluralize(nodes.length, 'node')}
+        {pluralize(Math.max(0, partitions.length - 1), 'partition')} and the system partition on{' '}
+        {pluralize(nodes.length, 'node')}
         {placement && ` with replication factor ${placement.factor}`}, seen from {by}.
         {unchecked !== null && ` Stuck records cannot be detected: ${unchecked}.`}
       </Heading>
