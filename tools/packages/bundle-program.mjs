@@ -55,6 +55,8 @@ const adaptModules = (target) => ({
       const own = (to) => JSON.stringify(relative(target, to).replaceAll('\\', '/'));
       return {
         contents: text
+          // The library stays unevaluated until its first use, which then compiles nothing.
+          .replace("createRequire(import.meta.url)('cel-1')", "require('cel-1')")
           .replaceAll('import.meta.url', `new URL(${own(path)}, import.meta.url).href`)
           .replaceAll('import.meta.dirname', `(import.meta.dirname + '/' + ${own(dirname(path))})`),
       };

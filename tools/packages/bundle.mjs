@@ -25,6 +25,7 @@ export async function warmUp() {
   const application = await NestFactory.create(class EmptyModule {}, { logger: false });
   await application.init();
   await application.close();
+  (await import('../libs/kinds/src/rules/expressions/cel-library.js')).cel();
 }`;
 
 /** The completion script needs every subcommand. Tests call `metactl` many times in one process. */
