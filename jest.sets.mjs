@@ -150,6 +150,7 @@ export const OUTSIDE_GATE = [
   'test/system/projection-changing-kinds.spec.ts',
   'test/system/projection-distant-node.spec.ts',
   'test/system/projection-kills.spec.ts',
+  'test/system/reference-capacity.spec.ts',
   'test/system/reference-races.spec.ts',
   'test/system/replica-moves.spec.ts',
   'test/system/restore-twice.spec.ts',

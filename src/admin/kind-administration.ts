@@ -20,6 +20,8 @@ import {
   kindChangeStepOf,
   kindNotChangedError,
   type KindDeclarationCommand,
+  describeSpreadNamespace,
+  needsGatheredNamespace,
 } from '@metad/state-machine';
 import { viewNameForKind, type KindDeclaration } from '@metad/kinds';
 import type { CompiledInKinds } from '@metad/kinds/custom';
@@ -209,14 +211,17 @@ export class KindAdministration {
     const outcome = known === null ? 'created' : changes.length === 0 ? 'unchanged' : 'changed';
     const isChecked = after.applied.some((one) => one.kind === kind && one.next !== undefined);
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
-    const viewWarnings = outcome === 'changed' ? await this.checkViews(assumed, written) : [];
+    const foreseen = [
+      ...(outcome === 'changed' ? await this.checkViews(assumed, written) : []),
+      ...this.checkLayout(assumed.following(after), kind),
+    ];
     if (dryRun) {
-      const warnings = viewWarnings.length > 0 && { warnings: viewWarnings };
+      const warnings = foreseen.length > 0 && { warnings: foreseen };
       return { ...about, outcome, ...warnings, generation: before.generation, dryRun };
     }
     const isSettled = await this.waitUntilSettled(kind, await this.change(command));
     const [nodes, report] = await Promise.all([this.waitForNodes(), this.askCoordinator(known)]);
-    const allWarnings = [...viewWarnings, ...(report?.warnings ?? [])];
+    const allWarnings = [...foreseen, ...(report?.warnings ?? [])];
     const warnings = allWarnings.length > 0 && { warnings: allWarnings };
     if (isSettled) return { ...about, outcome, ...warnings, ...nodes };
     const now = this.kinds.now.registry.kind(kind);
@@ -230,6 +235,14 @@ export class KindAdministration {
       ...warnings,
       ...nodes,
     };
+  }
+
+  /** Returns a warning if no namespace of this cluster can have records of the kind. */
+  private checkLayout({ registry }: ActiveKinds, kind: string): string[] {
+    const definition = registry.kind(kind);
+    if (!definition || !needsGatheredNamespace(definition)) return [];
+    if (Object.values(this.directory.map().data.gathered ?? {}).some(Boolean)) return [];
+    return [describeSpreadNamespace(kind, 'every namespace of this cluster')];
   }
 
   /** Returns warnings about the users' views that read a column which a declaration removes. */

@@ -27,6 +27,9 @@ const GOLDEN_FILE_OF = {
   namedCheckSteps: 'check-steps',
   fieldHistory: 'field-history',
   gatheredNamespaces: 'gathered-namespaces',
+  capacityUses: 'capacity-uses',
+  capacityTargets: 'capacity-uses',
+  markedRewrites: 'capacity-uses',
 };
 
 const featuresUpTo = (last: number) =>

@@ -55,6 +55,7 @@ export class RecordingCluster extends TransactingCluster {
       clock,
       driver,
       featureLevel: () => featureLevel,
+      isGathered: () => false,
       newCommandId: () => ids.freshId(),
       onRejected: () => undefined,
     };

@@ -52,7 +52,12 @@ const MANAGED_FIELD_RULES: readonly Rule[] = [
   [
     'capacity',
     'RULE_VIOLATED',
-    'The command would lower the remainder `field` by `requested`, but only `available` is left.',
+    'The command would lower the remainder `field` of the record `target` by `requested`, but only `available` is left.',
+  ],
+  [
+    'namespace-gathered',
+    'RULE_VIOLATED',
+    'The kind consumes capacity through a reference, and the namespace is spread.',
   ],
   [
     'being-deleted',

@@ -357,6 +357,7 @@ function kindRows(): Row[] {
     ['Indexes of a kind; unique constraints of a kind', `${form('indexesMax')} each`, INVALID],
     ['Constraints in `uniqueInNamespace`', form('namespaceConstraintsMax'), INVALID],
     ['References of a kind', form('referencesMax'), INVALID],
+    ['Names in one `consumes`', form('consumedNamesMax'), INVALID],
     [
       'Finalizers of a kind',
       `${count(DELETION_FIELDS.finalizers.max)}; one fewer with \`cascade\``,

@@ -107,4 +107,10 @@ export const LEVEL_OF = {
 
   /** The layout may have gathered namespaces, whose entries enforce all rules by themselves. */
   gatheredNamespaces: 7,
+  /** `consumes` may be a list, belong to a kind, and name a reference. */
+  capacityUses: 7,
+  /** A rejection by the rule `capacity` names the record that lacks the room. */
+  capacityTargets: 7,
+  /** The command id of a rewrite by a kind change tells it from an edit. */
+  markedRewrites: 7,
 } as const;

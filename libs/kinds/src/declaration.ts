@@ -47,6 +47,19 @@ export interface ReferenceDeclaration {
   readonly kind: string;
   /** One field path for each key field of the target. */
   readonly by: readonly string[];
+  /** The name by which `consumes` refers to the target. Defaults to `kind`. */
+  readonly as?: string;
+}
+
+/** Declares that each record of a kind lowers a remainder of the record that `kind` and `by` name. */
+export interface CapacityUse {
+  /** The field that holds the amount. Without it, each record uses 1. */
+  readonly field?: string;
+  readonly kind: string;
+  readonly by: readonly string[];
+  readonly remainder: string;
+  /** The name of the reference that leads to the record. Without it, the record is an ancestor. */
+  readonly reference?: string;
 }
 
 /**
@@ -115,9 +128,12 @@ interface NumericField {
   readonly type: 'integer' | 'number';
   readonly min?: number;
   readonly max?: number;
-  /** Names a capacity field. This field holds that capacity minus what the children consume. */
+  /** Names a capacity field. This field holds that capacity minus what other records consume. */
   readonly remainderOf?: string;
-  /** Names the remainder that this value reduces: the parent's, or an ancestor's as `kind.field`. */
+  /**
+   * Names the remainder that this value reduces: the parent's, or an ancestor's as `kind.field`. The
+   * parser moves every other form into the kind's `uses`, because released programs expect this one.
+   */
   readonly consumes?: string;
 }
 
@@ -237,6 +253,11 @@ export interface KindDeclaration {
    * the key fields that give its key. This follows from other options, and is never submitted.
    */
   readonly ancestors?: readonly ReferenceDeclaration[];
+  /**
+   * The parsed form of `consumes` on the kind, as a list, or with the name of a reference. This follows
+   * from other options, and is never submitted. `capacityUsesOf` also lists the other forms.
+   */
+  readonly uses?: readonly CapacityUse[];
   /** Multi-column indexes, each a list of field paths such as `issuer.name`. */
   readonly indexes?: readonly (readonly string[])[];
   /**

@@ -47,6 +47,7 @@ export type {
   ListField,
   MapField,
   ObjectField,
+  CapacityUse,
   ReferenceDeclaration,
   TextField,
 } from './declaration.js';

@@ -66,10 +66,12 @@ type ParsedFields<F, Indexed, Prefix extends string = ''> = {
   readonly [N in keyof F]: ParsedField<F[N], Indexed, `${Prefix}${N & string}`>;
 };
 
-/** Parsing removes options that are false, and adds `index`, `managed` and the `max` of a list. */
+/** Parsing removes options that are false and lists in `consumes`, and adds `index`, `managed` and the `max` of a list. */
 type ParsedField<F, Indexed = never, Path extends string = ''> = {
   readonly [
-    O in keyof F as [O, F[O]] extends ['optional' | 'immutable', false] ? never : O
+    O in keyof F as [O, F[O]] extends ['optional' | 'immutable', false] | ['consumes', object]
+      ? never
+      : O
   ]: O extends 'fields'
     ? ParsedFields<F[O], Indexed, `${Path}.`>
     : [O, F[O]] extends ['of', object]

@@ -122,7 +122,7 @@ export class CommandRunner {
     execution: EntryExecution,
   ): void {
     applyUnchecked(this.store, address, record, address.kind.expiryOf(lease, record), execution);
-    this.updateAncestors(record, execution);
+    this.updateTargets(record, null, execution);
   }
 
   private registered(
@@ -168,16 +168,18 @@ export class CommandRunner {
     const changed = decision.events.length > 0 || decision.renews !== null;
     const after = changed ? this.store.get(kind.kind, command.namespace, key) : before;
     const { version } = after ?? execution;
-    const updates =
-      decision.events.length > 0 ? this.updateAncestors(after ?? before, execution) : [];
+    const updates = decision.events.length > 0 ? this.updateTargets(before, after, execution) : [];
     const events = updates.length === 0 ? decision.events : [...decision.events, ...updates];
     return accepted(execution, changed, events, this.shown(after, execution), version);
   }
 
-  /** Updates the remainders of a changed record's ancestors, and returns their events. */
-  private updateAncestors(record: StoredRecord | null, execution: EntryExecution): DomainEvent[] {
-    if (record === null) return [];
-    const updates = this.managedFieldRules.ancestorUpdates(record, execution.version + 1);
+  /** Updates the remainders that a changed record consumes or consumed, and returns their events. */
+  private updateTargets(
+    was: StoredRecord | null,
+    is: StoredRecord | null,
+    execution: EntryExecution,
+  ): DomainEvent[] {
+    const updates = this.managedFieldRules.targetUpdates(was, is, execution.version + 1);
     for (const { address, before, event } of updates)
       applyUnchecked(this.store, address, before, event, execution);
     return updates.map(({ event }) => event);
@@ -412,8 +414,9 @@ export class CommandRunner {
     before: StoredRecord | null,
     after: StoredRecord,
     bytes: number,
-    { context }: EntryExecution,
+    execution: EntryExecution,
   ): Rejection | null {
+    const { context } = execution;
     const isManaged = this.managedFieldRules.appliesTo(kind);
     if (isManaged && before !== null && isManagedChange(kind, before, after)) {
       return checkDeletionMayBegin(kind, before, after);
@@ -423,7 +426,7 @@ export class CommandRunner {
     if (counted > bytesMax) return tooLarge(counted, bytesMax);
     if (!needsConstraintCheck(before, after)) return null;
     return (
-      (isManaged ? this.managedFieldRules.checkWrite(kind, before, after) : null) ??
+      (isManaged ? this.managedFieldRules.checkWrite(kind, before, after, execution) : null) ??
       this.store.checkConstraints(after, before === null, context) ??
       (kind.next ? checkConvertedSize(kind, after, bytesMax, WorkBudget.within(context)) : null)
     );

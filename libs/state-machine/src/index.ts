@@ -80,7 +80,9 @@ export {
   findRecordsLackingDefaults,
   findUnconvertedRecords,
   managedFieldViolation,
-  ancestorsWithRemainders,
+  layoutViolation,
+  otherKindsWithRemainders,
+  type NamespaceLayout,
 } from './records/constraint-violations.js';
 export { decideKindCommand } from './system/kind-rules.js';
 export { decideSystemCommand, newestBackupTime } from './system/system-rules.js';
@@ -205,3 +207,4 @@ export type { KindChangeGrowth } from './kind-change/growth-estimate.js';
 export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';
 export type { UnparsedRecord } from './records/stored-record.js';
 export type { PartitionProgress } from './layout-change.js';
+export { describeSpreadNamespace, needsGatheredNamespace } from './managed/capacity.js';

@@ -9,6 +9,7 @@ import {
   recordsPerPartitionMax,
   type PartitionProgress,
   type SystemState,
+  layoutViolation,
 } from '@metad/state-machine';
 import { RestoreRefused } from './restore-time.js';
 
@@ -40,7 +41,7 @@ export interface FormerCluster {
 
 /**
  * Moves every record and claim unchanged into its partition of a new layout. Throws `RestoreRefused`
- * if a partition would exceed a limit.
+ * if a partition would exceed a limit, or a namespace must stay gathered.
  */
 export async function redistribute(
   former: FormerCluster,
@@ -62,6 +63,9 @@ export async function redistribute(
     for (const record of recordsAndClaimsOf(records)) {
       const partition = map.partitionOf(routingKeyOf(own.registry, record), true, record.namespace);
       const machine = machines.get(partition) as PartitionStateMachine;
+      const declaration = machine.kinds.registry.kind(record.kind)?.declaration;
+      if (declaration && layoutViolation(declaration, record, map) !== null)
+        throw mustGather(record);
       if (machine.records.size >= recordsPerPartitionMax) throw partitionFull(partition);
       machine.adopt(record);
     }
@@ -85,6 +89,11 @@ function routingKeyOf(registry: KindRegistry, { kind, namespace, key }: StoredRe
   invariant(routingKey !== null, 'every stored record must have a partition key');
   return routingKey;
 }
+
+const mustGather = ({ kind, namespace }: StoredRecord): RestoreRefused =>
+  new RestoreRefused(
+    `the namespace ${namespace} has records of the kind ${kind}, which consumes capacity through a reference: add ${namespace} to --gather, or remove that rule and make a new backup`,
+  );
 
 const partitionFull = (partition: PartitionId): RestoreRefused =>
   new RestoreRefused(

@@ -13,7 +13,7 @@ import {
 } from '@metad/state-machine';
 import type { KindRegistry, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode, SnapshotMeta } from '@metad/raft';
-import type { Layout } from '@metad/contract';
+import { type Layout, PartitionMap } from '@metad/contract';
 import { BackupFault, partitionFault, type BackupManifest } from '../manifest.js';
 import {
   describeLosses,
@@ -133,7 +133,8 @@ export class ClusterRestorer {
     checkCluster(state, manifest, program.fingerprint);
     const layout = options.layoutChange && resolveLayout(state.began, options.layoutChange);
     const { snapshots } = this.stores.users;
-    const resolver = new RestoredKindsResolver(state.kinds, program.registry, snapshots);
+    const map = PartitionMap.fromLayout(state.began);
+    const resolver = new RestoredKindsResolver(state.kinds, program.registry, snapshots, map);
     await this.restoreUsers(resolver, state.began);
     const kinds = await resolver.resolve();
     this.notes.push(...resolver.notes);

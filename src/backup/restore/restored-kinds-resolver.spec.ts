@@ -618,6 +618,25 @@ describe('a restore in which partition 1 misses a change', () => {
     });
   });
 
+  it('removes what a kind consumes through a reference together with that reference', async () => {
+    const cluster = new SkewedCluster([0, 0, 0]);
+    const free = { type: 'integer', remainderOf: 'size' };
+    const shelf = { kind: 'shelf', about: 'Shelves', key: ['shelf'], fields: { size, free } };
+    cluster.change({ type: 'ApplyKind', written: shelf });
+    apply(cluster, {});
+    cluster.send(1, 'PlaceTenant', { tenantId: 'acme', cell: 'eu' });
+    const end = cluster.users[0]!.entries.length;
+    apply(cluster, {
+      references: [{ kind: 'shelf', by: ['user'] }],
+      consumes: ['shelf.free'],
+      fields: { ...disk.fields, size: { ...size, min: 0, consumes: 'shelf.free' } },
+    });
+    const { kinds, notes } = await restore(await cluster.backUp({ 1: end }), null);
+    const fields = { ...disk.fields, size: { ...size, min: 0 } };
+    expect(kinds.applied[1]!.written).toEqual({ ...disk, fields });
+    expect(notes.join()).toContain('consumes shelf.free of kind disk');
+  });
+
   it('removes the references of a kind whose removal it reverts', async () => {
     const restored = await restoreDisk({ references }, null, (cluster) => {
       cluster.change({ type: 'RemoveKind', kind: 'disk', withRecords: true });

@@ -1,5 +1,5 @@
 import { isJsonEqual } from '@metad/eventsourcing';
-import type { ReferenceDeclaration } from '@metad/kinds';
+import type { ReferenceDeclaration, KindDeclaration } from '@metad/kinds';
 import {
   ActiveKinds,
   canSyncClaims,
@@ -28,9 +28,11 @@ import {
   findOutdatedRecords,
   findUnconvertedRecords,
   managedFieldViolation,
-  ancestorsWithRemainders,
+  otherKindsWithRemainders,
   PartitionStateMachine,
   withoutChange,
+  layoutViolation,
+  type NamespaceLayout,
 } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { SnapshotStore } from '@metad/raft';
@@ -48,7 +50,12 @@ import {
   skipsConversion,
   withoutDroppedFields,
 } from './restored-conversions.js';
-import { hasAllTargets, movedReferencesOf, restoreReferences } from './restored-references.js';
+import {
+  hasAllTargets,
+  movedReferencesOf,
+  restoreReferences,
+  withoutUsesThrough,
+} from './restored-references.js';
 
 const CANCELLED = {
   reason: 'the cluster was restored to a time at which this change had not finished',
@@ -114,7 +121,7 @@ interface Holder {
  * - A unique constraint that only some partitions have reached is checked against the claims. If one
  *   is missing, a change that moved the constraint is reverted, or else the constraint is removed.
  * - A reference that only some partitions have reached is removed, unless it replaces another one
- *   and all its targets exist; see `restoreReferences`.
+ *   and all its targets exist; see `restoreReferences`. What it consumes is removed with it.
  * - If no declaration fits all records, `resolve` throws; see `retryUntilKindsAgree`.
  */
 export class RestoredKindsResolver {
@@ -129,6 +136,7 @@ export class RestoredKindsResolver {
     private readonly builtIn: KindRegistry,
     /** The store to which the restore writes each partition's snapshot. */
     private readonly snapshots: SnapshotStore,
+    private readonly layout: NamespaceLayout = { isGathered: () => false },
   ) {
     this.newest = system;
   }
@@ -176,10 +184,18 @@ export class RestoredKindsResolver {
       const checked: ReferenceDeclaration[] = [];
       for (const moved of movedReferencesOf(one, versions))
         if (await hasAllTargets(this.loadAll(), one.kind, moved)) checked.push(moved);
-      const { kind, removed } = restoreReferences(unique.kind, versions, checked, generation);
+      const { kind: referring, removed } = restoreReferences(
+        unique.kind,
+        versions,
+        checked,
+        generation,
+      );
+      const uses = removed.length > 0 ? this.parse(chosen, one.kind).uses : [];
+      const { kind, removed: removedUses } = withoutUsesThrough(referring, removed, uses);
       const constraints = [
         ...unique.removed.map((fields) => `uniqueInNamespace [${fields.join(', ')}]`),
         ...removed.map(({ kind, by }) => `the reference to ${kind} by [${by.join(', ')}]`),
+        ...removedUses.map((name) => `consumes ${name}`),
       ];
       for (const constraint of constraints) {
         this.notes.push(
@@ -190,6 +206,11 @@ export class RestoredKindsResolver {
     }
     const isSame = applied.every((one, at) => one === chosen.applied[at]);
     return isSame ? chosen : this.kindSetOf(generation, applied);
+  }
+
+  private parse(kinds: DynamicKindSet, name: string): KindDeclaration {
+    const { registry } = ActiveKinds.only(this.builtIn).following(kinds);
+    return (registry.kind(name) as KindDefinition).declaration;
   }
 
   /** Returns the unique constraints of a declaration for which every restored value has its claim. */
@@ -206,7 +227,7 @@ export class RestoredKindsResolver {
     return intact;
   }
 
-  /** Returns false if, for example, a target kind was reverted to a declaration with a TTL. */
+  /** Returns false if a target kind was reverted to a declaration with a TTL or without a remainder. */
   private hasValidReferences(kinds: DynamicKindSet): boolean {
     const { declarations } = ActiveKinds.only(this.builtIn).following(kinds);
     return declarations.every((one) => referenceTargetErrors(one, declarations).length === 0);
@@ -231,7 +252,7 @@ export class RestoredKindsResolver {
 
   /**
    * Returns the kinds whose last step must be repeated for all records to be up to date.
-   * Throws if the chosen declarations, each of which fits by itself, overcommit a parent together.
+   * Throws if the chosen declarations, each of which fits by itself, overcommit a record together.
    */
   private async findKindsToRewrite(chosen: DynamicKindSet): Promise<Set<string>> {
     const names = new Set<string>();
@@ -244,7 +265,7 @@ export class RestoredKindsResolver {
       const mayBeOutdated = [...before.applied, ...chosen.applied].some(
         ({ kind }) =>
           hasDerivedFields(kind) ||
-          remainderKindsAbove(before.registry, kind).length > 0 ||
+          otherKindsWithRemainders(before.registry, { kind }).length > 0 ||
           hasDerivedFields(before.registry.kind(kind)?.declaration.parent?.kind ?? kind),
       );
       if (registry === before.registry || !mayBeOutdated) continue;
@@ -256,14 +277,13 @@ export class RestoredKindsResolver {
         const scans = [findOutdatedRecords, findUnconvertedRecords];
         if (own !== undefined) scans.push(findConstraintViolations);
         if (!scans.some((scan) => findsAny(scan(records, kind)))) continue;
-        // A compiled-in kind has no changes of its own, but the last step of a child rewrites it.
+        // A compiled-in kind has no changes of its own, but any last step corrects its remainders.
+        const isChild = (one: DynamicKind): boolean =>
+          registry.kind(one.kind)?.declaration.parent?.kind === kind.kind;
         const rewriter =
           own ??
-          chosen.applied.find(
-            (one) =>
-              registry.kind(one.kind)?.declaration.parent?.kind === kind.kind ||
-              remainderKindsAbove(registry, one.kind).includes(kind),
-          );
+          chosen.applied.find(isChild) ??
+          chosen.applied.find((one) => otherKindsWithRemainders(registry, one).includes(kind));
         if (rewriter === undefined) throw new KindsConflict(this.newest.generation);
         names.add(rewriter.kind);
       }
@@ -364,7 +384,9 @@ export class RestoredKindsResolver {
     if (!mayReject) return true;
     const machine = await this.load(partition);
     machine.records.setKinds(registry);
-    const affected = [definition, ...ancestorsWithRemainders(registry, definition)];
+    for (const record of machine.records.records(kind))
+      if (layoutViolation(after, record, this.layout) !== null) return false;
+    const affected = [definition, ...otherKindsWithRemainders(registry, definition)];
     if (affected.some((one) => violatesManagedFields(machine.records, one))) return false;
     return recordsFit(machine, definition, after, isJsonEqual(declared.next, candidate.written));
   }
@@ -405,11 +427,6 @@ export class RestoredKindsResolver {
 function hasOtherConstraint(kind: DynamicKind, other: DynamicKind): boolean {
   const known = constraintsOf(other).map(constraintName);
   return constraintsOf(kind).some((fields) => !known.includes(constraintName(fields)));
-}
-
-function remainderKindsAbove(registry: KindRegistry, kind: string): KindDefinition[] {
-  const definition = registry.kind(kind);
-  return definition === null ? [] : ancestorsWithRemainders(registry, definition);
 }
 
 /**

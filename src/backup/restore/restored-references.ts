@@ -1,9 +1,11 @@
-import { isBeingDeleted, type ReferenceDeclaration } from '@metad/kinds';
+import { isBeingDeleted, type ReferenceDeclaration, type CapacityUse } from '@metad/kinds';
 import {
   referenceName,
   targetIdOf,
   type DynamicKind,
   type DynamicKindSet,
+  type RawKindDeclaration,
+  consumedNameOf,
 } from '@metad/kinds/rules';
 import type { PartitionStateMachine } from '@metad/state-machine';
 import type { RestoredVersions } from './restored-constraints.js';
@@ -69,6 +71,33 @@ export function restoreReferences(
   );
   const lastStep = chosen.next && { next: written };
   return { kind: { ...chosen, generation, written, referencesSince, ...lastStep }, removed };
+}
+
+/** Removes from `consumes` the names that lead through removed references, and returns those names. */
+export function withoutUsesThrough(
+  kind: DynamicKind,
+  references: readonly ReferenceDeclaration[],
+  uses: readonly CapacityUse[] = [],
+): { readonly kind: DynamicKind; readonly removed: readonly string[] } {
+  const removed = uses
+    .filter((use) => use.reference && references.map(referenceName).includes(referenceName(use)))
+    .map(consumedNameOf);
+  if (removed.length === 0) return { kind, removed };
+  const without = ({ consumes = [], ...rest }: RawKindDeclaration): RawKindDeclaration => {
+    if (typeof consumes === 'string')
+      return removed.includes(consumes) ? rest : { ...rest, consumes };
+    const kept = (consumes as string[]).filter((name) => !removed.includes(name));
+    return kept.length > 0 ? { ...rest, consumes: kept } : rest;
+  };
+  const fields = Object.entries(
+    (kind.written['fields'] ?? {}) as Record<string, RawKindDeclaration>,
+  );
+  const written = {
+    ...without(kind.written),
+    fields: Object.fromEntries(fields.map(([name, field]) => [name, without(field)])),
+  };
+  const lastStep = kind.next && { next: written };
+  return { kind: { ...kind, written, ...lastStep }, removed: [...new Set(removed)] };
 }
 
 /** Returns the warnings of `--keep-partial-transactions`, which can keep a referrer without its target. */

@@ -6,13 +6,7 @@
 import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { partitionKeyOf, valueAtPath, type KindDeclaration } from '@metad/kinds';
-import {
-  ancestorKeyOf,
-  consumedAncestors,
-  consumingFields,
-  remainderFields,
-  targetsOf,
-} from '@metad/kinds/rules';
+import { capacityUsesOf, remainderFields, targetIdOf, targetsOf } from '@metad/kinds/rules';
 import type { RecordData } from '../metactl/declarative/record-document.js';
 
 /** A change of one record. Null stands for an absent record. */
@@ -38,8 +32,10 @@ export interface CapacityDemand extends Amount {
   readonly namespace: string;
   readonly id: string;
   readonly remainder: string;
-  /** The field of the written record that causes the demand. */
-  readonly field: string;
+  /** The field of the written record that holds the amount, unless the record counts as 1. */
+  readonly field?: string | undefined;
+  /** The fields that name the record with the remainder, if the write gives them other values. */
+  readonly movedBy?: readonly string[];
 }
 
 interface ValueDemand extends Amount {
@@ -160,17 +156,18 @@ function capacityDemands({ kind, namespace, id, before, after }: Write): Capacit
       amount: -growthOf(field),
     }),
   );
-  const consumed = consumedAncestors(kind).flatMap((ancestor) =>
-    consumingFields(kind)
-      .filter((field) => field.ancestor === ancestor.kind)
-      .map(({ remainder, name: field }) => ({
-        kind: ancestor.kind,
-        id: ancestorKeyOf(ancestor, after ?? before ?? {}),
-        remainder,
-        field,
-        amount: growthOf(field),
-      })),
-  );
+  const consumed = capacityUsesOf(kind).flatMap((use) => {
+    const { field, remainder, by } = use;
+    const amountIn = (data: RecordData | null): number => (field ? Number(data?.[field] ?? 0) : 1);
+    const [from, to] = [before, after].map((data) => data && targetIdOf(use, data));
+    const demand = (id: string | null | undefined, amount: number) =>
+      typeof id === 'string'
+        ? [{ kind: use.kind, id, remainder, field, amount, ...(from !== to && { movedBy: by }) }]
+        : [];
+    return from === to
+      ? demand(to, amountIn(after) - amountIn(before))
+      : [...demand(from, -amountIn(before)), ...demand(to, amountIn(after))];
+  });
   return [...own, ...consumed]
     .filter(({ amount }) => amount !== 0)
     .map((one) => ({
@@ -230,8 +227,8 @@ export function shortageError(demand: Demand, free: number): MetadError {
   if (demand.type === 'capacity') {
     const { id, remainder, field } = demand;
     return error(
-      `the change of ${field} needs ${amount} of ${remainder}, but ${kind} ${id} would have only ${free}`,
-      { field },
+      `${field ? `the change of ${field}` : 'the record'} needs ${amount} of ${remainder}, but ${kind} ${id} would have only ${free}`,
+      { field, target: { kind, id } },
     );
   }
   if (demand.type !== 'slot')
@@ -248,7 +245,12 @@ export function releaseResolves(
   { details }: MetadError,
 ): boolean {
   if (details['rule'] !== ruleOf(demand)) return false;
-  if (demand.type === 'capacity') return details['field'] === demand.remainder;
+  if (demand.type === 'capacity') {
+    const target = { kind: demand.kind, id: demand.id };
+    return (
+      details['field'] === demand.remainder && isJsonEqual(details['target'] ?? target, target)
+    );
+  }
   if (demand.type !== 'slot') return isJsonEqual(details['fields'], demand.fields);
   if (demand.amount !== allSlots) return released >= allSlots;
   return (

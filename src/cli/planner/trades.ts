@@ -3,7 +3,7 @@
 // need what the trading line releases, and neither would ever fit.
 import { memoizeByObject } from '@metad/foundation';
 import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
-import { consumingFields } from '@metad/kinds/rules';
+import { capacityUsesOf } from '@metad/kinds/rules';
 import type { RecordData } from '../metactl/declarative/record-document.js';
 import { demandsOf, type Write } from './demands.js';
 import type { LineContent } from './line-paths.js';
@@ -15,11 +15,11 @@ export type RecordReader = (
 
 const constraintsOf = memoizeByObject((kind: KindDeclaration) => {
   const { unique = [], uniqueInNamespace = [], references = [] } = kind;
-  return [...consumingFields(kind), ...unique, ...uniqueInNamespace, ...references];
+  return [...capacityUsesOf(kind), ...unique, ...uniqueInNamespace, ...references];
 });
 
 export const canTrade = (kind: KindDeclaration): boolean =>
-  constraintsOf(kind).length > 1 && consumingFields(kind).length > 0;
+  constraintsOf(kind).length > 1 && capacityUsesOf(kind).length > 0;
 
 export async function isTrade(
   kind: KindDeclaration,
@@ -33,7 +33,8 @@ export async function isTrade(
   const before = await read(address);
   if (before === null) return false;
   const after: Record<string, unknown> = { ...(operation === 'patch' && before), ...data };
-  for (const { name } of consumingFields(kind)) after[name] ??= kind.fields[name]?.default;
+  for (const { field } of capacityUsesOf(kind))
+    if (field !== undefined) after[field] ??= kind.fields[field]?.default;
   const demands = demandsOf({ ...address, before, after });
   return (
     demands.some(({ type, amount }) => type === 'capacity' && amount > 0) &&

@@ -90,12 +90,12 @@ function interimStateOf(
   if (before === null || after === null) return null;
   let data = before;
   for (const demand of releases) {
-    if (demand.type === 'capacity') data = { ...data, [demand.field]: after[demand.field] };
-    if (demand.type !== 'unique') continue;
+    if (demand.type === 'capacity' && demand.field && !demand.movedBy)
+      data = { ...data, [demand.field]: after[demand.field] };
+    const fields = fieldsToSpare(demand);
     const [spare] = fieldPaths(kind)
       .filter(
-        ([path]) =>
-          demand.fields.includes(path) && valueAtPath(before, path) !== valueAtPath(after, path),
+        ([path]) => fields.includes(path) && valueAtPath(before, path) !== valueAtPath(after, path),
       )
       .flatMap(([path, field]) => {
         const used = new Set(states.map((state) => valueAtPath(state, path)));
@@ -110,6 +110,12 @@ function interimStateOf(
   // Serializing removes the fields that have become undefined.
   const interim = JSON.parse(JSON.stringify(data)) as RecordData;
   return convertedData(kind, withoutStaleFields(kind, interim, before));
+}
+
+/** A record that moves releases its room by naming a missing target, or none. */
+function fieldsToSpare(release: Demand): readonly string[] {
+  if (release.type === 'capacity') return release.movedBy ?? [];
+  return release.type === 'unique' ? release.fields : [];
 }
 
 /** Returns valid values that other records are unlikely to have. A dry run verifies the choice. */

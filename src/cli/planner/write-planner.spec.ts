@@ -108,11 +108,33 @@ describe('the order of writes', () => {
     [{ type: 'text', pattern: '^[a-z]$' }, /^a\+b$/],
     [{ type: 'enum', values: ['r', 'p', 'q'] }, /^a\+b$/],
     [{ type: 'enum', values: ['p', 'q'], optional: true }, /^a\+b$/],
-    [{ type: 'enum', values: ['p', 'q'] }, /no spare unique value/],
+    [{ type: 'enum', values: ['p', 'q'] }, /no spare value/],
   ])('swaps values of %j under `unique` if there is a spare one', async (x, result) => {
     const states = { a: [{ x: 'p' }, { x: 'q' }], b: [{ x: 'q' }, { x: 'p' }] };
     expect(await order({}, changes({ fields: { x }, unique: [['x']] }, states))).toEqual([
       expect.stringMatching(result),
+    ]);
+  });
+});
+
+describe('records that swap full targets', () => {
+  it.each([
+    [{ optional: true }, undefined],
+    [{}, 'aswap0'],
+  ])('pass through a state in which one uses no room (%j)', async (option, spare) => {
+    const writes = changes(
+      {
+        references: [{ kind: 'host', by: ['host'] }],
+        consumes: 'host.freeCpu',
+        fields: { host: { type: 'id', ...option } },
+      },
+      { x: [{ host: 'a' }, { host: 'b' }], y: [{ host: 'b' }, { host: 'a' }] },
+    );
+    const [[{ steps }]] = (await planWrites(writes, async () => 0)).rounds;
+    expect(steps.map(({ write, interim }) => [write.id, (interim ?? write.after).host])).toEqual([
+      ['x', spare],
+      ['y', 'a'],
+      ['x', 'b'],
     ]);
   });
 });

@@ -221,7 +221,7 @@ class Simulation<W extends Write> {
     if (writes.length <= max) {
       const steps = orderSteps(writes, this.freeOf);
       if (steps === null) {
-        const message = `${subject}, but no spare unique value was found for the exchange; give one of them an unused value first`;
+        const message = `${subject}, but no spare value was found for the exchange; give one of them an unused value first`;
         return new MetadError('RULE_VIOLATED', message, { rule: 'unique' });
       }
       if (steps.length <= max) return steps;

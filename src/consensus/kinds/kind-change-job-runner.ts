@@ -94,6 +94,7 @@ export class KindChangeJobRunner implements BackgroundTask {
       clock,
       driver,
       featureLevel: () => directory.cluster().featureLevel,
+      isGathered: (namespace) => directory.isGathered(namespace),
       newCommandId: randomUUID,
       onRejected: (rejected) =>
         logger.warn(

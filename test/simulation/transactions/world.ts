@@ -50,6 +50,7 @@ export class World {
     clock: this.clock,
     driver,
     featureLevel: () => this.level,
+    isGathered: () => false,
     newCommandId: () => `00000000-0000-4000-9000-${String(++this.jobCommands).padStart(12, '0')}`,
     onRejected: (rejected: object) => check(false, 'kinds: a rewrite was rejected', rejected),
   });

@@ -1,6 +1,7 @@
 import { isJsonEqual, type JsonRecordData } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
-import type { KindDeclaration, ReferenceDeclaration } from '../declaration.js';
+import type { CapacityUse, KindDeclaration, ReferenceDeclaration } from '../declaration.js';
+import { referenceName } from './references/reference-names.js';
 
 /** Lists a kind's remainders, each with the name of the field that holds its capacity. */
 export const remainderFields = memoizeByObject(({ fields }: Pick<KindDeclaration, 'fields'>) =>
@@ -11,31 +12,55 @@ export const remainderFields = memoizeByObject(({ fields }: Pick<KindDeclaration
   ),
 );
 
-/** Lists a kind's consuming fields, each with its remainder and the kind that has that remainder. */
-export const consumingFields = memoizeByObject(
-  ({ fields, parent }: Pick<KindDeclaration, 'fields' | 'parent'>) =>
-    Object.entries(fields).flatMap(([name, field]) => {
-      if (field.type !== 'integer' || field.consumes === undefined) return [];
-      const [remainder = '', ancestor = parent?.kind ?? ''] = field.consumes.split('.').reverse();
-      return [{ name, ancestor, remainder }];
-    }),
-);
+type Consumer = Pick<KindDeclaration, 'fields' | 'parent' | 'ancestors' | 'uses'>;
 
-/** Lists the ancestors, nearest first, of which any of a kind's declarations consumes a remainder. */
-export function consumedAncestors(
-  ...declarations: readonly KindDeclaration[]
-): ReferenceDeclaration[] {
-  const names = new Set(
-    declarations.flatMap((one) => consumingFields(one)).map(({ ancestor }) => ancestor),
-  );
-  return declarations
-    .flatMap(({ parent, ancestors = [] }) => (parent ? [parent, ...ancestors] : []))
-    .filter(({ kind }) => names.delete(kind));
+/** Splits a name in `consumes`. Without a prefix, it names a remainder of the parent. */
+export function parseRemainderName(name: string): { prefix?: string; remainder: string } {
+  const [remainder = '', prefix] = name.split('.').reverse();
+  return { remainder, ...(prefix !== undefined && { prefix }) };
 }
 
-/** Returns the key of the ancestor that a record's key fields name. */
-export const ancestorKeyOf = ({ by }: ReferenceDeclaration, data: JsonRecordData): string =>
-  by.map((field) => data[field]).join('/');
+/** Returns a name for `consumes` that gives the use. */
+export const consumedNameOf = ({ kind, reference = kind, remainder }: CapacityUse): string =>
+  `${reference}.${remainder}`;
+
+/** Returns the use of an ancestor's remainder. Its `by` is empty if the name fits no ancestor. */
+export function ancestorUseOf(
+  name: string,
+  ancestors: readonly ReferenceDeclaration[],
+): CapacityUse {
+  const { prefix: kind = ancestors[0]?.kind ?? '', remainder } = parseRemainderName(name);
+  return { kind, by: ancestors.find((one) => one.kind === kind)?.by ?? [], remainder };
+}
+
+const knownAncestorsOf = ({ parent, ancestors = [] }: Consumer): ReferenceDeclaration[] =>
+  parent ? [parent, ...ancestors] : [];
+
+/** Lists everything that a record of a kind consumes, in whichever form it is declared. */
+export const capacityUsesOf = memoizeByObject((kind: Consumer): readonly CapacityUse[] => [
+  ...Object.entries(kind.fields).flatMap(([field, declared]) =>
+    declared.type === 'integer' && declared.consumes !== undefined
+      ? [{ field, ...ancestorUseOf(declared.consumes, knownAncestorsOf(kind)) }]
+      : [],
+  ),
+  ...(kind.uses ?? []),
+]);
+
+/** Returns the path of the option that declares a use. */
+export const pathOfUse = ({ field }: Pick<CapacityUse, 'field'>): string =>
+  field === undefined ? 'consumes' : `fields.${field}.consumes`;
+
+export const usesThroughReferences = ({ uses = [] }: Consumer): CapacityUse[] =>
+  uses.filter(({ reference }) => reference !== undefined);
+
+export const usesOfAncestors = (kind: Consumer): CapacityUse[] =>
+  capacityUsesOf(kind).filter(({ reference }) => reference === undefined);
+
+/** Lists the ancestors, nearest first, of which any of a kind's declarations consumes a remainder. */
+export function consumedAncestors(...declarations: readonly Consumer[]): ReferenceDeclaration[] {
+  const names = new Set(declarations.flatMap(usesOfAncestors).map(({ kind }) => kind));
+  return declarations.flatMap(knownAncestorsOf).filter(({ kind }) => names.delete(kind));
+}
 
 /** Lists all ancestors of a kind, beginning with its parent. */
 export function ancestorsOf(
@@ -52,19 +77,6 @@ export function ancestorsOf(
     others.filter((one) => one !== above),
   );
   return [parent, ...higher.map(({ kind, by }) => ({ kind, by: by.map(ownNameOf) }))];
-}
-
-/** Derives `ancestors`. Keys and parents never change, so no change of another kind outdates it. */
-export function withAncestors(
-  kind: KindDeclaration,
-  others: readonly KindDeclaration[],
-): KindDeclaration {
-  const names = consumingFields(kind).map(({ ancestor }) => ancestor);
-  if (names.length === 0) return kind;
-  const ancestors = ancestorsOf(kind, others).filter(
-    (_, at, all) => at > 0 && all.slice(at).some((one) => names.includes(one.kind)),
-  );
-  return ancestors.length > 0 ? { ...kind, ancestors } : kind;
 }
 
 /** Names the kinds between a kind and the highest ancestor whose remainder it consumes. */
@@ -86,25 +98,37 @@ export function amountIn(
   return Number.isSafeInteger(amount) ? BigInt(amount as number) : 0n;
 }
 
-/** Returns everything in a declaration that determines remainders, its own or its ancestors'. */
-function capacityOf(kind: KindDeclaration): object {
-  const defaultOf = (name: string): unknown => kind.fields[name]?.default ?? 0;
-  return Object.fromEntries<unknown>([
-    ...remainderFields(kind).map(
-      ({ remainder, capacity }) => [remainder, [capacity, defaultOf(capacity)]] as const,
-    ),
-    ...consumingFields(kind).map(
-      ({ name, ancestor, remainder }) => [name, [ancestor, remainder, defaultOf(name)]] as const,
-    ),
-  ]);
-}
+/** Returns how much of the remainder a record uses. See `amountIn` for the two declarations. */
+export const amountOfUse = (
+  { field }: CapacityUse,
+  data: JsonRecordData,
+  current: KindDeclaration,
+  pending = current,
+): bigint => (field === undefined ? 1n : amountIn(data, field, current, pending));
 
-/** Returns true if `after` may give records of the kind, or their ancestors, other remainders. */
+/** Describes a use, so that equal texts mean equal amounts of the same remainders. */
+export const describeUse = (
+  use: CapacityUse,
+  current: KindDeclaration,
+  pending = current,
+): string =>
+  `${use.field ?? ''}=${amountOfUse(use, {}, current, pending)} of ${referenceName(use)}.${use.remainder}`;
+
+/** Describes everything in a declaration that determines remainders, its own or those of others. */
+const capacityOf = (kind: KindDeclaration): string[] =>
+  [
+    ...remainderFields(kind).map(
+      ({ remainder, capacity }) => `${remainder} of ${capacity}=${amountIn({}, capacity, kind)}`,
+    ),
+    ...capacityUsesOf(kind).map((use) => describeUse(use, kind)),
+  ].sort();
+
+/** Returns true if `after` may give any record other remainders. */
 export const changesCapacity = (before: KindDeclaration, after: KindDeclaration): boolean =>
   !isJsonEqual(capacityOf(before), capacityOf(after));
 
 /** Returns the names of the kinds whose remainders depend on a declaration. */
 export const capacityKindNames = (kind: KindDeclaration): string[] => [
   ...(remainderFields(kind).length > 0 ? [kind.kind] : []),
-  ...consumingFields(kind).map(({ ancestor }) => ancestor),
+  ...capacityUsesOf(kind).map((use) => use.kind),
 ];

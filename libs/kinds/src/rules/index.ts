@@ -98,13 +98,17 @@ export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
 export {
   amountIn,
-  ancestorKeyOf,
+  amountOfUse,
   capacityKindNames,
+  capacityUsesOf,
   changesCapacity,
   consumedAncestors,
-  consumingFields,
+  consumedNameOf,
+  describeUse,
   intermediateKindNames,
+  parseRemainderName,
   remainderFields,
+  usesThroughReferences,
 } from './capacity-fields.js';
 export {
   changesOnlyManagedFields,
@@ -146,3 +150,4 @@ export {
   targetsOf,
   type ReferenceTarget,
 } from './references/targets.js';
+export { toRewriteCommandId } from './dynamic/rewrites.js';

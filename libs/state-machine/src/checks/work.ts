@@ -2,7 +2,6 @@ import { LEVEL_OF, MetadError } from '@metad/contract';
 import { hashContent } from '@metad/eventsourcing';
 import { keyFieldsOf } from '@metad/kinds';
 import {
-  ancestorKeyOf,
   checkBatchPatternWork,
   hasPatterns,
   isReadOnlyStep,
@@ -121,14 +120,15 @@ function workOfBatch(
       level >= LEVEL_OF.mergedBatchChanges &&
       MERGEABLE_VERBS.includes(kind.declaration.commands[definition.name]);
     work += isJoined ? size * MERGED_CHANGE_COST : size;
-    if (isReadOnlyStep(definition.name)) continue;
-    for (const ancestor of records.consumed.ancestorsOf(kind.kind)) {
-      const ancestorKey = ancestorKeyOf(ancestor, keyFieldsOf(kind.declaration, key) ?? data);
-      const ancestorName = `${ancestor.kind}/${ancestorKey}`;
-      const known = sizes.get(ancestorName);
-      const ancestorSize = known ?? records.sizeOf(ancestor.kind, namespace, ancestorKey);
-      sizes.set(ancestorName, ancestorSize);
-      work += known === undefined ? ancestorSize : ancestorSize * MERGED_CHANGE_COST;
+    if (isReadOnlyStep(definition.name) || !records.consumed.isConsumer(kind.kind)) continue;
+    const stored = records.get(kind.kind, namespace, key)?.value;
+    const written = { ...stored, ...data, ...keyFieldsOf(kind.declaration, key) };
+    for (const target of records.consumed.targetsOf(kind.kind, stored, written)) {
+      const targetName = `${target.kind}/${target.key}`;
+      const known = sizes.get(targetName);
+      const targetSize = known ?? records.sizeOf(target.kind, namespace, target.key);
+      sizes.set(targetName, targetSize);
+      work += known === undefined ? targetSize : targetSize * MERGED_CHANGE_COST;
     }
   }
   return work;

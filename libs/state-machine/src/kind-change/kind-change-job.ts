@@ -1,4 +1,4 @@
-import { MetadError, type KindChangeProgress } from '@metad/contract';
+import { MetadError, type KindChangeProgress, LEVEL_OF } from '@metad/contract';
 import { keyFieldsOf } from '@metad/kinds';
 import {
   hasChecks,
@@ -9,12 +9,13 @@ import {
   type DynamicKind,
   type KindDefinition,
   type RecordBlockingKindChange,
+  toRewriteCommandId,
 } from '@metad/kinds/rules';
 import {
   findBlockingRecords,
   findOutdatedRecords,
   findRecordsLackingDefaults,
-  ancestorsWithRemainders,
+  otherKindsWithRemainders,
   withCorrection,
 } from '../records/constraint-violations.js';
 import { needsClaimSync, recordsPerCommandMax, syncClaims } from '../transactions/claim-sync.js';
@@ -121,7 +122,8 @@ export class KindChangeJob {
     const countGrowth = this.growth.counterFor(kind);
     if (countGrowth !== null) this.passes += 1;
     yield* this.checkAddedReferences(kind);
-    if (this.blocking.count === 0) yield* this.countBlocking(findBlockingRecords(machine, kind));
+    if (this.blocking.count === 0)
+      yield* this.countBlocking(findBlockingRecords(machine, kind, this.ports));
     if (this.blocking.count === 0 && countGrowth !== null) {
       for (const record of machine.records.currentRecords(kind.kind)) {
         countGrowth(record);
@@ -150,9 +152,9 @@ export class KindChangeJob {
     const reason = `the kind ${kind.kind} was changed`;
     const outdated = findRecordsToRewrite(records, kind, this.ports.featureLevel());
     if (!(yield* this.sendForEach(kind, outdated, 'patch', reason))) return false;
-    for (const ancestor of ancestorsWithRemainders(kinds.registry, kind)) {
-      const stale = findOutdatedRecords(records, ancestor);
-      if (!(yield* this.sendForEach(ancestor, stale, 'patch', reason))) return false;
+    for (const target of otherKindsWithRemainders(kinds.registry, kind)) {
+      const stale = findOutdatedRecords(records, target);
+      if (!(yield* this.sendForEach(target, stale, 'patch', reason))) return false;
     }
     return true;
   }
@@ -237,12 +239,14 @@ export class KindChangeJob {
     const { partition, machine } = this.target;
     const [command = ''] =
       Object.entries(declaration.commands).find(([, one]) => one === verb) ?? [];
+    const isMarked = verb === 'patch' && this.ports.featureLevel() >= LEVEL_OF.markedRewrites;
     const rejected: RejectedCommands['records'][number][] = [];
     const send = async ({ namespace, id }: RecordName): Promise<void> => {
       const owner =
         verb === 'delete' ? machine.lookup(kind, namespace, id)?.ownership?.owner : undefined;
+      const commandId = this.ports.newCommandId();
       const request = {
-        commandId: this.ports.newCommandId(),
+        commandId: isMarked ? toRewriteCommandId(commandId) : commandId,
         data: keyFieldsOf(declaration, id) ?? {},
         ...(owner !== undefined && { expect: { owner } }),
         meta: { reason },

@@ -14,6 +14,7 @@ export interface KindChangePorts {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly driver: Pick<TransactionDriver, 'execute' | 'findMissingTargets'>;
   featureLevel(): number;
+  isGathered(namespace: string): boolean;
   readonly newCommandId: () => string;
   onRejected(rejected: RejectedCommands): void;
 }

@@ -1,7 +1,13 @@
 // Keeps remainders from falling below zero. While a kind change is pending, a write must also fit
 // under the pending declarations, so that a record that has been checked stays within its capacity.
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
-import { amountIn, remainderFields, type KindDefinition } from '@metad/kinds/rules';
+import {
+  amountIn,
+  remainderFields,
+  type KindDefinition,
+  usesThroughReferences,
+} from '@metad/kinds/rules';
+import { LEVEL_OF } from '@metad/contract';
 import type { ConsumedTotals } from '../records/consumed-totals.js';
 
 type Totals = Pick<ConsumedTotals, 'of'>;
@@ -12,32 +18,62 @@ interface Remainder {
   readonly value: bigint;
 }
 
-/** Returns a rejection if a write needs more than an ancestor has left. */
+/** The amount by which a write would lower a remainder of `target`, which has less available. */
+export interface Shortage {
+  readonly target: StoredRecord;
+  readonly field: string;
+  readonly requested: bigint;
+  readonly available: bigint;
+}
+
+/** Returns the shortage if a write needs more than one of its targets has left. */
 export const checkConsumption = (
   totals: Totals,
-  ancestorKind: KindDefinition,
-  ancestor: StoredRecord,
+  targetKind: KindDefinition,
+  target: StoredRecord,
   before: StoredRecord | null,
   after: StoredRecord,
-): Rejection | null =>
-  checkRemainders(ancestor, remaindersOf(totals, ancestorKind, ancestor, { before, after }), () =>
-    remaindersOf(totals, ancestorKind, ancestor),
+): Shortage | null =>
+  findShortage(target, remaindersOf(totals, targetKind, target, { before, after }), () =>
+    remaindersOf(totals, targetKind, target),
   );
 
-/** Returns a rejection if a write leaves a record less capacity than its descendants consume. */
+/** Returns the shortage if a write leaves a record less capacity than other records consume. */
 export const checkCapacity = (
   totals: Totals,
   kind: KindDefinition,
   before: StoredRecord | null,
   after: StoredRecord,
-): Rejection | null =>
-  checkRemainders(after, remaindersOf(totals, kind, after), () =>
+): Shortage | null =>
+  findShortage(after, remaindersOf(totals, kind, after), () =>
     before === null ? [] : remaindersOf(totals, kind, before),
   );
 
+export function shortageRejection(
+  { target: { kind, key: id }, field, requested, available }: Shortage,
+  level: number,
+): Rejection {
+  const message = `${field} of ${kind} ${id} is ${available}, but the command would lower it by ${requested}`;
+  return rejection('RULE_VIOLATED', 'capacity', message, {
+    field,
+    requested: Number(requested),
+    available: Number(available),
+    ...(level >= LEVEL_OF.capacityTargets && { target: { kind, id } }),
+  });
+}
+
+/** Returns true if a kind's current or pending declaration consumes through a reference. */
+export const needsGatheredNamespace = ({ declaration, next }: KindDefinition): boolean =>
+  usesThroughReferences(declaration).length > 0 ||
+  usesThroughReferences((next ?? { declaration }).declaration).length > 0;
+
+export const describeSpreadNamespace = (kind: string, namespace: string): string =>
+  `the kind ${kind} consumes capacity through a reference, which needs a gathered namespace, but ${namespace} is spread; ` +
+  'set METAD_GATHERED_NAMESPACES for a new cluster, or change the layout with metad restore --gather';
+
 /**
  * Returns a remainder of `record` that the pending kind changes would make negative, or null if
- * there is none. The changes may be those of the record's kind or of its descendants' kinds.
+ * there is none. The changes may be those of the record's kind or of its consumers' kinds.
  */
 export const findNegativeRemainder = (
   totals: Totals,
@@ -66,20 +102,17 @@ function remaindersOf(
 }
 
 /** A remainder that is negative under a pending declaration may stay so, but must not fall. */
-function checkRemainders(
-  { kind, key: id }: StoredRecord,
+function findShortage(
+  target: StoredRecord,
   after: readonly Remainder[],
   remaindersBefore: () => readonly Remainder[],
-): Rejection | null {
+): Shortage | null {
   if (!after.some(isNegative)) return null;
   const before = remaindersBefore();
   for (const [at, { field, value }] of after.entries()) {
     const was = before[at]?.value ?? 0n;
-    if (value >= 0n || value >= was) continue;
-    const [requested, available] = [was - value, was > 0n ? was : 0n];
-    const message = `${field} of ${kind} ${id} is ${available}, but the command would lower it by ${requested}`;
-    const details = { field, requested: Number(requested), available: Number(available) };
-    return rejection('RULE_VIOLATED', 'capacity', message, details);
+    if (value < 0n && value < was)
+      return { target, field, requested: was - value, available: was > 0n ? was : 0n };
   }
   return null;
 }

@@ -8,9 +8,8 @@ import {
   type StoredRecord,
 } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
-import { defersDeletion, withoutManagedFields, type ReferenceDeclaration } from '@metad/kinds';
+import { defersDeletion, withoutManagedFields } from '@metad/kinds';
 import {
-  ancestorKeyOf,
   hasManagedFields,
   managedFieldsUpdate,
   usesLevel4Rules,
@@ -22,11 +21,20 @@ import {
 } from '@metad/kinds/rules';
 import type { RecordAddress } from '../next-record.js';
 import type { RecordStore } from '../records/record-store.js';
-import { checkCapacity, checkConsumption } from './capacity.js';
+import {
+  checkCapacity,
+  checkConsumption,
+  describeSpreadNamespace,
+  needsGatheredNamespace,
+  shortageRejection,
+} from './capacity.js';
 import { checkNewChild } from './lifecycle.js';
+import type { CapacityTarget } from '../records/consumed-totals.js';
+import { parentKeyOf } from '../records/parent-key.js';
+import type { EntryExecution } from '../state/entry-execution.js';
 
-/** The change of an ancestor's remainders that a change of its descendant causes. */
-interface AncestorUpdate {
+/** The change of a record's remainders that a change of its consumer causes. */
+interface TargetUpdate {
   readonly address: RecordAddress;
   readonly before: StoredRecord;
   readonly event: DomainEvent;
@@ -36,8 +44,8 @@ interface AncestorUpdate {
  * Connects the rules of capacity and lifecycle to the records of one partition.
  *
  * Remainders, generations and finalizers are stored as ordinary data, so tables, filters, watches
- * and older clients need no support for them. A record shares the partition of its ancestors, and
- * one entry changes them all.
+ * and older clients need no support for them. A record shares the partition of the records whose
+ * capacity it consumes, and one entry changes them all.
  */
 export class ManagedFieldRules {
   private readonly affected: ReadonlySet<KindDefinition>;
@@ -76,65 +84,83 @@ export class ManagedFieldRules {
     };
   }
 
-  /** Returns a rejection if a write conflicts with the record's ancestors or descendants. */
+  /** Returns a rejection if a write conflicts with the record's parent, targets or consumers. */
   checkWrite(
     kind: KindDefinition,
     before: StoredRecord | null,
     after: StoredRecord,
+    { isGathered, context: { level } }: EntryExecution,
   ): Rejection | null {
+    const shortage = checkCapacity(this.store.consumed, kind, before, after);
+    if (shortage !== null) return shortageRejection(shortage, level);
     return (
-      checkCapacity(this.store.consumed, kind, before, after) ??
-      (before === null ? this.checkParent(kind, after) : null) ??
-      this.checkAncestors(before, after)
+      (before === null ? this.checkCreation(kind, after, isGathered) : null) ??
+      this.checkTargets(before, after, level)
     );
   }
 
-  /** Returns the updates that a change of `record` causes, with consecutive versions from `version`. */
-  ancestorUpdates(record: StoredRecord, version: number): AncestorUpdate[] {
-    const updates: AncestorUpdate[] = [];
-    for (const ancestor of this.store.consumed.ancestorsOf(record.kind)) {
-      const { address, stored: before } = this.findAncestor(ancestor, record);
-      const event = before && updateOf(this.store, address.kind, before, version + updates.length);
-      if (before && event) updates.push({ address, before, event });
+  /** Returns the updates that a change of a record causes, with consecutive versions from `version`. */
+  targetUpdates(
+    before: StoredRecord | null,
+    after: StoredRecord | null,
+    version: number,
+  ): TargetUpdate[] {
+    const updates: TargetUpdate[] = [];
+    const record = after ?? before;
+    if (record === null) return updates;
+    for (const target of this.store.consumed.targetsOf(record.kind, before?.value, after?.value)) {
+      // A pending use changes no remainder, and in a spread namespace its target is not locked.
+      if (target.relation === 'pending') continue;
+      const { address, stored } = this.find(target, record.namespace);
+      const event = stored && updateOf(this.store, address.kind, stored, version + updates.length);
+      if (stored && event) updates.push({ address, before: stored, event });
     }
     return updates;
   }
 
-  private checkParent(
-    { declaration: { parent } }: KindDefinition,
-    created: StoredRecord,
+  private checkCreation(
+    kind: KindDefinition,
+    { namespace, value }: StoredRecord,
+    isGathered: boolean,
   ): Rejection | null {
+    if (!isGathered && needsGatheredNamespace(kind)) {
+      const message = describeSpreadNamespace(kind.kind, namespace);
+      return rejection('RULE_VIOLATED', 'namespace-gathered', message);
+    }
+    const { parent } = kind.declaration;
     if (parent === undefined) return null;
-    const { address, stored } = this.findAncestor(parent, created);
+    const key = parentKeyOf(kind.declaration, value);
+    const { address, stored } = this.find({ kind: parent.kind, key }, namespace);
     return stored && checkNewChild(address.kind, stored);
   }
 
-  private checkAncestors(before: StoredRecord | null, after: StoredRecord): Rejection | null {
+  /** The target of a reference may be missing until the last step. Its creation checks the total. */
+  private checkTargets(
+    before: StoredRecord | null,
+    after: StoredRecord,
+    level: number,
+  ): Rejection | null {
     const { consumed } = this.store;
-    for (const ancestor of consumed.ancestorsOf(after.kind)) {
-      const { address, stored } = this.findAncestor(ancestor, after);
+    for (const target of consumed.targetsOf(after.kind, after.value)) {
+      const { address, stored } = this.find(target, after.namespace);
       // Rules in TypeScript can create a record without the standard check of its parent.
-      if (stored === null && before === null)
-        return rejection(
-          'RULE_VIOLATED',
-          'parent-exists',
-          `there is no ${ancestor.kind} ${address.key}`,
-        );
+      if (stored === null && before === null && target.relation === 'ancestor') {
+        const message = `there is no ${target.kind} ${target.key}`;
+        return rejection('RULE_VIOLATED', 'parent-exists', message);
+      }
       const shortage = stored && checkConsumption(consumed, address.kind, stored, before, after);
-      if (shortage !== null) return shortage;
+      if (shortage !== null) return shortageRejection(shortage, level);
     }
     return null;
   }
 
-  private findAncestor(
-    ancestor: ReferenceDeclaration,
-    { namespace, value }: StoredRecord,
+  private find(
+    { kind, key }: Pick<CapacityTarget, 'kind' | 'key'>,
+    namespace: string,
   ): { address: RecordAddress; stored: StoredRecord | null } {
-    const kind = this.kinds.registry.kind(ancestor.kind) as KindDefinition;
-    const key = ancestorKeyOf(ancestor, value);
     return {
-      address: { kind, namespace, key },
-      stored: this.store.get(ancestor.kind, namespace, key),
+      address: { kind: this.kinds.registry.kind(kind) as KindDefinition, namespace, key },
+      stored: this.store.get(kind, namespace, key),
     };
   }
 }

@@ -3,7 +3,6 @@ import { defersDeletion, finalizersOf, isBeingDeleted, type KindDeclaration } fr
 import {
   changesCapacity,
   changesUniqueInNamespace,
-  consumedAncestors,
   convertRecord,
   convertsRecords,
   createFieldDefaultsApplier,
@@ -15,8 +14,11 @@ import {
   type KindDefinition,
   type KindRegistry,
   type RecordBlockingKindChange,
+  capacityKindNames,
+  usesThroughReferences,
 } from '@metad/kinds/rules';
-import { findNegativeRemainder } from '../managed/capacity.js';
+import type { PartitionMap } from '@metad/contract';
+import { findNegativeRemainder, describeSpreadNamespace } from '../managed/capacity.js';
 import { hasOutdatedManagedFields, unmanagedBytesOf } from '../managed/managed-field-rules.js';
 import type { PartitionStateMachine } from '../partition-state-machine.js';
 import { checkConvertedSize } from './converted-size.js';
@@ -27,8 +29,8 @@ type Scan = Generator<RecordBlockingKindChange | null, void, void>;
 
 /**
  * Finds everything that blocks a pending change of a kind: invalid records, owed finalizers,
- * overcommitted ancestors, and records that the last step of the change could not rewrite. The caller
- * may pause the scan.
+ * overcommitted targets, records in a namespace that must be gathered, and records that the last step
+ * of the change could not rewrite. The caller may pause the scan.
  */
 export function* findBlockingRecords(
   {
@@ -36,8 +38,11 @@ export function* findBlockingRecords(
     kinds,
     settings,
     level,
-  }: Pick<PartitionStateMachine, 'records' | 'kinds' | 'settings'> & { readonly level?: number },
+  }: Pick<PartitionStateMachine, 'records' | 'settings' | 'level'> & {
+    readonly kinds: { readonly registry: KindRegistry };
+  },
   kind: KindDefinition,
+  layout: NamespaceLayout,
 ): Scan {
   const { declaration, next } = kind;
   const rewrites = next && needsFinalRewrite(declaration, next.declaration);
@@ -47,15 +52,34 @@ export function* findBlockingRecords(
   const reasonOf = (owner: KindDefinition, record: StoredRecord): string | null =>
     managedFieldViolation(records, owner, record) ??
     (rewrites ? sizeViolation(owner, record, settings.recordBytesMax) : null);
-  yield* scan(records, kind, (record) => violationOf(record) ?? reasonOf(kind, record));
+  yield* scan(
+    records,
+    kind,
+    (record) =>
+      layoutViolation(next.declaration, record, layout) ??
+      violationOf(record) ??
+      reasonOf(kind, record),
+  );
   if (!changesCapacity(declaration, next.declaration)) return;
-  const consumed = consumedAncestors(declaration, next.declaration).map((one) => one.kind);
-  for (const ancestor of ancestorsWithRemainders(kinds.registry, kind)) {
-    if (!consumed.includes(ancestor.kind)) continue;
-    for (const found of scan(records, ancestor, (record) => reasonOf(ancestor, record)))
-      yield found && { kind: ancestor.kind, ...found };
+  const consumed = [declaration, next.declaration].flatMap(capacityKindNames);
+  for (const target of otherKindsWithRemainders(kinds.registry, kind)) {
+    if (!consumed.includes(target.kind)) continue;
+    for (const found of scan(records, target, (record) => reasonOf(target, record)))
+      yield found && { kind: target.kind, ...found };
   }
 }
+
+export type NamespaceLayout = Pick<PartitionMap, 'isGathered'>;
+
+/** Returns the reason why a record of a declaration cannot be in its namespace, or null if it can. */
+export const layoutViolation = (
+  kind: KindDeclaration,
+  { namespace }: StoredRecord,
+  layout: NamespaceLayout,
+): string | null =>
+  usesThroughReferences(kind).length === 0 || layout.isGathered(namespace)
+    ? null
+    : describeSpreadNamespace(kind.kind, namespace);
 
 /**
  * Finds the records that violate their kind's current or pending declaration, or block its removal.
@@ -137,18 +161,14 @@ export function* findOutdatedRecords(store: RecordStore, kind: KindDefinition): 
 }
 
 /**
- * Lists the ancestors whose remainders a change of `kind` may outdate. In the last step of a change,
- * no declaration says any longer which of them the kind consumed before.
+ * Lists the kinds whose remainders a change of `kind` may outdate, youngest first. In the last step of
+ * a change, no declaration says any longer which of them the kind consumed before.
  */
-export function ancestorsWithRemainders(
-  registry: KindRegistry,
-  { declaration }: KindDefinition,
-): KindDefinition[] {
-  const parent = declaration.parent && registry.kind(declaration.parent.kind);
-  if (!parent) return [];
-  const higher = ancestorsWithRemainders(registry, parent);
-  return remainderFields(parent.declaration).length > 0 ? [parent, ...higher] : higher;
-}
+export const otherKindsWithRemainders = (
+  { kinds }: KindRegistry,
+  { kind }: Pick<KindDefinition, 'kind'>,
+): KindDefinition[] =>
+  kinds.filter((one) => one.kind !== kind && remainderFields(one.declaration).length > 0).reverse();
 
 /**
  * Returns the reason why no rewrite can give a record valid managed fields under the current and

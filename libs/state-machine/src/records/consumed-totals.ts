@@ -1,15 +1,17 @@
 import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
-import type { KindDeclaration, ReferenceDeclaration } from '@metad/kinds';
+import type { CapacityUse, KindDeclaration, ReferenceDeclaration } from '@metad/kinds';
 import {
-  amountIn,
-  ancestorKeyOf,
+  amountOfUse,
+  capacityUsesOf,
   consumedAncestors,
-  consumingFields,
+  describeUse,
+  targetIdOf,
+  usesThroughReferences,
   type KindRegistry,
 } from '@metad/kinds/rules';
 
 /**
- * How much of one remainder a record's descendants consume. The totals are big integers, because the
+ * How much of one remainder of a record other records consume. The totals are big integers, because the
  * sum under a pending declaration is not bounded by any capacity.
  */
 export interface ConsumedTotal {
@@ -19,18 +21,58 @@ export interface ConsumedTotal {
   readonly pending: bigint;
 }
 
-/** A write of a descendant that the totals do not include yet. */
+/** A record in which another record of its namespace uses room. It need not exist. */
+export interface CapacityTarget {
+  readonly kind: string;
+  readonly key: string;
+  /** `pending` stands for a reference through which only the pending declaration consumes. */
+  readonly relation: 'ancestor' | 'reference' | 'pending';
+}
+
+/** A write of a consumer that the totals do not include yet. */
 interface ProposedWrite {
   readonly before: StoredRecord | null;
   readonly after: StoredRecord;
 }
 
-/** Sums some fields of one kind's records for each record of an ancestor kind. */
-interface Sum {
-  readonly ancestor: ReferenceDeclaration;
-  readonly amountOf: (data: JsonRecordData) => bigint;
-  /** The sums that are not 0, keyed by the ancestor's namespace and key. */
-  readonly byAncestor: Map<string, bigint>;
+/** Sums what one kind's records use of one remainder, for each record that has that remainder. */
+class Sum {
+  /** The sums that are not 0, keyed by the target's namespace and key. */
+  private readonly byTarget = new Map<string, bigint>();
+
+  constructor(
+    private readonly uses: readonly CapacityUse[],
+    private readonly current: KindDeclaration,
+    private readonly under: KindDeclaration,
+  ) {}
+
+  add(record: StoredRecord | null, sign: 1n | -1n): void {
+    if (record === null) return;
+    for (const use of this.uses) {
+      const key = targetIdOf(use, record.value);
+      if (key === null) continue;
+      const name = `${record.namespace}/${key}`;
+      const amount = amountOfUse(use, record.value, this.current, this.under);
+      const total = (this.byTarget.get(name) ?? 0n) + sign * amount;
+      if (total === 0n) this.byTarget.delete(name);
+      else this.byTarget.set(name, total);
+    }
+  }
+
+  of(namespace: string, key: string, write?: ProposedWrite): bigint {
+    const total = this.byTarget.get(`${namespace}/${key}`) ?? 0n;
+    if (write === undefined) return total;
+    return total + this.usedBy(write.after, key) - this.usedBy(write.before, key);
+  }
+
+  private usedBy(record: StoredRecord | null, key: string): bigint {
+    let amount = 0n;
+    for (const use of this.uses) {
+      if (record !== null && targetIdOf(use, record.value) === key)
+        amount += amountOfUse(use, record.value, this.current, this.under);
+    }
+    return amount;
+  }
 }
 
 /** One kind's consumption of one remainder. The sums are the same object unless they can differ. */
@@ -42,84 +84,94 @@ interface Consumer {
 }
 
 interface ConsumingKind {
-  readonly ancestors: readonly ReferenceDeclaration[];
-  /** The kind's sums, keyed by their ancestor and the names and defaults of their fields. */
-  readonly sums: Map<string, Sum>;
+  /** The ways to the targets of a record: its ancestors, nearest first, and then its references. */
+  readonly paths: readonly (ReferenceDeclaration & Pick<CapacityTarget, 'relation'>)[];
+  /** The kind's sums, keyed by the description of their uses. */
+  readonly sums: ReadonlyMap<string, Sum>;
 }
 
 /**
- * Keeps the totals that records consume of their ancestors' remainders, in constant time per write.
- * The totals are derived from the records, so snapshots do not contain them.
+ * Keeps the totals that records consume of other records' remainders, in constant time per write.
+ * The totals are derived from the records, so snapshots do not contain them. They are complete, because
+ * a record shares the partition of its ancestors, and consumes through a reference only in a gathered
+ * namespace.
  */
 export class ConsumedTotals {
   private byConsumerKind = new Map<string, ConsumingKind>();
-  private byAncestorKind = new Map<string, readonly Consumer[]>();
+  private byTargetKind = new Map<string, readonly Consumer[]>();
 
-  /** Adopts new declarations. Only a kind whose consuming fields have changed is read again. */
+  /** Adopts new declarations. Only a kind whose uses have changed is read again. */
   setKinds(registry: KindRegistry, recordsOf: (kind: string) => Iterable<StoredRecord>): void {
     const earlier = this.byConsumerKind;
     this.byConsumerKind = new Map();
-    this.byAncestorKind = new Map();
+    this.byTargetKind = new Map();
     for (const { kind, declaration, next } of registry.kinds) {
       const pending = next?.declaration ?? declaration;
-      const consuming = [...consumingFields(declaration), ...consumingFields(pending)];
-      if (consuming.length === 0) continue;
+      const all = [...capacityUsesOf(declaration), ...capacityUsesOf(pending)];
+      if (all.length === 0) continue;
       const sums = new Map<string, Sum>();
       const added: Sum[] = [];
-      const sumOf = (
-        ancestor: ReferenceDeclaration,
-        remainder: string,
-        under: KindDeclaration,
-      ): Sum => {
-        const { id, sum: empty } = emptySum(ancestor, remainder, declaration, under);
-        const sum = sums.get(id) ?? earlier.get(kind)?.sums.get(id) ?? empty;
-        if (sum === empty) added.push(sum);
+      const sumOf = (name: string, under: KindDeclaration): Sum => {
+        const uses = capacityUsesOf(under).filter((use) => remainderNameOf(use) === name);
+        const id = uses.map((use) => describeUse(use, declaration, under)).join();
+        const known = sums.get(id) ?? earlier.get(kind)?.sums.get(id);
+        const sum = known ?? new Sum(uses, declaration, under);
+        if (known === undefined) added.push(sum);
         sums.set(id, sum);
         return sum;
       };
-      const ancestors = consumedAncestors(declaration, pending);
-      for (const ancestor of ancestors) {
-        const fields = consuming.filter((one) => one.ancestor === ancestor.kind);
-        const consumers = [...new Set(fields.map((one) => one.remainder))].map((remainder) => ({
-          kind,
-          remainder,
-          current: sumOf(ancestor, remainder, declaration),
-          pending: sumOf(ancestor, remainder, pending),
-        }));
-        const known = this.byAncestorKind.get(ancestor.kind) ?? [];
-        this.byAncestorKind.set(ancestor.kind, [...known, ...consumers]);
+      const remainders = new Map(all.map((use) => [remainderNameOf(use), use]));
+      for (const [name, { kind: target, remainder }] of remainders) {
+        const both = { current: sumOf(name, declaration), pending: sumOf(name, pending) };
+        const known = this.byTargetKind.get(target) ?? [];
+        this.byTargetKind.set(target, [...known, { kind, remainder, ...both }]);
       }
-      this.byConsumerKind.set(kind, { ancestors, sums });
+      this.byConsumerKind.set(kind, { paths: pathsOf(declaration, pending), sums });
       if (added.length === 0) continue;
-      for (const record of recordsOf(kind)) addChange(added, null, record);
+      for (const record of recordsOf(kind)) for (const sum of added) sum.add(record, 1n);
     }
   }
 
-  /** Lists the ancestors of which a kind consumes a remainder under its current or pending declaration. */
-  ancestorsOf(kind: string): readonly ReferenceDeclaration[] {
-    return this.byConsumerKind.get(kind)?.ancestors ?? [];
+  isConsumer(kind: string): boolean {
+    return this.byConsumerKind.has(kind);
+  }
+
+  /** Lists once each record in which one of the given states of a record uses room. */
+  targetsOf(kind: string, ...states: readonly (JsonRecordData | undefined)[]): CapacityTarget[] {
+    const targets: CapacityTarget[] = [];
+    for (const path of this.byConsumerKind.get(kind)?.paths ?? []) {
+      for (const data of states) {
+        const key = data === undefined ? null : targetIdOf(path, data);
+        if (key === null || targets.some((one) => one.key === key && one.kind === path.kind))
+          continue;
+        targets.push({ kind: path.kind, key, relation: path.relation });
+      }
+    }
+    return targets;
   }
 
   replace(before: StoredRecord | null, after: StoredRecord | null): void {
     const consuming = this.byConsumerKind.get(((before ?? after) as StoredRecord).kind);
     if (consuming === undefined) return;
-    addChange(consuming.sums.values(), before, after);
+    for (const sum of consuming.sums.values()) {
+      sum.add(after, 1n);
+      sum.add(before, -1n);
+    }
   }
 
-  /** Returns what the descendants of `record` consume, or would consume after the write of one. */
+  /** Returns what other records consume of a remainder, or would consume after the write of one. */
   of(
-    record: Pick<StoredRecord, 'kind' | 'namespace' | 'key'>,
+    { kind, namespace, key }: Pick<StoredRecord, 'kind' | 'namespace' | 'key'>,
     remainder: string,
     write?: ProposedWrite,
   ): ConsumedTotal {
-    const key = `${record.namespace}/${record.key}`;
     const total = { current: 0n, pending: 0n };
-    for (const consumer of this.byAncestorKind.get(record.kind) ?? []) {
+    for (const consumer of this.byTargetKind.get(kind) ?? []) {
       if (consumer.remainder !== remainder) continue;
       const own = write?.after.kind === consumer.kind ? write : undefined;
-      const current = valueOf(consumer.current, key, own);
+      const current = consumer.current.of(namespace, key, own);
       const pending =
-        consumer.pending === consumer.current ? current : valueOf(consumer.pending, key, own);
+        consumer.pending === consumer.current ? current : consumer.pending.of(namespace, key, own);
       total.current += current;
       total.pending += pending > current ? pending : current;
     }
@@ -127,39 +179,14 @@ export class ConsumedTotals {
   }
 }
 
-/** Creates the sum of the fields that consume `remainder` in the declaration `under`. */
-function emptySum(
-  ancestor: ReferenceDeclaration,
-  remainder: string,
-  current: KindDeclaration,
-  under: KindDeclaration,
-): { readonly id: string; readonly sum: Sum } {
-  const fields = consumingFields(under).filter(
-    (field) => field.ancestor === ancestor.kind && field.remainder === remainder,
-  );
-  const id = fields.map(({ name }) => `${name}=${amountIn({}, name, current, under)}`).join();
-  const amountOf = (data: JsonRecordData): bigint =>
-    fields.reduce((amount, { name }) => amount + amountIn(data, name, current, under), 0n);
-  return { id: `${ancestor.kind}:${id}`, sum: { ancestor, amountOf, byAncestor: new Map() } };
-}
+const remainderNameOf = ({ kind, remainder }: CapacityUse): string => `${kind}.${remainder}`;
 
-const growthOf = (sum: Sum, before: StoredRecord | null, after: StoredRecord | null): bigint =>
-  (after === null ? 0n : sum.amountOf(after.value)) -
-  (before === null ? 0n : sum.amountOf(before.value));
-
-const valueOf = (sum: Sum, key: string, write?: ProposedWrite): bigint =>
-  (sum.byAncestor.get(key) ?? 0n) + (write ? growthOf(sum, write.before, write.after) : 0n);
-
-function addChange(
-  sums: Iterable<Sum>,
-  before: StoredRecord | null,
-  after: StoredRecord | null,
-): void {
-  const { namespace, value } = (before ?? after) as StoredRecord;
-  for (const sum of sums) {
-    const key = `${namespace}/${ancestorKeyOf(sum.ancestor, value)}`;
-    const total = valueOf(sum, key) + growthOf(sum, before, after);
-    if (total === 0n) sum.byAncestor.delete(key);
-    else sum.byAncestor.set(key, total);
-  }
+function pathsOf(current: KindDeclaration, pending: KindDeclaration): ConsumingKind['paths'] {
+  const label = (paths: readonly ReferenceDeclaration[], relation: CapacityTarget['relation']) =>
+    paths.map(({ kind, by }) => ({ kind, by, relation }));
+  return [
+    ...label(consumedAncestors(current, pending), 'ancestor'),
+    ...label(usesThroughReferences(current), 'reference'),
+    ...label(pending === current ? [] : usesThroughReferences(pending), 'pending'),
+  ];
 }

@@ -9,7 +9,6 @@ import {
   type StoredRecord,
 } from '@metad/eventsourcing';
 import {
-  ancestorKeyOf,
   CLAIM_KIND,
   UniqueIndex,
   type KindDefinition,
@@ -371,12 +370,13 @@ export class RecordStore {
     return recordEndOffset(this.heap.chunk(this.rows.chunkOf(row)).view, at) - at;
   }
 
-  /** Returns the size of a record, plus those of the ancestors whose remainders it consumes. */
+  /** Returns the size of a record, plus those of the records whose remainders it consumes. */
   private bytesChangedByExpiry(row: number): number {
     const { kind, namespace } = this.names.nameOf(this.rows.nameOf(row));
     let bytes = this.bytesOfRow(row);
-    for (const ancestor of this.consumed.ancestorsOf(kind))
-      bytes += this.sizeOf(ancestor.kind, namespace, ancestorKeyOf(ancestor, this.read(row).value));
+    if (!this.consumed.isConsumer(kind)) return bytes;
+    for (const target of this.consumed.targetsOf(kind, this.read(row).value))
+      bytes += this.sizeOf(target.kind, namespace, target.key);
     return bytes;
   }
 

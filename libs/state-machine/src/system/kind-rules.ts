@@ -104,7 +104,7 @@ function applyKind(
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
   const isSame = known !== undefined && isJsonEqual(known.next ?? known.written, written);
   const after = (isSame ? parseKindDeclaration : parseNewKindDeclaration)(written, others);
-  const { level, path } = declarationLevel(written);
+  const { level, path } = declarationLevel(written, after);
   if (featureLevel < level)
     throw featureLevelError(`${path} of kind ${after.kind}`, level, featureLevel);
   const generation = state.generation + 1;
@@ -303,7 +303,7 @@ function assertNoPendingChange({ kind, next }: DynamicKind): void {
 
 /**
  * Allows one pending change among the kinds that share remainders. A declaration is validated
- * against those of its ancestors and descendants, which a pending change may or may not replace.
+ * against those of its consumers and of the kinds that it consumes, which a pending change may or may not replace.
  */
 function assertNoPendingCapacityChange(
   { applied, registry }: ActiveKinds,

@@ -39,6 +39,49 @@ export const workload = {
   },
 } as const;
 
+export const org = {
+  kind: 'org',
+  about: 'A customer and its quota',
+  key: ['org'],
+  cascade: true,
+  fields: {
+    clusters: { type: 'integer', min: 0 },
+    clustersLeft: { type: 'integer', remainderOf: 'clusters' },
+  },
+} as const;
+
+export const cell = {
+  kind: 'cell',
+  about: 'A place for clusters',
+  key: ['cell'],
+  fields: {
+    slots: { type: 'integer', min: 0 },
+    freeSlots: { type: 'integer', remainderOf: 'slots' },
+    note: machine.fields.note,
+  },
+} as const;
+
+/** Declares a cluster that counts against its organization, and whose brokers consume the given names. */
+export const withBrokers = (consumes: unknown): RawKindDeclaration => ({
+  kind: 'cluster',
+  about: 'A cluster and its placement',
+  key: ['org', 'name'],
+  parent: { kind: 'org', by: ['org'], required: true },
+  references: [
+    { kind: 'cell', by: ['cell'] },
+    { kind: 'cell', by: ['movingTo'], as: 'next' },
+  ],
+  consumes: 'org.clustersLeft',
+  ttl: 'optional',
+  fields: {
+    cell: { type: 'id', optional: true },
+    movingTo: { type: 'id', optional: true },
+    brokers: { type: 'integer', min: 1, ...(consumes !== undefined && { consumes }) },
+  },
+});
+
+export const cluster = withBrokers(['cell.freeSlots', 'next.freeSlots']);
+
 /** Returns a partition at feature level 4 in which the given kinds are applied. */
 export function partitionWith(...kinds: readonly RawKindDeclaration[]): StateMachineHarness {
   const harness = new StateMachineHarness(BUILT_IN_KINDS);

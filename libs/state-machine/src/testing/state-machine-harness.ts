@@ -30,7 +30,7 @@ import {
   findBlockingRecords,
   findOutdatedRecords,
   findRecordsLackingDefaults,
-  ancestorsWithRemainders,
+  otherKindsWithRemainders,
 } from '../records/constraint-violations.js';
 import { decideKindCommand, type KindDeclarationCommand } from '../system/kind-rules.js';
 
@@ -119,7 +119,8 @@ export class StateMachineHarness {
       const { kind, next, generation } = applied;
       const definition = this.machine.kinds.registry.kind(kind);
       if (next === undefined || definition === null) continue;
-      const records = [...findBlockingRecords(this.machine, definition)].filter(
+      const layout = { isGathered: () => this.isGathered };
+      const records = [...findBlockingRecords(this.machine, definition, layout)].filter(
         (one) => one !== null,
       );
       const rewrite = (found: Iterable<RecordBlockingKindChange | null>, of = definition): void => {
@@ -138,7 +139,7 @@ export class StateMachineHarness {
       }
       for (const one of [
         definition,
-        ...ancestorsWithRemainders(this.machine.kinds.registry, definition),
+        ...otherKindsWithRemainders(this.machine.kinds.registry, definition),
       ]) {
         if (isFinal) rewrite(findOutdatedRecords(this.machine.records, one), one);
       }

@@ -1,6 +1,6 @@
 import { MetadError, type RecordBody } from '@metad/contract';
 import { desiredStateOf, isBeingDeleted, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
-import { describeMissingTarget } from '@metad/kinds/rules';
+import { describeMissingTarget, capacityKindNames } from '@metad/kinds/rules';
 import { CliRejectedError } from '../../errors.js';
 import {
   isShortage,
@@ -143,9 +143,10 @@ export class ApplyPlanner {
   private async readRemainder(demand: CapacityDemand): Promise<number> {
     const { kind: name, namespace, id, remainder } = demand;
     if (this.pendingKinds.get(name)?.isNew === true) return 0;
-    // A changed declaration of the kind or of a descendant may change the remainder.
+    // A changed declaration of the kind or of a consumer may change the remainder.
     for (const { kind, isNew } of this.pendingKinds.values()) {
-      if (!isNew && (await this.isAtOrBelow(kind, name))) return Infinity;
+      const versions = isNew ? [] : [kind, await this.session.kinds.named(kind.kind)];
+      if (versions.flatMap(capacityKindNames).includes(name)) return Infinity;
     }
     const stored = await readStoredRecord(this.session, {
       kind: await this.findKind(name),
@@ -153,11 +154,6 @@ export class ApplyPlanner {
       id,
     });
     return stored === null ? 0 : Number(stored.data[remainder] ?? Infinity);
-  }
-
-  private async isAtOrBelow({ kind, parent }: KindDeclaration, name: string): Promise<boolean> {
-    if (kind === name) return true;
-    return parent !== undefined && this.isAtOrBelow(await this.findKind(parent.kind), name);
   }
 
   private async planDeclarations(sources: readonly KindSource[]): Promise<ApplyPlan['kinds']> {

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { parseNewKindDeclaration } from '@metad/kinds/rules';
+import { PartitionMap } from '@metad/contract';
 import { CliTimeoutError, NotPermitted } from '../../errors.js';
 import { applyKind } from './apply-kind.js';
 import { KindReviewer } from './kind-reviewer.js';
@@ -16,6 +17,7 @@ const plan: any = {
 };
 const declaration = parseNewKindDeclaration(disk(9), []);
 const before = { state: 'ready', generation: 3, written: disk(9), declaration };
+const clusterMap = { featureLevel: 7, map: PartitionMap.withEqualRanges(1).data };
 
 /** A session that gives the replies in order, and throws those that are errors. */
 function sessionWith(...replies: object[]): any {
@@ -32,7 +34,7 @@ function sessionWith(...replies: object[]): any {
     notes,
     printer,
     kinds: { find: async () => declaration },
-    admin: (_node, _noun, verb) => answer(verb),
+    admin: async (_node, _noun, verb) => (verb === 'map' ? clusterMap : answer(verb)),
     query: answer,
   };
 }

@@ -1,6 +1,8 @@
 // `consumes` and `references` make declarations depend on each other. This module reads declarations
 // that have not been validated yet.
 import { isObject } from '@metad/foundation';
+import { parseRemainderName, consumedNameOf } from '@metad/kinds/rules';
+import type { CapacityUse } from '@metad/kinds';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import type { KindSource } from './kind-source.js';
 import { sortKinds, sortKindsParentsFirst } from './parents-first.js';
@@ -19,23 +21,32 @@ const optionOf = (value: unknown, ...path: readonly string[]): unknown =>
 const membersOf = (declaration: unknown, option: string): unknown[] =>
   Object.values(optionOf(declaration, option) ?? {});
 
+/** The `uses` of a stored declaration in the form of `consumes`. */
+const usedNamesOf = (declaration: unknown): string[] =>
+  (membersOf(declaration, 'uses') as CapacityUse[]).map(consumedNameOf);
+
 /** `ancestors` names the kind's ancestors, beginning with its parent. */
 function* requirementsOf(
   declaration: unknown,
   ancestors: readonly unknown[],
 ): Generator<Requirement> {
-  for (const reference of membersOf(declaration, 'references'))
+  const references = membersOf(declaration, 'references');
+  for (const reference of references)
     yield { kind: optionOf(reference, 'kind'), isMetBy: (target) => !optionOf(target, 'ttl') };
-  for (const field of membersOf(declaration, 'fields')) {
-    const consumes = optionOf(field, 'consumes');
-    if (typeof consumes !== 'string') continue;
-    const [remainder = '', named] = consumes.split('.').reverse();
-    const kind = named ?? ancestors[0];
+  const names = [declaration, ...membersOf(declaration, 'fields')].flatMap((one) =>
+    optionOf(one, 'consumes'),
+  );
+  for (const name of [...names, ...usedNamesOf(declaration)].filter(
+    (one) => typeof one === 'string',
+  )) {
+    const { prefix = ancestors[0], remainder } = parseRemainderName(name);
+    const renamed = references.find((one) => optionOf(one, 'as') === prefix);
+    const kind = ancestors.includes(prefix) ? prefix : (optionOf(renamed, 'kind') ?? prefix);
     yield {
       kind,
       isMetBy: (one) => optionOf(one, 'fields', remainder, 'remainderOf') !== undefined,
     };
-    for (const between of ancestors.slice(0, ancestors.indexOf(kind)))
+    for (const between of ancestors.slice(0, Math.max(0, ancestors.indexOf(kind))))
       yield { kind: between, isMetBy: (one) => optionOf(one, 'parent', 'required') === true };
   }
 }

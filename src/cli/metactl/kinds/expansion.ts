@@ -108,7 +108,7 @@ export function expandDeclaration(
   }
   const { references } = after.declaration;
   if (references)
-    written['references'] = references.map(({ kind, by }) => ({ kind, by: olderPath(by) }));
+    written['references'] = references.map((one) => ({ ...one, by: olderPath(one.by) }));
   const { indexes, dropped } = written;
   if (Array.isArray(indexes)) {
     const both = indexes.flatMap((index: unknown) => [olderPath(index), index]);

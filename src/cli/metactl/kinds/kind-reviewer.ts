@@ -1,10 +1,10 @@
-import { LEVEL_OF, MetadError } from '@metad/contract';
+import { MetadError, PartitionMap, type PartitionMapData } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import {
   capacityKindNames,
   changesCapacity,
-  changesUniqueInNamespace,
-  consumingFields,
+  capacityUsesOf,
+  usesThroughReferences,
   intermediateKindNames,
   loosenedRules,
   referencesOnlyIn,
@@ -19,6 +19,7 @@ import { describeRefusal } from './migration-hint.js';
 import type { KindPlan, ReviewedOutcome } from './plan-kinds.js';
 import type { KindChange, RecordReader, RecordReport } from './record-check.js';
 import { createClusterReader, createExportReader } from './record-readers.js';
+import { isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
 
 const reportedRecordsMax = 10;
 
@@ -127,19 +128,9 @@ export class KindReviewer {
 
   private async checkRecords(before: KindVersion, after: KindVersion): Promise<RecordReport> {
     // The state machine takes long to load, and most inputs do not need it.
-    const { blockingRecordName, checkRecords } = await import('./record-check.js');
-    const change = await this.describeChange(before, after);
-    const first = await checkRecords(change, this.read);
-    if (first.blockingCount === 0 || this.options.records !== undefined) return first;
-    // The pages of a list are not one instant, so a value that moves can appear in two records.
-    const second = await checkRecords(change, this.read);
-    const names = new Set(first.blocking.map(blockingRecordName));
-    if (
-      second.blockingCount === 0 ||
-      second.blocking.some((one) => names.has(blockingRecordName(one)))
-    )
-      return second;
-    throw new CliRejectedError('the records that stand in the way keep changing');
+    const { checkChangingRecords, checkRecords } = await import('./record-check.js');
+    const check = typeof this.options.records === 'string' ? checkRecords : checkChangingRecords;
+    return check(await this.describeChange(before, after), this.read);
   }
 
   private async describeChange(before: KindVersion, after: KindVersion): Promise<KindChange> {
@@ -156,18 +147,16 @@ export class KindReviewer {
     const affected = [was, is].flatMap(capacityKindNames);
     const consumers = (await findAll(listed.map(({ kind }) => String(kind)))).filter(
       (one) =>
-        one.kind !== is.kind &&
-        consumingFields(one).some(({ ancestor }) => affected.includes(ancestor)),
+        one.kind !== is.kind && capacityUsesOf(one).some(({ kind }) => affected.includes(kind)),
     );
     const intermediates = await findAll(consumers.flatMap(intermediateKindNames));
     // The cluster checks only added references. A report covers all, because a restore can break any.
     const references =
       this.options.records === undefined ? referencesOnlyIn(is, was) : (is.references ?? []);
     const targets = await findAll(references.map(({ kind }) => kind));
-    const claimsExistingValues =
-      !changesUniqueInNamespace(was, is) ||
-      Number((await session.admin('_any', 'cluster', 'map'))['featureLevel']) >=
-        LEVEL_OF.claimHolders;
+    const uses = changesCapacity(was, is) ? [was, is].flatMap(usesThroughReferences) : [];
+    const used = await findAll(uses.map(({ kind }) => kind));
+    const { level, layout } = await fetchClusterRules(session);
     return {
       before,
       after,
@@ -176,7 +165,9 @@ export class KindReviewer {
       intermediates,
       references,
       targets,
-      claimsExistingValues,
+      used,
+      level,
+      layout,
     };
   }
 
@@ -216,4 +207,17 @@ function describeUnpatchableRecords({ kind, records }: ReviewedOutcome): string[
       'test optional fields with has(), or give them a default',
     ...first.map(({ namespace, id, reason }) => `  ${namespace}/${id}: ${reason}`),
   ];
+}
+
+/** A user who may not read the map gets the rules of a new, gathered cluster. The cluster has the last word. */
+async function fetchClusterRules(
+  session: MetactlSession,
+): Promise<Pick<KindChange, 'level' | 'layout'>> {
+  try {
+    const { featureLevel = 1, map } = await session.admin('_any', 'cluster', 'map');
+    return { level: Number(featureLevel), layout: PartitionMap.from(map as PartitionMapData) };
+  } catch (error) {
+    if (!isPermissionDeniedError(error)) throw error;
+    return { level: Infinity, layout: { isGathered: () => true } };
+  }
 }

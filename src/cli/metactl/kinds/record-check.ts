@@ -30,7 +30,9 @@ import {
   DEFAULT_STATE_MACHINE_SETTINGS,
   findBlockingRecords,
   RecordStore,
+  type NamespaceLayout,
 } from '@metad/state-machine';
+import { LEVEL_OF } from '@metad/contract';
 import { UsageError } from '../../errors.js';
 import { valueDemands } from '../../planner/demands.js';
 import { convertedData, droppedFieldsIn } from '../declarative/computed-data.js';
@@ -73,15 +75,39 @@ export interface KindChange {
   /** The references to check, and the kinds of their targets. */
   readonly references: readonly ReferenceDeclaration[];
   readonly targets: readonly KindDeclaration[];
-  /** False if the cluster changes `uniqueInNamespace` only in a kind without records. */
-  readonly claimsExistingValues: boolean;
+  /** The kinds whose remainders the kind consumes through references, before or after the change. */
+  readonly used: readonly KindDeclaration[];
+  readonly level: number;
+  readonly layout: NamespaceLayout;
 }
 
 /** Yields the records of the given kinds in all namespaces. */
 export type RecordReader = (kinds: readonly KindDeclaration[]) => AsyncIterable<ImportRecord>;
 
-/** Throws `UsageError` if the records exceed the limits of the check. */
-export async function checkRecords(change: KindChange, read: RecordReader): Promise<RecordReport> {
+/**
+ * Checks records that may change while they are read. The pages of a list are not one instant, so a
+ * value that moves can appear in two records, and a target can seem to be missing. A record therefore
+ * blocks only if a second reading finds it again.
+ */
+export async function checkChangingRecords(
+  change: KindChange,
+  read: RecordReader,
+): Promise<RecordReport> {
+  const suspects = new Set<string>();
+  const first = await checkRecords(change, read, (finding) => Boolean(suspects.add(finding)));
+  if (first.blockingCount === 0) return first;
+  return checkRecords(change, read, (finding) => suspects.has(finding));
+}
+
+/**
+ * Throws `UsageError` if the records exceed the limits of the check. `counts` decides on each finding.
+ * Equal findings about a unique value or a target mean that the record did not change in between.
+ */
+export async function checkRecords(
+  change: KindChange,
+  read: RecordReader,
+  counts: (finding: string) => boolean = () => true,
+): Promise<RecordReport> {
   const [was, is] = [change.before.declaration, change.after.declaration];
   const { kind } = is;
   // The declaration of a consumer is valid only with its required parent.
@@ -99,7 +125,7 @@ export async function checkRecords(change: KindChange, read: RecordReader): Prom
     generation: 1,
     applied: [{ kind, since: 1, generation: 1, written, next }],
   });
-  const relatives = distinct([...change.intermediates, ...change.consumers]).filter(
+  const relatives = distinct([...change.used, ...change.intermediates, ...change.consumers]).filter(
     (one) => kinds.registry.kind(one.kind) === null,
   );
   const registry = new KindRegistry([
@@ -111,20 +137,25 @@ export async function checkRecords(change: KindChange, read: RecordReader): Prom
   const records = new RecordStore(registry);
   const targets = await loadRecords(
     records,
-    [was, ...change.consumers, ...ancestors],
+    [was, ...change.consumers, ...ancestors, ...change.used],
     change.targets,
     read,
   );
-  const machine = { records, kinds, settings: DEFAULT_STATE_MACHINE_SETTINGS };
+  const { level, layout } = change;
+  const machine = { records, kinds: { registry }, settings: DEFAULT_STATE_MACHINE_SETTINGS, level };
+  const own = findBlockingRecords(machine, registry.kind(kind) as KindDefinition, layout);
   const names = new Set<string>();
   const blocking: RecordBlockingKindChange[] = [];
   for (const scan of [
-    findBlockingRecords(machine, registry.kind(kind) as KindDefinition),
+    own,
     findUnclaimableRecords(records, change),
     findDanglingReferences(records, change, targets),
   ]) {
     for (const found of scan) {
       if (found === null || names.has(blockingRecordName(found))) continue;
+      const { namespace, id, reason } = found;
+      const evidence = scan === own ? '' : `${records.get(kind, namespace, id)?.version} ${reason}`;
+      if (!counts(`${blockingRecordName(found)} ${evidence}`)) continue;
       names.add(blockingRecordName(found));
       if (blocking.length < listedRecordsMax) blocking.push(found);
     }
@@ -197,15 +228,17 @@ function* findDanglingReferences(
   }
 }
 
-export const blockingRecordName = ({ kind, namespace, id }: RecordBlockingKindChange): string =>
+const blockingRecordName = ({ kind, namespace, id }: RecordBlockingKindChange): string =>
   `${kind === undefined ? '' : `${kind} `}${namespace}/${id}`;
 
 /** Removes the rules that the store cannot check: it has no claims or targets, and may have no parents. */
 function locallyChecked(
-  { written, declaration: { parent } }: KindVersion,
+  { written, declaration: { parent, uses } }: KindVersion,
   hasParents: boolean,
 ): RawKindDeclaration {
-  const { uniqueInNamespace: _uniqueInNamespace, references: _references, ...rest } = written;
+  const { uniqueInNamespace: _uniqueInNamespace, references, ...local } = written;
+  // The names in `consumes` need their references.
+  const rest = uses && references ? { ...local, references } : local;
   return parent === undefined || hasParents
     ? rest
     : { ...rest, parent: { ...parent, required: false } };
@@ -217,10 +250,10 @@ const passiveDefinitionOf = ({
   ...kind
 }: KindDeclaration): KindDefinition => buildKindDefinition({ ...kind, commands: {}, events: {} });
 
-/** The validators read neither versions nor times. */
+/** The validators read no times. */
 const toStoredRecord = (
   kind: KindDeclaration,
-  { namespace, data, owner }: ImportRecord,
+  { namespace, data, owner, version = 1 }: ImportRecord & { readonly version?: number },
 ): StoredRecord =>
   ({
     kind: kind.kind,
@@ -229,7 +262,7 @@ const toStoredRecord = (
     value: convertedData(kind, data),
     ownership: owner === undefined ? null : { owner, fence: 1, lease: null },
     lease: null,
-    version: 1,
+    version,
     index: 1,
     createdAt: 0,
     updatedAt: 0,
@@ -237,8 +270,9 @@ const toStoredRecord = (
 
 function* findUnclaimableRecords(
   records: RecordStore,
-  { before, after, claimsExistingValues }: KindChange,
+  { before, after, level }: KindChange,
 ): Generator<RecordBlockingKindChange> {
+  const claimsExistingValues = level >= LEVEL_OF.claimHolders;
   const kind = { ...after.declaration, unique: [] };
   const mustBeEmpty =
     !(claimsExistingValues && canSyncClaims(before.declaration, kind)) &&

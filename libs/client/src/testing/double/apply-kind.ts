@@ -52,6 +52,7 @@ async function runStep(
     clock: partitions.lockClock,
     driver: partitions.transactionDriver,
     featureLevel: () => partitions.level,
+    isGathered: (namespace) => partitions.map.isGathered(namespace),
     newCommandId: randomUUID,
     onRejected: ({ records }) => {
       if (kindChangeStepOf(pending) === 'check') return;

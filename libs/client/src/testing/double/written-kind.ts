@@ -2,7 +2,7 @@
 import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import type { FieldDeclaration, KindDeclaration } from '@metad/kinds';
-import { parseKindDeclaration, type RawKindDeclaration } from '@metad/kinds/rules';
+import { parseKindDeclaration, type RawKindDeclaration, consumedNameOf } from '@metad/kinds/rules';
 
 const CLIENT_OPTIONS = ['keepUnknownFields', 'replacedFields', 'computedFields'];
 const DERIVED_OPTIONS = [
@@ -12,6 +12,7 @@ const DERIVED_OPTIONS = [
   'numbered',
   'keyPatterns',
   'ancestors',
+  'uses',
 ];
 
 const omit = (value: object, names: readonly string[]): Record<string, unknown> =>
@@ -23,9 +24,14 @@ export function toWrittenKind(
   others: readonly KindDeclaration[],
 ): RawKindDeclaration | null {
   const declaration = omit(kind, CLIENT_OPTIONS);
+  const fields = Object.entries(kind.fields).map(
+    ([name, field]) =>
+      [name, { ...field, ...writtenUses(kind, name) }] as [string, FieldDeclaration],
+  );
   const written = {
     ...omit(declaration, DERIVED_OPTIONS),
-    fields: { ...kind.numbered, ...kind.keyPatterns, ...writtenFields(kind.fields) },
+    ...writtenUses(kind),
+    fields: { ...kind.numbered, ...kind.keyPatterns, ...writtenFields(Object.fromEntries(fields)) },
     indexes: [...indexedPaths(kind.fields), ...(kind.indexes ?? [])],
     ...(kind.ttl === true && { ttl: 'required' }),
   };
@@ -39,6 +45,12 @@ export function toWrittenKind(
     }
   };
   return [written, { ...written, together }].find(yieldsDeclaration) ?? null;
+}
+
+/** Returns the option `consumes` of a field, or else of the kind, if the parser has moved it. */
+function writtenUses({ uses = [] }: KindDeclaration, field?: string): object {
+  const consumes = uses.filter((use) => use.field === field).map(consumedNameOf);
+  return consumes.length > 0 ? { consumes } : {};
 }
 
 type Fields = Readonly<Record<string, FieldDeclaration>>;

@@ -19,6 +19,7 @@ import {
   historyRowToRecord,
   historyScopeOf,
 } from './history-queries.js';
+import { IS_REWRITE_SQL } from '../../rules/dynamic/rewrites.js';
 
 export interface ChangedParams {
   readonly since: string;
@@ -48,8 +49,9 @@ export const changedParamsSchema = (kinds: readonly KindDeclaration[]): z.ZodTyp
  *
  * The `actor` parameter restricts the query to changes made by one user or service. The result
  * field `other` then reports the latest change that someone else made to the record afterwards.
- * `other` ignores changes that only restored the record's original value. With `actor`, a change of
- * only managed fields or a reconciled status counts neither as that actor's nor as someone else's.
+ * `other` ignores the rewrites of a kind change, and changes that only restored the record's original
+ * value. With `actor`, a change of only managed fields or a reconciled status counts neither as that
+ * actor's nor as someone else's.
  */
 export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   defineListQuery<ChangedParams>({
@@ -146,10 +148,11 @@ function changedRecords(
   const isMeant = `c.changed_at > ${bind(new Date(since))}${byActor}`;
   const newest = 'ORDER BY c.index DESC, c.step DESC LIMIT 1';
   const others = `SELECT * FROM (
-      SELECT ${CHANGE}, lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous
+      SELECT ${CHANGE}, ${IS_REWRITE_SQL} AS is_rewrite,
+        lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous
       FROM change c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}
     ) c
-    WHERE (c.index, c.step) > ${FIRST} AND ${name} IS DISTINCT FROM ${by}
+    WHERE (c.index, c.step) > ${FIRST} AND ${name} IS DISTINCT FROM ${by} AND NOT c.is_rewrite
       AND ${stateOf('c')} IS DISTINCT FROM c.previous
       AND ${stateOf('c')} IS DISTINCT FROM ${stateOf('before')} ${newest}`;
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,

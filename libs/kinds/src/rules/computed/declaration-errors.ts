@@ -1,6 +1,6 @@
 import type { FieldError } from '@metad/contract';
 import type { KindDeclaration } from '../../declaration.js';
-import { consumingFields, remainderFields } from '../capacity-fields.js';
+import { capacityUsesOf, remainderFields } from '../capacity-fields.js';
 import { ExpressionError, UnknownInputError } from '../expressions/expression-error.js';
 import { EXPRESSION_LIMITS } from '../expressions/expression-limits.js';
 import { ComputedField, computedFieldsOf } from './computed-field.js';
@@ -66,7 +66,7 @@ export const constrainedFieldNames = (kind: KindDeclaration): string[] => [
   ]
     .flat()
     .map((path) => path.replace(/\..*/, '')),
-  ...consumingFields(kind).map(({ name }) => name),
+  ...capacityUsesOf(kind).flatMap(({ field }) => field ?? []),
   ...remainderFields(kind).map(({ capacity }) => capacity),
 ];
 

@@ -14,7 +14,7 @@ import {
 } from '../../index.js';
 import { normalizeFieldValues, withDefaults } from '../field-values.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
-import { amountIn, consumingFields, remainderFields } from '../capacity-fields.js';
+import { amountIn, capacityUsesOf, remainderFields } from '../capacity-fields.js';
 
 /**
  * The state of a record, with what its managed fields need from the rest of the partition. A
@@ -23,7 +23,7 @@ import { amountIn, consumingFields, remainderFields } from '../capacity-fields.j
 export interface ManagedRecordState extends RecordState {
   /** The version that the record's next change gets. */
   readonly nextVersion?: number;
-  /** Returns how much of a remainder the record's children consume. */
+  /** Returns how much of a remainder other records consume. */
   readonly consumed?: (remainder: string) => bigint;
   /** True while the kind is being removed with its records. */
   readonly skipsFinalizers?: boolean;
@@ -43,9 +43,9 @@ const namesOf = memoizeByObject((kind: KindDeclaration) => {
 
 export const hasManagedFields = (kind: KindDeclaration): boolean => namesOf(kind).managed.size > 0;
 
-/** Returns true if a kind has managed fields, or consumes one of its parent. */
+/** Returns true if a kind has managed fields, or consumes one of another kind. */
 export const usesManagedFields = (kind: KindDeclaration): boolean =>
-  hasManagedFields(kind) || consumingFields(kind).length > 0;
+  hasManagedFields(kind) || capacityUsesOf(kind).length > 0;
 
 export const nextVersionOf = ({ nextVersion, version }: Inputs): number =>
   nextVersion ?? version + 1;

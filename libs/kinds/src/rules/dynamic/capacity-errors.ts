@@ -1,46 +1,49 @@
 import type { FieldError } from '@metad/contract';
-import type { KindDeclaration } from '../../declaration.js';
+import type { CapacityUse, KindDeclaration } from '../../declaration.js';
 import {
   ancestorsOf,
-  consumingFields,
+  capacityUsesOf,
   intermediateKindNames,
+  pathOfUse,
   remainderFields,
+  usesOfAncestors,
 } from '../capacity-fields.js';
+import { referenceAdvice } from './read-uses.js';
 
-/** Checks that every consuming field names a remainder of a required ancestor. */
+/** Checks that every use without a reference names a remainder of a required ancestor. */
 export const unknownRemainderErrors = (
   child: KindDeclaration,
   others: readonly KindDeclaration[],
 ): FieldError[] =>
-  consumingFields(child).flatMap(({ name, ancestor, remainder }) => {
-    const reason =
-      whyNotRequiredAncestor(child, ancestor, others) ??
-      whyNotRemainder(ancestor, remainder, others);
-    return reason === null ? [] : [{ field: `fields.${name}.consumes`, reason }];
+  usesOfAncestors(child).flatMap((use) => {
+    const reason = whyNotRequiredAncestor(child, use, others) ?? whyNotRemainder(use, others);
+    return reason === null ? [] : [{ field: pathOfUse(use), reason }];
   });
 
 function whyNotRequiredAncestor(
   child: KindDeclaration,
-  ancestor: string,
+  use: CapacityUse,
   others: readonly KindDeclaration[],
 ): string | null {
   const names = ancestorsOf(child, others).map(({ kind }) => kind);
-  if (!names.includes(ancestor))
-    return `${ancestor} is not an ancestor of ${child.kind}, whose ancestors are ${names.join(', ')}`;
-  const between = names.slice(0, names.indexOf(ancestor));
+  if (!names.includes(use.kind))
+    return `${use.kind} is not an ancestor of ${child.kind}, whose ancestors are ${names.join(', ')}; ${referenceAdvice(child, use)}`;
+  const between = names.slice(0, names.indexOf(use.kind));
   const optional = others.find(({ kind, parent }) => between.includes(kind) && !parent?.required);
   return optional ? `needs required: true for the parent of ${optional.kind}` : null;
 }
 
-function whyNotRemainder(
-  ancestor: string,
-  name: string,
-  others: readonly KindDeclaration[],
+/** Returns null unless one of the declarations is that of the used kind, and lacks the remainder. */
+export function whyNotRemainder(
+  { kind, remainder }: CapacityUse,
+  declarations: readonly KindDeclaration[],
 ): string | null {
-  const declaration = others.find(({ kind }) => kind === ancestor);
-  const known = declaration && remainderFields(declaration).map(({ remainder }) => remainder);
-  if (known === undefined || known.includes(name)) return null;
-  return `must name a field of ${ancestor} that has remainderOf; it has ${known.join(', ') || 'none'}`;
+  const known = declarations
+    .filter((one) => one.kind === kind)
+    .map((one) => remainderFields(one).map((field) => field.remainder))
+    .find((names) => !names.includes(remainder));
+  if (known === undefined) return null;
+  return `must name a field of ${kind} that has remainderOf; it has ${known.join(', ') || 'none'}`;
 }
 
 /** Checks that a changed kind keeps the remainders and the required parent that consumers need. */
@@ -49,9 +52,10 @@ export function* consumedRemainderErrors(
   others: readonly KindDeclaration[],
 ): Generator<FieldError> {
   for (const consumer of others) {
-    for (const { name, ancestor, remainder } of consumingFields(consumer)) {
-      if (ancestor !== kind || fields[remainder] !== undefined) continue;
-      const reason = `cannot be removed while the field ${name} of kind ${consumer.kind} consumes it`;
+    for (const { field, kind: used, remainder } of capacityUsesOf(consumer)) {
+      if (used !== kind || fields[remainder] !== undefined) continue;
+      const user = field === undefined ? 'the' : `the field ${field} of`;
+      const reason = `cannot be removed while ${user} kind ${consumer.kind} consumes it`;
       yield { field: `fields.${remainder}`, reason };
     }
     if (parent?.required || !intermediateKindNames(consumer).includes(kind)) continue;

@@ -7,6 +7,7 @@ import { DECLARATION_LIMITS } from './declaration-limits.js';
 
 const { fieldsMax, objectFieldsMax, indexesMax, valuesMax } = DECLARATION_LIMITS;
 const { aboutCharsMax, listMax, textLengthMax, patternCharsMax } = DECLARATION_LIMITS;
+const { consumedNamesMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
 const { namespaceConstraintsMax, expressionCharsMax, referencesMax, checksMax } =
   DECLARATION_LIMITS;
@@ -88,12 +89,23 @@ const pattern = z
   .max(patternCharsMax, `must not exceed ${patternCharsMax} characters`)
   .optional();
 
+const remainderNameRule =
+  'must name a remainder of the parent, an ancestor or a reference, such as cpuLeft or cell.cpuLeft';
 const remainderName = z
   .string()
-  .regex(
-    new RegExp(`^([a-z][a-z0-9-]{0,39}\\.)?${NAME}$`),
-    'must name a remainder of the parent or of an ancestor, such as cpuLeft or org.cpuLeft',
-  );
+  .regex(new RegExp(`^([a-z][a-z0-9-]{0,39}\\.)?${NAME}$`), remainderNameRule);
+const consumes = z
+  .union(
+    [
+      remainderName,
+      z
+        .array(remainderName)
+        .min(1, 'must name a remainder')
+        .max(consumedNamesMax, `must have at most ${consumedNamesMax} entries`),
+    ],
+    `${remainderNameRule}, or be a list of such names`,
+  )
+  .optional();
 
 const leafFieldSchemas = [
   z.strictObject({ type: z.enum(['boolean', 'time', 'json']), ...options }),
@@ -110,7 +122,7 @@ const leafFieldSchemas = [
     min: whole,
     max: whole,
     remainderOf: fieldNameSchema.optional(),
-    consumes: remainderName.optional(),
+    consumes,
     ...options,
   }),
   z.strictObject({ type: z.literal('number'), min: number, max: number, ...options }),
@@ -243,9 +255,10 @@ export const kindDeclarationSchema = z.strictObject({
   history: z.boolean().optional(),
   cascade: z.boolean().optional(),
   references: z
-    .array(z.strictObject({ kind: kindName, by: fieldPaths }))
+    .array(z.strictObject({ kind: kindName, by: fieldPaths, as: kindName.optional() }))
     .max(referencesMax, `must have at most ${referencesMax} entries`)
     .optional(),
+  consumes,
   checks,
   parent: z
     .strictObject({ kind: z.string(), by: fieldNames, required: z.boolean().default(false) })

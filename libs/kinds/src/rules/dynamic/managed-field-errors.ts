@@ -1,11 +1,11 @@
 // Checks the options that give a kind managed fields: `reconciled`, `finalizers`, `cascade`,
-// `lastError`, `remainderOf` and `consumes`. Every path names a part of the submitted declaration.
+// `lastError` and `remainderOf`. Every path names a part of the submitted declaration.
 import type { FieldError } from '@metad/contract';
 import { fieldAtPath } from '../../field-paths.js';
 import { DELETION_FIELDS, ERROR_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
 import { filterNameOf } from '../../names.js';
 import { columnNameForField } from '../../presentation/columns.js';
-import { consumingFields, remainderFields } from '../capacity-fields.js';
+import { remainderFields } from '../capacity-fields.js';
 import type { ValidatedKindProperties } from './declaration-schema.js';
 import type { DeclaredFields } from './read-fields.js';
 
@@ -24,10 +24,6 @@ export function* managedFieldErrors(
   yield* cascadeErrors(kind);
   yield* lastErrorErrors(kind);
   yield* remainderErrors(kind, fields);
-  if (kind.parent?.required === true) return;
-  for (const { name } of consumingFields({ fields })) {
-    yield { field: `fields.${name}.consumes`, reason: 'needs a parent with required: true' };
-  }
 }
 
 /** Yields the fields that have the name, the SQL column or the filter of a field in `added`. */

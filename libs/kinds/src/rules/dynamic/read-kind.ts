@@ -7,11 +7,11 @@ import {
   type FieldDeclaration,
   type KindDeclaration,
   type IntegerKeyField,
+  type ReferenceDeclaration,
 } from '../../declaration.js';
 import { fieldAtPath } from '../../field-paths.js';
 import { defersDeletion, lifecycleFieldsOf } from '../../managed-fields.js';
 import { filterNameOf, lastKeyFieldAdvice, toPascalCase, queryNames } from '../../names.js';
-import { withAncestors } from '../capacity-fields.js';
 import { checkErrors } from '../checks/declaration-errors.js';
 import { computedFieldErrors } from '../computed/declaration-errors.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
@@ -23,6 +23,7 @@ import { kindDeclarationSchema, type ValidatedKindProperties } from './declarati
 import { managedFieldErrors } from './managed-field-errors.js';
 import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './read-fields.js';
+import { withCapacityUses } from './read-uses.js';
 
 /** A submitted kind declaration whose properties and fields are each well-formed. */
 type ParsedKindDeclaration = Omit<ValidatedKindProperties, 'fields' | 'uniqueInNamespace'> & {
@@ -109,7 +110,7 @@ export function parseKindDeclaration(
   if (parent !== undefined) faults.push(...parentKeyErrors(form, numbered, parent));
   if (faults.length > 0) throw invalidArgumentError(faults);
   return {
-    ...withAncestors(completed(form, parent), others),
+    ...withCapacityUses(completed(form, parent), whole.consumes, others),
     ...(integers.length > 0 && { numbered }),
     ...(ids.length > 0 && { keyPatterns: Object.fromEntries(ids) }),
   };
@@ -236,7 +237,7 @@ function completed(
     ...(dropped.length > 0 && { dropped }),
     ...(form.lastError && { lastError: true }),
     ...(form.cascade && { cascade: true }),
-    ...(references.length > 0 && { references }),
+    ...(references.length > 0 && { references: references as ReferenceDeclaration[] }),
     ...(checks && { checks }),
   };
 }

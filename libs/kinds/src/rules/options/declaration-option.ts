@@ -58,6 +58,7 @@ export function mustKeep(
   advice = 'create a kind with another name',
 ): FieldError[] {
   if (isJsonEqual(was ?? null, is ?? null)) return [];
-  const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; ${advice}`;
+  const change = was === undefined ? 'added' : `changed from ${JSON.stringify(was)}`;
+  const reason = `cannot be ${change}; ${advice}`;
   return [{ field, reason }];
 }

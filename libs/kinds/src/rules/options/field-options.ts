@@ -66,6 +66,12 @@ export const hasDefault = (field: FieldDeclaration): boolean => fieldDefaultValu
 export const changesDefault = (was: FieldDeclaration, is: FieldDeclaration): boolean =>
   !isJsonEqual(fieldDefaultValue(was), fieldDefaultValue(is));
 
+/** Only the parser can tell whether a prefix names a reference; see `declarationLevel`. */
+const levelOfConsumes = (names: string | readonly string[] = ''): number | false =>
+  typeof names === 'string'
+    ? names.includes('.') && LEVEL_OF.ancestorCapacity
+    : LEVEL_OF.capacityUses;
+
 const { richDeclarations, managedFields } = LEVEL_OF;
 
 /**
@@ -239,11 +245,8 @@ export const FIELD_OPTIONS: Readonly<Record<KeysOf<SubmittedField>, FieldOption>
   },
   consumes: {
     level: managedFields,
-    levelIn: (field) =>
-      field.type === 'integer' &&
-      field.consumes?.includes('.') === true &&
-      LEVEL_OF.ancestorCapacity,
+    levelIn: (field) => field.type === 'integer' && levelOfConsumes(field.consumes),
     ...CHANGES_FREELY,
-    loosens: loosensIfRemoved('consumes', 'the value no longer counts against its former capacity'),
+    loosens: none,
   },
 };

@@ -2,7 +2,7 @@
 import { LEVEL_OF, type FieldError } from '@metad/contract';
 import { isOptionalField, type FieldDeclaration, type KindDeclaration } from '../../declaration.js';
 import { lifecycleFieldsOf } from '../../managed-fields.js';
-import { changesCapacity, consumingFields, remainderFields } from '../capacity-fields.js';
+import { changesCapacity, remainderFields } from '../capacity-fields.js';
 import { hasChecks } from '../checks/kind-checks.js';
 import { computedFieldsOf } from '../computed/computed-field.js';
 import { computedFieldChangeErrors } from '../computed/declaration-errors.js';
@@ -13,6 +13,7 @@ import { rulesUnder, type LevelRequirement, type LoosenedRule } from './declarat
 import { FIELD_OPTIONS, hasDefault } from './field-options.js';
 import { pairFields, someFieldPair } from './field-pairs.js';
 import { commonPaths } from './moved-rules.js';
+import { losesUse } from './lost-uses.js';
 
 const OPTIONS = Object.entries(FIELD_OPTIONS);
 
@@ -66,35 +67,22 @@ export const loosenedFieldRules = (
     // The end of a pair removes both expressions, which leaves no two values that could diverge.
     const endsPair = partner && (is === undefined || successor === undefined);
     const now = is ?? remainingRulesOf(was, successor);
-    const kept = [...(endsPair ? ['from'] : []), ...keptCapacityOptions(before, after, name)];
-    return OPTIONS.flatMap(([option, { loosens }]) =>
+    const kept = [endsPair && 'from', keepsRemainder(before, after, name) && 'remainderOf'];
+    const loosened = OPTIONS.flatMap(([option, { loosens }]) =>
       kept.includes(option) ? [] : rulesUnder(`${name}.${option}`, loosens(was, now)),
     );
+    if (!losesUse(before, after, name)) return loosened;
+    const effect = 'the value no longer counts against its former capacity';
+    return [...loosened, { field: `${name}.consumes`, effect }];
   });
 
-/** Lists the capacity options of a field that are unchanged, except for a move within a pair. */
-function keptCapacityOptions(
-  before: KindDeclaration,
-  after: KindDeclaration,
-  name: string,
-): string[] {
+/** Returns true if a field is the same remainder afterwards, except for a move within a pair. */
+function keepsRemainder(before: KindDeclaration, after: KindDeclaration, name: string): boolean {
+  const [was, is] = [before, after].map(
+    (kind) => remainderFields(kind).find(({ remainder }) => remainder === name)?.capacity,
+  );
   const common = commonPaths(before, after);
-  const rulesOf = (kind: KindDeclaration) => [
-    ...remainderFields(kind).map(({ remainder, capacity }) => ({
-      field: remainder,
-      option: 'remainderOf',
-      rule: `${remainder} of ${common(capacity)}`,
-    })),
-    ...consumingFields(kind).map(({ name: field, ancestor, remainder }) => ({
-      field,
-      option: 'consumes',
-      rule: `${common(field)} from ${ancestor}.${remainder}`,
-    })),
-  ];
-  const own = rulesOf(before).filter(({ field }) => field === name);
-  return own
-    .filter(({ rule }) => rulesOf(after).some((kept) => kept.rule === rule))
-    .map(({ option }) => option);
+  return was !== undefined && is !== undefined && common(was) === common(is);
 }
 
 /**
@@ -103,9 +91,7 @@ function keptCapacityOptions(
  */
 function remainingRulesOf(was: FieldDeclaration, successor?: FieldDeclaration): FieldDeclaration {
   const isKept = ([option]: [string, unknown]): boolean =>
-    successor === undefined
-      ? option !== 'remainderOf' && option !== 'consumes'
-      : option === 'values' || option in successor;
+    successor === undefined ? option !== 'remainderOf' : option === 'values' || option in successor;
   return Object.fromEntries(Object.entries(was).filter(isKept)) as unknown as FieldDeclaration;
 }
 

@@ -1,7 +1,7 @@
 import { LEVEL_OF, type FieldError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../declaration.js';
-import { consumingFields, remainderFields } from '../capacity-fields.js';
+import { capacityUsesOf, remainderFields } from '../capacity-fields.js';
 import type { ValidatedKindProperties } from '../dynamic/declaration-schema.js';
 import { changesUniqueInNamespace, namespaceConstraintNames } from '../unique-in-namespace.js';
 import { CHECKS_OPTION } from './checks-option.js';
@@ -23,6 +23,7 @@ import {
 } from './fields-option.js';
 import { commonPaths, commonRules } from './moved-rules.js';
 import { REFERENCES_OPTION } from './references-option.js';
+import { losesUse } from './lost-uses.js';
 
 interface KindOption extends DeclarationOption<KindDeclaration> {
   /** Lists the parts of the option's value that may need a higher level than the option itself. */
@@ -45,10 +46,13 @@ export const HISTORY_RESUMED_ERROR: FieldError = {
 
 const placeOf = ({ parent }: KindDeclaration) => parent && { kind: parent.kind, by: parent.by };
 
-const keyErrors = (was: KindDeclaration, is: KindDeclaration): FieldError[] => [
-  ...mustKeep('key', was.key, is.key),
-  ...mustKeep('key', was.numbered, is.numbered),
-];
+function keyErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
+  const errors = mustKeep('key', was.key, is.key);
+  if (errors.length > 0 || isJsonEqual(was.numbered ?? {}, is.numbered ?? {})) return errors;
+  const reason =
+    'cannot change the type or the limits of a key field; create a kind with another name';
+  return [{ field: 'key', reason }];
+}
 
 const parentErrors = (was: KindDeclaration, is: KindDeclaration): FieldError[] =>
   mustKeep('parent', placeOf(was), placeOf(is));
@@ -160,7 +164,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
       ...remainderFields(kind).map(
         ({ remainder, capacity }) => `${remainder} remainderOf ${capacity}`,
       ),
-      ...consumingFields(kind).map(({ name, remainder }) => `${name} consumes ${remainder}`),
+      ...capacityUsesOf(kind).map(({ field = '', remainder }) => `${field} consumes ${remainder}`),
     ],
   },
   unique: {
@@ -256,7 +260,22 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     loosens: none,
     permanentInTypeScript: none,
   },
-  references: { ...REFERENCES_OPTION, permanentInTypeScript: none },
+  references: {
+    ...REFERENCES_OPTION,
+    levelsIn: ({ references = [] }) =>
+      references.map(({ as }, at) => [`references.${at}.as`, as ? LEVEL_OF.capacityUses : 1]),
+    permanentInTypeScript: none,
+  },
+  // The row `fields` compares everything that determines remainders.
+  consumes: {
+    level: LEVEL_OF.capacityUses,
+    ...CHANGES_FREELY,
+    loosens: loosensIf(
+      (was, is) => losesUse(was, is),
+      'records no longer count against their former capacity',
+    ),
+    permanentInTypeScript: none,
+  },
   checks: { ...CHECKS_OPTION, loosens: loosenedChecks, permanentInTypeScript: none },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,

@@ -31,7 +31,7 @@ export const REFERENCES_OPTION: DeclarationOption<KindDeclaration> = {
       .filter((reference) => !kept.includes(nameOf(reference)))
       .map(({ kind, by }) => ({
         field: '',
-        effect: `${by.join(' and ')} need not name an existing ${kind}`,
+        effect: `${by.length === 1 ? by.join() : `the fields ${by.join(', ')}`} need not name an existing ${kind}`,
       }));
   },
 };

@@ -6,6 +6,9 @@ type Referring = Pick<KindDeclaration, 'references'>;
 export const referenceName = ({ kind, by }: ReferenceDeclaration): string =>
   `${kind}(${by.join()})`;
 
+/** Returns the name by which `consumes` refers to the target of a reference. */
+export const referencePrefix = ({ kind, as }: ReferenceDeclaration): string => as ?? kind;
+
 /** Returns the references that `kind` has and `other` lacks. */
 export const referencesOnlyIn = (kind: Referring, other: Referring): ReferenceDeclaration[] =>
   (kind.references ?? []).filter(

@@ -7,6 +7,8 @@ import {
   type ReferenceDeclaration,
 } from '../../declaration.js';
 import { fieldAtPath } from '../../field-paths.js';
+import { pathOfUse, usesThroughReferences } from '../capacity-fields.js';
+import { whyNotRemainder } from '../dynamic/capacity-errors.js';
 
 /** Returns a declaration that refers to the given kind, if there is one. */
 export const findReferringKind = (
@@ -27,6 +29,10 @@ export function referenceTargetErrors(
     const error = errorOfReference(kind, reference, others);
     return error === null ? [] : [{ ...error, field: `references.${at}.${error.field}` }];
   });
+  for (const use of usesThroughReferences(kind)) {
+    const reason = whyNotRemainder(use, others);
+    if (reason !== null) errors.push({ field: pathOfUse(use), reason });
+  }
   const referrer = kind.ttl && findReferringKind(kind.kind, others);
   if (!referrer) return errors;
   const reason = `is not allowed, because the kind ${referrer.kind} refers to this kind`;

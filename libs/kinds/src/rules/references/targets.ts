@@ -28,5 +28,6 @@ export function targetIdOf(
 
 export function describeMissingTarget({ kind, id, by }: ReferenceTarget): string {
   const target = id.length > DEFAULT_API_LIMITS.keyBytesMax ? `that ${kind}` : `${kind} ${id}`;
-  return `${by.join(' and ')} must name an existing ${kind}, but ${target} does not exist or is being deleted`;
+  const fields = by.length === 1 ? by.join() : `the fields ${by.join(', ')} together`;
+  return `${fields} must name an existing ${kind}, but ${target} does not exist or is being deleted`;
 }
