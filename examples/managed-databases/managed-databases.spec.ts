@@ -147,12 +147,6 @@ function testRules(connect: (namespace: string) => Promise<MetadClient>) {
       violation('check', { check: 'only-grows' }),
     ],
     ['a quota below its use', 'PutOrg', { org: 'acme', databaseQuota: 0 }, violation('capacity')],
-    [
-      'a database that uses no quota',
-      'PutDatabase',
-      database('new', { count: 0 }),
-      { code: 'INVALID_ARGUMENT' },
-    ],
   ])('rejects %s', async (_title, command, data, error) => {
     await expect(metad.command(command, data)).rejects.toMatchObject(error);
     await expect(metad.command(command, data, { dryRun: true })).rejects.toMatchObject(error);

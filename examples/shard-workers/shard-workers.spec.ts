@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { runMetactl } from '../../test/fixtures/cli/metactl.js';
 import { eventually } from '../../test/fixtures/eventually.js';
 import { copyExample } from '../../test/fixtures/example-copy.js';
 import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
@@ -37,7 +36,7 @@ const servedCount = ({ text }: ProcessUnderTest) =>
 
 it('shares the shards among the workers, and routes keys to the remaining worker', async () => {
   const [, create = ''] = /npx metactl (.*)/.exec(read('README.md')) ?? [];
-  expect(await runMetactl(cluster.broker.url, create.split(' '))).toMatchObject({ code: 0 });
+  expect(await cluster.metactl(create.split(' '))).toMatchObject({ code: 0 });
   const [first, second] = [run('worker.mjs', 'w1'), run('worker.mjs', 'w2')];
   await eventually('each worker serves four shards', () =>
     [first, second].every((worker) => servedCount(worker) === 4),

@@ -24,6 +24,7 @@ const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'ut
 /** Makes the router count a cache's age from its last message, which may have been delayed. */
 const PLANTED_BUG = `
 import { MetadClient, MetadError } from '@metad/client';
+import { retryMetactl } from '../../test/fixtures/cli/metactl-retries.js';
 const { cache } = MetadClient.prototype;
 MetadClient.prototype.cache = function (kind, { maxStaleMs }) {
   let receivedAt = -Infinity;
@@ -54,7 +55,7 @@ it('lets no second cell adopt a customer whose move was undone', async () => {
     const { move, callCell } = await import('./tenants.mjs');
     // Each move finds the first placement, as it would after an undo of the previous move.
     const item = { data: { jurisdiction: 'eu', cell: 'eu-1', epoch: 1 } };
-    const undone = { query: async () => ({ item }), transaction: async () => null };
+    const undone = { query: async () => ({ item }), command: async () => null };
     await callCell('eu-1', 'acme', { action: 'adopt', epoch: 1, count: 0 });
     await move(undone, 'acme', 'eu-2');
     await callCell('eu-2', 'acme', { epoch: 2 });
@@ -102,6 +103,7 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
     nodes[name] = new TestNode(folder, {
       METAD_NODE: name,
       METAD_MEMBERS: 'n1,n2,n3',
+      METAD_GATHERED_NAMESPACES: '*',
       METAD_NODE_SECRET: 'a secret of this test',
       METAD_DATA_DIR: join(folder, name),
       NATS_URL: name === 'n1' ? brokers.zone : brokers.majority,
@@ -110,7 +112,9 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
   }
 
   const metactl = (...args: string[]) =>
-    runMetactl(brokers.majority, [...args, '--timeout', String(patienceMs)]);
+    retryMetactl([...args, '--timeout', String(patienceMs)], (line) =>
+      runMetactl(brokers.majority, line),
+    );
 
   /** Sends a request of acme through a router, and records a stale read. */
   async function request(name: string) {
@@ -201,6 +205,8 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
   });
 
   afterEach(async () => {
+    // Jest runs this hook even if the set-up has failed, and each wait would then time out.
+    if (loads.length === 0) return;
     route.heal();
     link.heal();
     await untilServing('majority', 'zone', 'distant');
@@ -216,14 +222,13 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
   it('rejects every command that would place a customer outside its residency', async () => {
     const abroad = { customer: 'acme', jurisdiction: 'us', cell: 'us-1' };
     const attempts = [
-      ['PutSlot', abroad],
-      ['PutSlot', { ...abroad, jurisdiction: 'eu' }],
+      ['PutPlacement', { ...abroad, epoch: 1 }],
       ['PatchPlacement', abroad],
       ['PatchPlacement', { customer: 'acme', cell: 'us-1' }],
       ['PatchPlacement', { customer: 'acme', movingTo: 'us-1' }],
       ['PutCustomer', { customer: 'acme', residency: 'us' }],
       ['PutCell', { jurisdiction: 'eu', cell: 'us-1', capacity: 1 }],
-      ['DeleteSlot', { customer: 'acme', jurisdiction: 'eu', cell: 'eu-1' }],
+      ['DeleteCell', { jurisdiction: 'eu', cell: 'eu-1' }],
     ] as const;
     const violation = { code: 'RULE_VIOLATED' };
     for (const [command, data] of attempts) {
@@ -340,7 +345,7 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
     staleReads = staleReads.filter((name) => name !== 'planted');
   });
 
-  it('has lost no request, and holds one slot for each customer', async () => {
+  it('has lost no request, and holds room once for each customer', async () => {
     const before = served;
     const { count } = await eventually('acme is served', async () => {
       const reply = await request('majority');

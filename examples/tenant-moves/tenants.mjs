@@ -6,14 +6,13 @@ const driftFactor = 1.12;
 
 /** Creates a customer and places it. A call that was interrupted can be repeated. */
 export async function signUp(metad, { customer, residency, email, cell }) {
-  const place = { customer, jurisdiction: residency, cell };
+  const place = { customer, jurisdiction: residency, cell, epoch: 1 };
   const placed = await metad.find('GetPlacement', { customer });
   if (placed === null) {
     await metad.transaction([
       { command: 'PutCustomer', data: { customer, residency } },
       { command: 'PutContact', data: { customer, residency, email } },
-      { command: 'PutSlot', data: place },
-      { command: 'PutPlacement', data: { ...place, epoch: 1 }, expect: { absent: true } },
+      { command: 'PutPlacement', data: place, expect: { absent: true } },
     ]);
   } else if (placed.item.data.cell !== cell || placed.item.data.jurisdiction !== residency) {
     throw new Error(`${customer} is already in ${placed.item.data.cell}`);
@@ -24,7 +23,7 @@ export async function signUp(metad, { customer, residency, email, cell }) {
 /** Moves a customer to another cell. A call that was interrupted can be repeated. */
 export async function move(metad, customer, target, call = callCell) {
   const { item } = await metad.query('GetPlacement', { customer });
-  const { jurisdiction, cell, epoch, movingTo } = item.data;
+  const { cell, epoch, movingTo } = item.data;
   if (movingTo !== undefined && movingTo !== target) {
     throw new Error(`${customer} is moving to ${movingTo}; finish that move first`);
   }
@@ -33,13 +32,7 @@ export async function move(metad, customer, target, call = callCell) {
 
   // Reserve room in the target, and freeze the customer.
   const freeze = { customer, movingTo: target };
-  await metad.transaction(
-    [
-      { command: 'PutSlot', data: { jurisdiction, cell: target, customer } },
-      { command: 'PatchPlacement', data: freeze, expect: { version: item.version } },
-    ],
-    { meta },
-  );
+  await metad.command('PatchPlacement', freeze, { expect: { version: item.version }, meta });
 
   // After this wait, every router either knows of the freeze or refuses to read its cache.
   await sleep(maxStaleMs * driftFactor);
@@ -49,13 +42,7 @@ export async function move(metad, customer, target, call = callCell) {
 
   // Cut over, and free the room in the old cell.
   const moved = { customer, cell: target, epoch: epoch + 1, movingTo: null };
-  await metad.transaction(
-    [
-      { command: 'PatchPlacement', data: moved, expect: { epoch, movingTo: target } },
-      { command: 'DeleteSlot', data: { jurisdiction, cell, customer } },
-    ],
-    { meta },
-  );
+  await metad.command('PatchPlacement', moved, { expect: { epoch, movingTo: target }, meta });
 }
 
 export async function callCell(cell, customer, query) {

@@ -18,6 +18,7 @@ parent: { kind: project, by: [org, project], required: true }
 references:
   - { kind: plan, by: [plan] }
   - { kind: region, by: [region] }
+consumes: org.databasesLeft
 reconciled: true
 lastError: true
 finalizers: [servers]
@@ -28,7 +29,6 @@ fields:
   sizeGb: { type: integer, min: 1 }
   minReplicas: { type: integer, min: 1, default: 1 }
   maxReplicas: { type: integer, min: 1, default: 1 }
-  count: { type: integer, min: 1, max: 1, default: 1, consumes: org.databasesLeft }
 uniqueInNamespace: [host]
 checks:
   replica-range:

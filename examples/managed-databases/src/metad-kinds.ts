@@ -111,7 +111,6 @@ export const DatabaseKind = {
     "sizeGb": {"type":"integer","min":1},
     "minReplicas": {"type":"integer","min":1,"default":1},
     "maxReplicas": {"type":"integer","min":1,"default":1},
-    "count": {"type":"integer","min":1,"max":1,"consumes":"org.databasesLeft","default":1},
     "generation": {"type":"integer","managed":true},
     "observedGeneration": {"type":"integer","optional":true,"managed":true},
     "deletingAt": {"type":"time","optional":true,"managed":true},
@@ -140,6 +139,7 @@ export const DatabaseKind = {
   lastError: true,
   references: [{"kind":"plan","by":["plan"]},{"kind":"region","by":["region"]}],
   checks: {"replica-range":{"rule":"self.minReplicas <= self.maxReplicas","message":"minReplicas must not exceed maxReplicas"},"only-grows":{"rule":"self.sizeGb >= oldSelf.sizeGb","message":"storage cannot shrink"}},
+  uses: [{"kind":"org","by":["org"],"remainder":"databasesLeft"}],
   ancestors: [{"kind":"org","by":["org"]}],
   keepUnknownFields: true,
 } as const;

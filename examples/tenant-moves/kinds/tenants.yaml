@@ -1,7 +1,6 @@
 kind: cell
 about: A deployment that hosts customers in one jurisdiction
 key: [jurisdiction, cell]
-together: [jurisdiction, cell]
 fields:
   capacity: { type: integer, min: 0 }
   free: { type: integer, remainderOf: capacity }
@@ -19,21 +18,14 @@ parent: { kind: customer, by: [customer, residency], required: true }
 fields:
   email: { type: text }
 ---
-kind: slot
-about: The room that a customer takes in a cell
-key: [jurisdiction, cell, customer]
-parent: { kind: cell, by: [jurisdiction, cell], required: true }
-references:
-  - { kind: customer, by: [customer, jurisdiction] }
-fields:
-  size: { type: integer, min: 1, default: 1, consumes: free }
----
 kind: placement
 about: The cell that serves a customer
 key: [customer]
 references:
-  - { kind: slot, by: [jurisdiction, cell, customer] }
-  - { kind: slot, by: [jurisdiction, movingTo, customer] }
+  - { kind: customer, by: [customer, jurisdiction] }
+  - { kind: cell, by: [jurisdiction, cell] }
+  - { kind: cell, by: [jurisdiction, movingTo], as: next }
+consumes: [cell.free, next.free]
 fields:
   jurisdiction: { type: id }
   cell: { type: id }
