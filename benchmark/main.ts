@@ -6,6 +6,7 @@ import { capacity } from './control-plane/capacity.js';
 import { constraints } from './control-plane/constraints.js';
 import { example } from './control-plane/example.js';
 import { kindChange } from './control-plane/kind-change.js';
+import { moves } from './control-plane/moves.js';
 import { ruleCost } from './control-plane/rule-cost.js';
 import { reconciler } from './control-plane/reconciler.js';
 import { instructions } from './instructions/instructions.js';
@@ -74,6 +75,7 @@ const usage = `usage: npm run bench -- <what> [options]
   distant-snapshot        rate and memory of a snapshot transfer over a link of 150 ms
   own-kind                a dynamic kind compared with a built-in kind
   capacity                reservations compared with plain puts, under many parents and under one
+  moves                   moves and placements through a reference, beside PostgreSQL with a trigger
   constraints             references and checks compared with plain puts, cascades, a new reference
   kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
@@ -153,6 +155,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
       : manyPartitions(options, release),
   'own-kind': ownKind,
   capacity,
+  moves,
   constraints,
   'kind-change': kindChange,
   reconciler,

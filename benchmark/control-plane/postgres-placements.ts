@@ -27,8 +27,15 @@ const STATEMENTS = {
   report: `UPDATE workload SET phase = 'running', machine = $2 WHERE name = $1`,
 };
 
-/** Places all tasks on a primary with a synchronous standby. Returns the time of each placement. */
-export async function placeInPostgres(directory: string, trace: Trace): Promise<number[]> {
+/** Places all tasks, and returns the time of each placement. */
+export const placeInPostgres = (directory: string, trace: Trace): Promise<number[]> =>
+  withSynchronousStandby(directory, (pool) => placeAll(pool, trace));
+
+/** Runs `work` on a new primary that has a synchronous standby. */
+export async function withSynchronousStandby<Result>(
+  directory: string,
+  work: (pool: pg.Pool) => Promise<Result>,
+): Promise<Result> {
   const primary = await PostgresServer.start({
     directory: join(directory, 'primary'),
     port,
@@ -50,7 +57,7 @@ export async function placeInPostgres(directory: string, trace: Trace): Promise<
       'a synchronous standby',
       async () => (await pool.query(synchronous)).rowCount === 1,
     );
-    return await placeAll(pool, trace);
+    return await work(pool);
   } finally {
     await pool.end();
     await primary.stop();
