@@ -149,7 +149,7 @@ it('undoes a swap between full cells, although a kind change has rewritten the r
     "SELECT FROM change WHERE command_id::text LIKE '6d657461-6400-8%' AND kind = 'cluster'",
   );
   expect(rewrites).toHaveLength(2);
-  await metactl('undo', '--since', since.toISOString(), '--actor', 'script', '--yes');
+  await metactl('undo', '--since', since.toISOString(), '--actor', 'script', '--apply', '--yes');
   expect(await placements()).toEqual(['aa', 'bb']);
 });
 
