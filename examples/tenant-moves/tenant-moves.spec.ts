@@ -6,6 +6,7 @@ import { MetadClient, uuidV7 } from '@metad/client';
 import { connect } from '@nats-io/transport-node';
 import { NatsServer } from '../../test/cluster/process/nats-server.js';
 import { LinkProxy } from '../../test/cluster/topology/link-proxy.js';
+import { retryMetactl } from '../../test/fixtures/cli/metactl-retries.js';
 import { runMetactl } from '../../test/fixtures/cli/metactl.js';
 import { TestNode } from '../../test/fixtures/cluster/test-node.js';
 import { eventually, patienceMs, pause } from '../../test/fixtures/eventually.js';
@@ -24,7 +25,6 @@ const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'ut
 /** Makes the router count a cache's age from its last message, which may have been delayed. */
 const PLANTED_BUG = `
 import { MetadClient, MetadError } from '@metad/client';
-import { retryMetactl } from '../../test/fixtures/cli/metactl-retries.js';
 const { cache } = MetadClient.prototype;
 MetadClient.prototype.cache = function (kind, { maxStaleMs }) {
   let receivedAt = -Infinity;
