@@ -140,3 +140,23 @@ describe('kind types -f', () => {
     await expect(generate(texts)).rejects.toThrow(message);
   });
 });
+
+it.each([
+  [{}, [[expect.stringMatching(/a database .* an outdated endpoint; pass --omit-computed/)]]],
+  [{ omitComputed: true }, []],
+])('warns about a computed field unless puts leave it out (%j)', async (flags, notes) => {
+  const fields = { host: { type: 'text' }, endpoint: { type: 'text', from: "self.host + ':1'" } };
+  const folder = mkdtempSync(join(tmpdir(), 'metad-types-'));
+  const printed = jest.spyOn(Printer.prototype, 'text').mockImplementation(() => {});
+  const noted = jest.spyOn(Printer.prototype, 'note').mockImplementation(() => {});
+  try {
+    const kind = { kind: 'database', about: 'Databases', key: ['name'], fields };
+    writeFileSync(join(folder, 'kind.json'), JSON.stringify(kind));
+    await generateKindTypes.run([], { file: [folder], ...flags });
+    expect(noted.mock.calls).toEqual(notes);
+  } finally {
+    printed.mockRestore();
+    noted.mockRestore();
+    rmSync(folder, { recursive: true });
+  }
+});
