@@ -77,7 +77,7 @@ function renderComparison({ what, sides, rows }: Report): string {
 }
 
 function renderSection(section: Section, { rows }: FigureReport): string {
-  const { what, argument, title, method, figures, series } = section;
+  const { what, argument, title, method, figures, grid, series } = section;
   const lines = figures.map(([name, label, unit]) => {
     const row = rows.find((one) =>
       typeof name === 'string' ? one.name === name : name.test(one.name),
@@ -88,9 +88,29 @@ function renderSection(section: Section, { rows }: FigureReport): string {
   return [
     `### ${title}`,
     `Command: ${commandOf(argument === undefined ? what : `${what} ${argument}`)}. ${method}`,
+    ...(grid === undefined ? [] : [renderGrid(what, grid, rows)]),
     ...(lines.length === 0 ? [] : [table(['Measurement', 'Result'], lines)]),
     ...(series === undefined ? [] : renderSeries(what, series, rows)),
   ].join('\n\n');
+}
+
+function renderGrid(
+  what: string,
+  { subjects, figures }: NonNullable<Section['grid']>,
+  rows: FigureReport['rows'],
+): string {
+  const valueOf = (name: string): string => {
+    const row = rows.find((one) => one.name === name);
+    if (!row) throw missingRow(what, name);
+    return formatNumber(row.value);
+  };
+  return table(
+    ['', ...figures.map(([, label]) => label)],
+    subjects.map(([subject, label]) => [
+      label,
+      ...figures.map(([figure]) => valueOf(`${subject}: ${figure}`)),
+    ]),
+  );
 }
 
 /** Renders figures that were measured at several sizes as one table, and as one chart each. */

@@ -11,9 +11,13 @@ export interface Section {
   readonly method: string;
   /** `name` finds a row of the saved result; the page shows its value with `label` and `unit`. */
   readonly figures: readonly (readonly [name: string | RegExp, label: string, unit: string])[];
+  /** A table of figures that were measured on several subjects, in rows named `<subject>: <figure>`. */
+  readonly grid?: Readonly<Record<'subjects' | 'figures', readonly NameAndLabel[]>>;
   /** Figures that were measured at several sizes, in rows named `<name> at <records>`. */
-  readonly series?: readonly (readonly [name: string, label: string])[];
+  readonly series?: readonly NameAndLabel[];
 }
+
+type NameAndLabel = readonly [name: string, label: string];
 
 export const SECTIONS: readonly Section[] = [
   {
@@ -52,6 +56,18 @@ export const SECTIONS: readonly Section[] = [
       ['lost-database, leader', "The leader's packets to PostgreSQL vanish", '%'],
       ['frozen-zone, leader', "The leader's zone is frozen", '%'],
       ['cut-off-zone, leader', "The leader's zone is cut off", '%'],
+    ],
+  },
+  {
+    what: 'cut-link',
+    title: 'A cut link',
+    method:
+      "Each of three zones has a node and a broker. The route between the leader's zone and one other " +
+      'fails. Plain NATS clients call as above, in every zone. The result is the share of slow calls ' +
+      'in the worst zone, in the 8 seconds that begin 10 seconds after the fault.',
+    figures: [
+      ['stall', 'The route stalls', '%'],
+      ['reset', 'The route closes', '%'],
     ],
   },
   {
@@ -209,6 +225,33 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'moves',
+    title: 'Moves and placements',
+    method:
+      '100,000 small records use room in 300 cells through a reference. A move gives one of them a ' +
+      'random cell, and a placement creates a record in the one hot cell. metad has tables, a gathered ' +
+      'namespace and 256 outstanding calls of the Node client. PostgreSQL has a synchronous standby, ' +
+      '32 connections, and a trigger that updates the cells. The results are medians of five rounds of 2 s.',
+    figures: [
+      ['moves, ratio to PostgreSQL', 'Moves, ratio of metad to PostgreSQL', ''],
+      ['placements, ratio to PostgreSQL', 'Placements, ratio of metad to PostgreSQL', ''],
+      ['metad: adding the rule', 'Adding the rule to the records while they move', 's'],
+    ],
+    grid: {
+      subjects: [
+        ['metad', 'metad'],
+        ['PostgreSQL', 'PostgreSQL'],
+      ],
+      figures: [
+        ['puts', 'Plain puts per second'],
+        ['moves', 'Moves per second'],
+        ['relative moves', 'Relative to puts'],
+        ['placements', 'Placements per second'],
+        ['relative placements', 'Relative to puts'],
+      ],
+    },
+  },
+  {
     what: 'reconciler',
     title: 'Reconcilers',
     method:
@@ -236,26 +279,32 @@ export const SECTIONS: readonly Section[] = [
     what: 'transactions',
     title: 'Transactions',
     method:
-      'Each transaction checks that two of 1,024 records exist and writes both. In metad, which runs ' +
-      'without tables, the two records are in different partitions. etcd has a single log, in which ' +
-      'a `Txn` is one entry. The results are medians of five rounds of 1 s, and each round also ' +
-      'measures plain writes of the same records.\n\n' +
+      'Each transaction checks that two of 1,024 records exist and writes both. metad runs without ' +
+      'tables. In its spread namespace, the two records are in different partitions. The results are ' +
+      'medians of five rounds of 1 s, and each round also measures plain writes of the same records.\n\n' +
       '- **Latency:** one request is outstanding.\n' +
       '- **Distinct keys:** 256 requests are outstanding, and no two transactions share a key.\n' +
       '- **Hot key:** 16 transactions are outstanding, and all of them share one key.',
     figures: [
-      ['metad: latency', 'Latency, metad', 'ms'],
-      ['etcd: latency', 'Latency, etcd', 'ms'],
-      ['metad: relative latency', 'Latency in write latencies, metad', ''],
-      ['etcd: relative latency', 'Latency in write latencies, etcd', ''],
-      ['metad: rate', 'Distinct keys, metad', 'per second'],
-      ['etcd: rate', 'Distinct keys, etcd', 'per second'],
-      [/^(metad: )?ratio to etcd$/, 'Distinct keys, ratio to etcd', ''],
-      ['metad: relative rate', 'Distinct keys relative to writes, metad', ''],
-      ['etcd: relative rate', 'Distinct keys relative to writes, etcd', ''],
-      ['metad: rate on a hot key', 'Hot key, metad', 'per second'],
-      ['etcd: rate on a hot key', 'Hot key, etcd', 'per second'],
+      ['gathered: ratio to etcd', 'Distinct keys, ratio of gathered to etcd', ''],
+      ['metad: ratio to etcd', 'Distinct keys, ratio of spread to etcd', ''],
+      ['gathered: ratio to etcd on a hot key', 'Hot key, ratio of gathered to etcd', ''],
+      ['metad: ratio to etcd on a hot key', 'Hot key, ratio of spread to etcd', ''],
     ],
+    grid: {
+      subjects: [
+        ['gathered', 'Gathered'],
+        ['metad', 'Spread'],
+        ['etcd', 'etcd'],
+      ],
+      figures: [
+        ['latency', 'Latency, ms'],
+        ['relative latency', 'In write latencies'],
+        ['rate', 'Distinct keys, per second'],
+        ['relative rate', 'Relative to writes'],
+        ['rate on a hot key', 'Hot key, per second'],
+      ],
+    },
   },
   {
     what: 'transactions-hot-key',
