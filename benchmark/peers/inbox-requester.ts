@@ -50,7 +50,9 @@ export class InboxRequester {
   ask(subject: string, payload: string, timeoutMs = 5_000): Promise<Msg> {
     return new Promise((resolve, reject) => {
       this.request(subject, payload, timeoutMs, (error, message) =>
-        message ? resolve(message) : reject(error ?? new Error('no reply')),
+        message
+          ? resolve(message)
+          : reject(new Error(`${subject}: ${error?.message ?? 'no reply'}`)),
       );
     });
   }

@@ -19,6 +19,11 @@ export interface Section {
 
 type NameAndLabel = readonly [name: string, label: string];
 
+const LAYOUTS: readonly NameAndLabel[] = [
+  ['gathered', 'Gathered'],
+  ['spread', 'Spread'],
+];
+
 export const SECTIONS: readonly Section[] = [
   {
     what: 'failover',
@@ -307,6 +312,41 @@ export const SECTIONS: readonly Section[] = [
     },
   },
   {
+    what: 'rule-cost',
+    title: 'Unique values and new references',
+    method:
+      "The result is the servers' CPU time for a plain put of a new record, divided by that for a put " +
+      'with the rule. It is the median of five turns of 4,000 puts, without tables.',
+    figures: [],
+    grid: {
+      subjects: LAYOUTS,
+      figures: [
+        ['unique value', 'Unique value'],
+        ['new reference', 'New reference'],
+      ],
+    },
+  },
+  {
+    what: 'large-namespace',
+    title: 'A large namespace',
+    method:
+      'One namespace has 600,000 records and tables, and gets 200 writes per second. The leader takes ' +
+      'a snapshot, a follower that has missed all records catches up, the table is rebuilt, and the ' +
+      'follower restarts after SIGKILL. Memory is the largest resident set of any node.',
+    figures: [],
+    grid: {
+      subjects: LAYOUTS,
+      figures: [
+        ['snapshot', 'Snapshot, s'],
+        ['catch-up', 'Catch-up, s'],
+        ['rebuild', 'Rebuild, s'],
+        ['restart', 'Restart, s'],
+        ['elections', 'Elections'],
+        ['peak memory', 'Memory, MB'],
+      ],
+    },
+  },
+  {
     what: 'transactions-hot-key',
     title: 'Many callers on one key',
     method:
@@ -326,20 +366,18 @@ export const SECTIONS: readonly Section[] = [
     argument: 'FOLDER',
     title: 'The example control plane',
     method:
-      'Two instances of the [example](tutorial.md) run on three nodes with tables. The folder holds ' +
+      'Two instances of the [example](tutorial.md) run on three nodes with tables, in a gathered namespace. The folder holds ' +
       "`openb_nodes.csv` and `openb_pods.csv` of Alibaba's `cluster-trace-gpu-v2023` (Weng et al., " +
       '"Beware of Fragmentation", USENIX ATC 2023): 1,523 machines and 8,152 tasks, which are spread ' +
       'over 100 tenants. Without a folder, the trace is generated.\n\n' +
       'For the rates, all workloads exist before the scheduler starts. A placement is a lookup, a ' +
-      'transaction over two partition keys, a row at the provider, a status, and a row in the ' +
+      'transaction, a row at the provider, a status, and a row in the ' +
       "application's read model. The PostgreSQL version has a synchronous standby and takes three " +
       'commits. It keeps no history of its rows, and has no election or watch. Each rate is one run.\n\n' +
       'A placement counts when both its status and its row in the read model are written. CPU time ' +
-      'limits the rate: a placement is usually five log entries that change four records, and all ' +
+      'limits the rate: a placement is usually two log entries that change four records, and all ' +
       'three replicas apply them on the same two cores. The changes also go to the tables, the ' +
-      "history and three watches. No function takes more than a tenth of the nodes' time. The " +
-      "processes are not warmed up, and V8's compiler and collector threads take about a seventh of " +
-      'all CPU time.\n\n' +
+      'history and three watches. The processes are not warmed up.\n\n' +
       'A second run creates and deletes the workloads in the order of the trace, while an instance and ' +
       'a node are killed. It fails unless SQL then shows no overcommitted machine, and reservations, ' +
       'resources, statuses and provisioned items match one to one.',
@@ -347,7 +385,8 @@ export const SECTIONS: readonly Section[] = [
       ['metad', 'Placements, metad', 'per second'],
       ['quarter 1', 'In the first quarter', 'per second'],
       ['quarter 4', 'In the last quarter', 'per second'],
-      ['relative rate', "Relative to the same cluster's two-partition transactions", ''],
+      ['relative rate', "Relative to the same cluster's transactions on two keys", ''],
+      ['spread', 'Placements in a spread namespace', 'per second'],
       ['PostgreSQL', 'Placements, PostgreSQL', 'per second'],
       ['ratio to PostgreSQL', 'Ratio to PostgreSQL', ''],
       ['placement: CPU of nodes', 'CPU time per placement, three nodes', 'µs'],
@@ -664,6 +703,17 @@ export const SECTIONS: readonly Section[] = [
       ['backup made', 'Time to create the backup', 's'],
       ['the second in the first', 'Throughput during the backup, relative to normal', ''],
       ['restored to ready', 'Time from the start of a restore until ready', 's'],
+    ],
+  },
+  {
+    what: 'layout-change',
+    title: 'A change of the layout',
+    method:
+      'A restore gathers a spread namespace of 1,000,000 records, without tables. The writers are ' +
+      'stopped for the sum of both times.',
+    figures: [
+      ['backup', 'Time to create the backup', 's'],
+      ['restored to ready', 'Time from the start of the restore until a node is ready', 's'],
     ],
   },
   {

@@ -43,8 +43,16 @@ async function measure(side: SystemUnderTest<MetadServers>, records: number): Pr
   const termsBefore = await sumOfTerms(servers, leader);
   const operations = {
     snapshot: async () => {
-      for (const partition of partitions)
-        await servers.admin(leader.name, 'backup', 'snapshot', { partition });
+      for (const partition of partitions) {
+        const reply = await servers.admin(
+          leader.name,
+          'backup',
+          'snapshot',
+          { partition },
+          waitMsMax,
+        );
+        assert.deepEqual(reply, {});
+      }
     },
     'catch-up': () => follower.start(waitMsMax),
     rebuild: () => rebuildInNode(servers, 'item'),

@@ -53,7 +53,13 @@ export interface MetadServers extends PeerServers {
   readonly schema: string;
   readonly nodePids: () => readonly number[];
   /** Sends an admin request to a node and returns the parsed reply. */
-  admin(node: string, noun: string, verb: string, body?: object): Promise<unknown>;
+  admin(
+    node: string,
+    noun: string,
+    verb: string,
+    body?: object,
+    timeoutMs?: number,
+  ): Promise<unknown>;
 }
 
 /** The two layouts, by their names in the results. */
@@ -93,9 +99,9 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   for (const name of names) another(name);
   await Promise.all(nodes.map((node) => node.start()));
   const requester = await InboxRequester.connect([broker.url]);
-  const admin = async (node: string, noun: string, verb: string, body = {}): Promise<unknown> => {
+  const admin: MetadServers['admin'] = async (node, noun, verb, body = {}, timeoutMs) => {
     const subject = `metad.v1.admin.${node}.${noun}.${verb}`;
-    return JSON.parse((await requester.ask(subject, JSON.stringify(body))).string());
+    return JSON.parse((await requester.ask(subject, JSON.stringify(body), timeoutMs)).string());
   };
   const leaders = (): Promise<string | null> => findLeaders(admin, names, partitions);
   await eventually('leaders of all partitions', leaders, 60_000);
