@@ -39,7 +39,7 @@ export async function setUpVolumes(world: World): Promise<void> {
     records[name] = { serial, size, generation: version };
     partitions.add(position.split('.')[2]);
   }
-  assert(partitions.size === 2, 'the volumes must be in both partitions');
+  assert.equal(partitions.size, deployment.isGathered ? 1 : 2, 'the partitions of the volumes');
 }
 
 /** Resizes each volume through a different writer. A writer of a dropped field must be rejected. */
