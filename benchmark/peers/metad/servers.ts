@@ -99,7 +99,13 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   for (const name of names) another(name);
   await Promise.all(nodes.map((node) => node.start()));
   const requester = await InboxRequester.connect([broker.url]);
-  const admin: MetadServers['admin'] = async (node, noun, verb, body = {}, timeoutMs) => {
+  const admin: MetadServers['admin'] = async (
+    node,
+    noun,
+    verb,
+    body = {},
+    timeoutMs,
+  ): Promise<unknown> => {
     const subject = `metad.v1.admin.${node}.${noun}.${verb}`;
     return JSON.parse((await requester.ask(subject, JSON.stringify(body), timeoutMs)).string());
   };
