@@ -277,7 +277,7 @@ export class RestoredKindsResolver {
         const scans = [findOutdatedRecords, findUnconvertedRecords];
         if (own !== undefined) scans.push(findConstraintViolations);
         if (!scans.some((scan) => findsAny(scan(records, kind)))) continue;
-        // A compiled-in kind has no changes of its own, but any last step corrects its remainders.
+        // A compiled-in kind never changes, so the last step of another kind's change corrects its remainders.
         const isChild = (one: DynamicKind): boolean =>
           registry.kind(one.kind)?.declaration.parent?.kind === kind.kind;
         const rewriter =

@@ -32,7 +32,7 @@ export interface CapacityDemand extends Amount {
   readonly namespace: string;
   readonly id: string;
   readonly remainder: string;
-  /** The field of the written record that holds the amount, unless the record counts as 1. */
+  /** The consuming field of the written record. It is absent if the kind consumes 1 per record. */
   readonly field?: string | undefined;
   /** The fields that name the record with the remainder, if the write gives them other values. */
   readonly movedBy?: readonly string[];

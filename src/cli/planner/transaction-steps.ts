@@ -112,7 +112,7 @@ function interimStateOf(
   return convertedData(kind, withoutStaleFields(kind, interim, before));
 }
 
-/** A record that moves releases its room by naming a missing target, or none. */
+/** Returns the fields that need a temporary value for a record to release a unique value or its room. */
 function fieldsToSpare(release: Demand): readonly string[] {
   if (release.type === 'capacity') return release.movedBy ?? [];
   return release.type === 'unique' ? release.fields : [];

@@ -20,7 +20,7 @@ export function parseRemainderName(name: string): { prefix?: string; remainder: 
   return { remainder, ...(prefix !== undefined && { prefix }) };
 }
 
-/** Returns a name for `consumes` that gives the use. */
+/** Formats a use as it is written in `consumes`, such as `cell.freeSlots`. */
 export const consumedNameOf = ({ kind, reference = kind, remainder }: CapacityUse): string =>
   `${reference}.${remainder}`;
 
@@ -46,7 +46,7 @@ export const capacityUsesOf = memoizeByObject((kind: Consumer): readonly Capacit
   ...(kind.uses ?? []),
 ]);
 
-/** Returns the path of the option that declares a use. */
+/** Returns where a declaration has the `consumes` of a use, such as `fields.size.consumes`. */
 export const pathOfUse = ({ field }: Pick<CapacityUse, 'field'>): string =>
   field === undefined ? 'consumes' : `fields.${field}.consumes`;
 

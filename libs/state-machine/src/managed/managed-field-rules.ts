@@ -84,7 +84,7 @@ export class ManagedFieldRules {
     };
   }
 
-  /** Returns a rejection if a write conflicts with the record's parent, targets or consumers. */
+  /** Returns a rejection if a write breaks a rule of the record's parent, or overcommits any capacity. */
   checkWrite(
     kind: KindDefinition,
     before: StoredRecord | null,
@@ -134,7 +134,7 @@ export class ManagedFieldRules {
     return stored && checkNewChild(address.kind, stored);
   }
 
-  /** The target of a reference may be missing until the last step. Its creation checks the total. */
+  /** Skips a referenced record that does not exist yet: its creation later in the transaction checks the total. */
   private checkTargets(
     before: StoredRecord | null,
     after: StoredRecord,

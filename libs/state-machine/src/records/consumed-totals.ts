@@ -29,7 +29,7 @@ export interface CapacityTarget {
   readonly relation: 'ancestor' | 'reference' | 'pending';
 }
 
-/** A write of a consumer that the totals do not include yet. */
+/** A write that is being checked, and whose use of capacity is not yet in the totals. */
 interface ProposedWrite {
   readonly before: StoredRecord | null;
   readonly after: StoredRecord;

@@ -12,7 +12,7 @@ export interface RecordDocument {
   readonly data: RecordData;
   /** Returns the file, line and column of the property at a path such as `data.rules.2.host`. */
   readonly locate: (path: string) => string;
-  /** Returns the scalar at such a path as it was written, if the file has it there. */
+  /** Returns the scalar at a path of the record as the file spells it, such as `1.10`, if it is there. */
   readonly textAt?: (path: string) => unknown;
   /** Translates such a path, if the file has another form than a record. */
   readonly pathInFile?: (path: string) => string;

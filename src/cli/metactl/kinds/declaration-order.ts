@@ -21,7 +21,7 @@ const optionOf = (value: unknown, ...path: readonly string[]): unknown =>
 const membersOf = (declaration: unknown, option: string): unknown[] =>
   Object.values(optionOf(declaration, option) ?? {});
 
-/** The `uses` of a stored declaration in the form of `consumes`. */
+/** Lists the `uses` of a stored declaration as they are written in `consumes`. */
 const usedNamesOf = (declaration: unknown): string[] =>
   (membersOf(declaration, 'uses') as CapacityUse[]).map(consumedNameOf);
 

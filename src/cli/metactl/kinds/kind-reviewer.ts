@@ -209,7 +209,7 @@ function describeUnpatchableRecords({ kind, records }: ReviewedOutcome): string[
   ];
 }
 
-/** A user who may not read the map gets the rules of a new, gathered cluster. The cluster has the last word. */
+/** Fetches the cluster's level and layout. If the user may not read them, assumes a new, gathered cluster. */
 async function fetchClusterRules(
   session: MetactlSession,
 ): Promise<Pick<KindChange, 'level' | 'layout'>> {

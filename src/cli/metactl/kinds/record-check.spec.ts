@@ -19,8 +19,12 @@ async function reasonsOf(readings, { after = {}, isGathered = true } = {}) {
   const change = {
     before: versionOf({}),
     after: versionOf(after),
-    ...{ ancestors: [], consumers: [], intermediates: [] },
-    ...{ references, targets: [cell], used: [cell] },
+    ancestors: [],
+    consumers: [],
+    intermediates: [],
+    references,
+    targets: [cell],
+    used: [cell],
     level: 7,
     layout: { isGathered: () => isGathered },
   };

@@ -75,7 +75,7 @@ export interface KindChange {
   /** The references to check, and the kinds of their targets. */
   readonly references: readonly ReferenceDeclaration[];
   readonly targets: readonly KindDeclaration[];
-  /** The kinds whose remainders the kind consumes through references, before or after the change. */
+  /** The referenced kinds whose capacity the changed kind consumes, before or after the change. */
   readonly used: readonly KindDeclaration[];
   readonly level: number;
   readonly layout: NamespaceLayout;
@@ -250,7 +250,7 @@ const passiveDefinitionOf = ({
   ...kind
 }: KindDeclaration): KindDefinition => buildKindDefinition({ ...kind, commands: {}, events: {} });
 
-/** The validators read no times. */
+/** Converts a listed record for the server's validators, which ignore its timestamps. */
 const toStoredRecord = (
   kind: KindDeclaration,
   { namespace, data, owner, version = 1 }: ImportRecord & { readonly version?: number },

@@ -47,7 +47,7 @@ export function toWrittenKind(
   return [written, { ...written, together }].find(yieldsDeclaration) ?? null;
 }
 
-/** Returns the option `consumes` of a field, or else of the kind, if the parser has moved it. */
+/** Rebuilds the submitted `consumes` of a field, or of the kind, from the parsed `uses`. */
 function writtenUses({ uses = [] }: KindDeclaration, field?: string): object {
   const consumes = uses.filter((use) => use.field === field).map(consumedNameOf);
   return consumes.length > 0 ? { consumes } : {};

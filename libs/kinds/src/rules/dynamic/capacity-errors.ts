@@ -33,7 +33,7 @@ function whyNotRequiredAncestor(
   return optional ? `needs required: true for the parent of ${optional.kind}` : null;
 }
 
-/** Returns null unless one of the declarations is that of the used kind, and lacks the remainder. */
+/** Returns the reason if a declaration of the consumed kind lacks the remainder, and otherwise null. */
 export function whyNotRemainder(
   { kind, remainder }: CapacityUse,
   declarations: readonly KindDeclaration[],

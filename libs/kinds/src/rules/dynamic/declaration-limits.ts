@@ -6,7 +6,7 @@ export const DECLARATION_LIMITS = {
   /** Constraints in `uniqueInNamespace`. */
   namespaceConstraintsMax: 4,
   referencesMax: 8,
-  /** Names in one `consumes`. */
+  /** Maximum number of names in one `consumes`. */
   consumedNamesMax: 8,
   /** Checks of a kind, or of one field. */
   checksMax: 64,

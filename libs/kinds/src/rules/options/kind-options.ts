@@ -266,7 +266,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
       references.map(({ as }, at) => [`references.${at}.as`, as ? LEVEL_OF.capacityUses : 1]),
     permanentInTypeScript: none,
   },
-  // The row `fields` compares everything that determines remainders.
+  // A change of `consumes` is detected by the option `fields`, which compares all uses of capacity.
   consumes: {
     level: LEVEL_OF.capacityUses,
     ...CHANGES_FREELY,
