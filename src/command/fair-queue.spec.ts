@@ -16,9 +16,9 @@ function fairQueue(fairWindow = 4) {
   const listOf = (lists, namespace) =>
     lists.get(namespace) ?? lists.set(namespace, []).get(namespace);
   let sent = 0;
-  const sendOne = (namespace: string, id: number, { parts, mayPass } = {} as never) => {
+  const sendOne = (namespace: string, id: number, { parts, mayPass, isUrgent } = {} as never) => {
     const routed = { namespace, partition: 1, request: { commandId: `${id}` }, checked: { parts } };
-    const ticket = queue.enter(routed as never, mayPass);
+    const ticket = queue.enter(routed as never, mayPass, isUrgent);
     const start = () => {
       listOf(started, namespace).push(id);
       listOf(running, namespace).push(ticket);
@@ -187,6 +187,14 @@ describe('more commands than the node can finish', () => {
     send('flood', 3_000);
     await serve(4);
     expect(errors).toEqual([]);
+  });
+
+  it('wait behind a command whose reply travels with that of a renewal', async () => {
+    const { send, end, started } = fairQueue();
+    send('flood', 1_000);
+    send('flood', 1, { isUrgent: () => true });
+    await end('flood', 1);
+    expect(started('flood').slice(255)).toEqual([256, 1_001]);
   });
 
   it('neither stop another namespace nor get it refused', async () => {

@@ -5,11 +5,11 @@ import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../consensus/placement/local-machine.js';
+import { backlogError } from '../limits/backlog-errors.js';
 import { RetryPacer } from '../limits/retry-pacer.js';
+import { WaitingRequests } from '../limits/waiting-requests.js';
 import type { RoutedCommand } from './command-router.js';
 import { ProgressLimit, type Period } from './progress-limit.js';
-import { WaitingCommands } from './waiting-commands.js';
-import { backlogError } from '../limits/concurrency-limiter.js';
 
 /** Each namespace may have this many times as many commands in Raft as the least busy one has. */
 const demandRatio = 2;
@@ -27,7 +27,7 @@ interface NamespaceCommands {
   running: number;
   /** The number of its commands that count towards the `ProgressLimit`. */
   inProgress: number;
-  readonly waiting: WaitingCommands;
+  readonly waiting: WaitingRequests;
   /** The ids of the commands that had to wait and are now in progress. */
   readonly begunIds: Set<string>;
   /** The namespace's peak load: its highest recent number of running and waiting commands. */
@@ -63,7 +63,7 @@ export interface QueueTicket {
  *
  * Each namespace has its own queue, and the queues are served in turn. A queue takes a burst up to the
  * quota `commands`. If the excess lasts, it refuses at once what would wait too long; see
- * `WaitingCommands`. A refused command has cost neither a log entry nor a lock.
+ * `WaitingRequests`. A refused command has cost neither a log entry nor a lock.
  */
 @Injectable()
 export class FairQueue {
@@ -88,9 +88,10 @@ export class FairQueue {
 
   /**
    * The caller must await the ticket's `turn`, and call `leave` when the command has ended. A command
-   * with `mayPass` counts like any other, but does not wait; the caller must limit their number.
+   * with `mayPass` counts like any other, but does not wait; the caller must limit their number. If the
+   * command must wait and `isUrgent` returns true, it goes before the other waiting commands.
    */
-  enter(routed: RoutedCommand, mayPass = false): QueueTicket {
+  enter(routed: RoutedCommand, mayPass = false, isUrgent = (): boolean => false): QueueTicket {
     const commands = this.active.get(routed.namespace) ?? this.activate(routed.namespace);
     const { running, waiting } = commands;
     commands.peak = Math.max(commands.peak, running + waiting.size + 1);
@@ -106,7 +107,7 @@ export class FairQueue {
     };
     const hasRoom = waiting.size === 0 && running < this.window && this.progressLimit.hasRoom;
     if (hasRoom || mayPass || commands.inProgress === 0) this.start(ticket);
-    else ticket.turn = this.wait(ticket, routed);
+    else ticket.turn = this.wait(ticket, routed, isUrgent());
     return ticket;
   }
 
@@ -150,6 +151,7 @@ export class FairQueue {
   private wait(
     ticket: QueueTicket,
     { namespace, partition, request }: RoutedCommand,
+    isUrgent: boolean,
   ): Promise<void> {
     const { commands } = ticket;
     const { waiting, begunIds } = commands;
@@ -163,12 +165,13 @@ export class FairQueue {
       };
       const waiter = { commandId, since: this.clock.monotonic(), start, fail };
       waiting.removeAbandoned(waiter);
+      // The retry of a command that has begun goes first, because most of its work is done.
       const hasBegun =
         commandId !== null &&
         (begunIds.has(commandId) ||
           requireLocalMachine(this.machines, partition).outcomeOf(namespace, commandId) !== null);
       if (!hasBegun && waiting.refuses(waiter.since)) return fail(this.refuse(namespace));
-      waiting.add(waiter, hasBegun);
+      waiting.add(waiter, hasBegun || isUrgent);
       this.startable.add(commands);
     });
   }
@@ -195,7 +198,7 @@ export class FairQueue {
     const commands = {
       running: 0,
       inProgress: 0,
-      waiting: new WaitingCommands(now),
+      waiting: new WaitingRequests(now),
       begunIds: new Set<string>(),
       peak: 0,
       idleReviews: 0,

@@ -198,7 +198,10 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
   /** Puts a command into the fair queue, once. Returns null if the command need not wait. */
   private enqueue(submission: InFlightCommand, routed: RoutedCommand): Promise<void> | null {
     if (submission.queueTicket !== null) return null;
-    submission.queueTicket = this.fairQueue.enter(routed, submission.isInRenewalShare);
+    const { isInRenewalShare, request } = submission;
+    submission.queueTicket = this.fairQueue.enter(routed, isInRenewalShare, () =>
+      request.mayDelayRenewal(),
+    );
     return submission.queueTicket.turn;
   }
 

@@ -1,5 +1,6 @@
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
+import { backlogError } from './backlog-errors.js';
 import { RetryPacer } from './retry-pacer.js';
 
 /**
@@ -203,13 +204,4 @@ export class ConcurrencyLimiter {
     const details = { namespace, limit: quota, max: share, retryAfterMs };
     return new MetadError('OVERLOADED', message, details);
   }
-}
-
-export function backlogError(
-  namespace: string,
-  requests: string,
-  retryAfterMs: number,
-): MetadError {
-  const message = `the namespace ${namespace} sends this node more ${requests} than it can finish in time; retry later`;
-  return new MetadError('OVERLOADED', message, { namespace, limit: 'backlog', retryAfterMs });
 }

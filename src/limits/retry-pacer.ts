@@ -33,18 +33,24 @@ export class RetryPacer {
     this.period.completed += 1;
   }
 
-  /** Counts a refusal, and returns the time for which its caller should wait. */
-  countRefusal(): number {
+  /** Returns the recent number of completions per millisecond. */
+  measureRate(): number {
     const now = this.clock.monotonic();
     const { startedAt, completed } = this.period;
     if (now - startedAt >= periodMs) {
       this.completedPerMs = completed / (now - startedAt);
       this.period = { startedAt: now, completed: 0 };
     }
+    return this.completedPerMs;
+  }
+
+  /** Counts a refusal, and returns the time for which its caller should wait. */
+  countRefusal(): number {
+    const now = this.clock.monotonic();
     if (now > this.scheduledUntil + periodMs) this.refusingSince = now;
     const { perCompletion, perMsMin } =
       now - this.refusingSince < burstMsMax ? RETURNS.burst : RETURNS.overload;
-    const gapMs = 1 / Math.max(perMsMin, perCompletion * this.completedPerMs);
+    const gapMs = 1 / Math.max(perMsMin, perCompletion * this.measureRate());
     const turn = Math.max(now + retryAfterMsMin, this.scheduledUntil + gapMs);
     this.scheduledUntil = Math.min(turn, now + scheduleMsMax);
     if (turn === this.scheduledUntil) return Math.round(turn - now);

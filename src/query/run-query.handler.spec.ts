@@ -6,6 +6,7 @@ import { KnownKinds } from '../consensus/known-kinds.js';
 import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import type { LeaderQueryRouter } from './leader-query-router.js';
+import { ListAdmission } from './list-admission.js';
 import { ListForwarder } from './list-forwarder.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
@@ -58,6 +59,7 @@ async function run(
     metrics as never,
     queryBus as never,
     lists,
+    new ListAdmission({ monotonic: () => 0 }),
   );
   return handler.execute(query).then(
     (reply) => reply as object,

@@ -9,6 +9,7 @@ import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
+import { ListAdmission } from './list-admission.js';
 import { ListForwarder } from './list-forwarder.js';
 import { ReadEventsQuery, RunQuery, type QueryAnswer } from './queries.js';
 import { QueryService } from './query-service.js';
@@ -26,6 +27,7 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     private readonly metrics: MetricsRegistry,
     private readonly queryBus: QueryBus,
     private readonly lists: ListForwarder,
+    private readonly listAdmission: ListAdmission,
   ) {}
 
   async execute({ request, partition }: RunQuery): Promise<QueryAnswer> {
@@ -74,6 +76,8 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     const local = (): Promise<QueryAnswer> =>
       this.leaders.run(answer, { namespace, query }, isLookUp, body);
     if (isLookUp || !this.service.readsTables(query)) return local();
-    return this.lists.run({ namespace, name: query, request: envelope }, local);
+    return this.listAdmission.run(namespace, () =>
+      this.lists.run({ namespace, name: query, request: envelope }, local),
+    );
   }
 }

@@ -65,8 +65,17 @@ export abstract class IncomingRequest {
     this.provedBy = provedBy;
   }
 
+  get byteLength(): number {
+    return this.data.length;
+  }
+
   /** True if another node may have received the same request. */
   get mayHaveCopies(): boolean {
+    return false;
+  }
+
+  /** Returns true if the request may be a renewal, or its reply may travel with that of a renewal. */
+  mayDelayRenewal(): boolean {
     return false;
   }
 

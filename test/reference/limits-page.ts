@@ -617,7 +617,8 @@ function quotaRows(): Row[] {
 
 function nodeRows(): Row[] {
   const progress = 'src/command/progress-limit.ts';
-  const waiting = 'src/command/waiting-commands.ts';
+  const waiting = 'src/limits/waiting-requests.ts';
+  const queries = 'src/transport/nats/query-queue.ts';
   const planner = 'libs/projection/src/cut/cut-planner.ts';
   const search = 'src/command/leader-wait-queue.ts';
   const renewals = 'src/command/renewal-batcher.ts';
@@ -651,8 +652,13 @@ function nodeRows(): Row[] {
       'Further commands wait',
     ],
     [
-      'Wait of a command for its turn',
+      'Wait of a command or query for its turn',
       `${seconds(sourceConstant(waiting, 'waitMsMax'))}; about ${seconds(sourceConstant(waiting, 'standingWaitMs'))} under overload`,
+      error('OVERLOADED', 'backlog'),
+    ],
+    [
+      'Queries over NATS that wait for their turn',
+      `${bytes(sourceConstant(queries, 'waitingBytesMax'))}; each counts at least ${bytes(sourceConstant(queries, 'queryBytesMin'))}`,
       error('OVERLOADED', 'backlog'),
     ],
     [

@@ -15,6 +15,7 @@ import { encodeJson, PreEncodedJsonReply } from '../pre-encoded-json-reply.js';
 import { encodeBatchReply, shortenCommandReply, shortenError } from '../list-reply.js';
 import { fitsInto } from './broker-limits.js';
 import type { EndpointStatistics } from './endpoint-statistics.js';
+import { mayContainRenewal } from './renewal-messages.js';
 
 /** The error of a reply, as it appears in the NATS service error headers. */
 export interface ReplyError {
@@ -79,6 +80,14 @@ export class NatsRequest extends IncomingRequest {
 
   override get mayHaveCopies(): boolean {
     return this.endpoint.mayHaveCopies === true;
+  }
+
+  get replySubject(): string {
+    return this.message.reply ?? '';
+  }
+
+  override mayDelayRenewal(): boolean {
+    return mayContainRenewal(this.message);
   }
 
   header(name: string): string {

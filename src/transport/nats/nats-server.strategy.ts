@@ -30,6 +30,7 @@ import {
   type NatsEndpoint,
   type NatsRequest,
 } from './nats-request.js';
+import { QueryQueue } from './query-queue.js';
 import { QUEUE, queueNameOf } from './queue-group/group-status.js';
 import {
   QueueGroupSubscriptions,
@@ -55,6 +56,11 @@ const READ_ONLY_PATTERNS: readonly MessagePatternName[] = [
   MESSAGE_PATTERNS.query,
   MESSAGE_PATTERNS.leaderQuery,
   MESSAGE_PATTERNS.watch,
+];
+
+const QUERY_PATTERNS: readonly MessagePatternName[] = [
+  MESSAGE_PATTERNS.query,
+  MESSAGE_PATTERNS.leaderQuery,
 ];
 
 /** Returns true for the message patterns of metad's own controllers. */
@@ -141,6 +147,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   private application: ApplicationEndpoints = { subscriptions: [], pending: () => 0 };
   /** True once the node has stopped serving. No new NATS subscription is created afterwards. */
   private isShut = false;
+  private readonly queryQueue = new QueryQueue<NatsRequest>(systemClock);
   private readonly inboxes: ReplySubjectPolicy;
   private readonly warnings = new FailedAttemptCounter(() => performance.now());
 
@@ -359,6 +366,7 @@ export class NatsServerStrategy extends HandlerRegistry {
     invariant(handler !== undefined, 'every message pattern has a controller');
     const statistics = this.statistics.get(pattern) ?? new EndpointStatistics();
     this.statistics.set(pattern, statistics);
+    const dispatch = (request: NatsRequest): void => void this.dispatch(handler, request);
     return {
       settings: {
         // A peer adds its own fields to the steps of a request that may already be at the limit.
@@ -369,7 +377,9 @@ export class NatsServerStrategy extends HandlerRegistry {
         logger: this.log,
         adapter: this.adapter,
       },
-      handle: (request) => void this.dispatch(handler, request),
+      handle: QUERY_PATTERNS.includes(pattern)
+        ? (request) => this.queryQueue.run(request, dispatch)
+        : dispatch,
       addressOf: createSubjectParser(this.subjects, subject),
       since: performance.now(),
       isForClients: CLIENT_PATTERNS.includes(pattern),

@@ -1,10 +1,10 @@
 import { MetadError } from '@metad/contract';
 
-/** A command fails after waiting for this long. A node that forwarded it waits two seconds longer. */
+/** A request fails after waiting for this long. A node that forwarded it waits two seconds longer. */
 const waitMsMax = 10_000;
 /** A queue that has not been empty for this long holds more than a burst. */
 const burstMsMax = 5_000;
-/** Under overload, a queue is kept as short as the number of commands that start in this time. */
+/** Under overload, a queue is kept as short as the number of requests that start in this time. */
 const standingWaitMs = 1_000;
 /** An overload ends this long after the last refusal, when the refused callers have come back. */
 const overloadMs = 15_000;
@@ -17,7 +17,7 @@ const ABANDONED = new MetadError(
 );
 
 export interface Waiter {
-  /** Null for a dry run, which no other request repeats. */
+  /** Null for a query or a dry run, whose retries the node cannot recognize. */
   readonly commandId: string | null;
   readonly since: number;
   readonly start: () => void;
@@ -25,15 +25,15 @@ export interface Waiter {
 }
 
 /**
- * The commands of one namespace that wait for their turn, in order of arrival.
+ * The requests of one sender that wait for their turn, in order of arrival.
  *
  * The node does not know how long a caller will wait, so it takes a whole burst. A burst becomes an
  * overload when it lasts too long, or when a retry shows that callers have begun to time out. The queue
  * then takes only what it can start soon.
  */
-export class WaitingCommands {
-  /** Retries of commands that have begun. They go first, because most of their work is done. */
-  private readonly repeated = new Set<Waiter>();
+export class WaitingRequests {
+  /** These requests go before the others. */
+  private readonly urgent = new Set<Waiter>();
   private readonly others = new Set<Waiter>();
   private readonly byCommandId = new Map<string, Waiter>();
   private occupiedSince = 0;
@@ -44,18 +44,22 @@ export class WaitingCommands {
   constructor(private reviewedAt: number) {}
 
   get size(): number {
-    return this.repeated.size + this.others.size;
+    return this.urgent.size + this.others.size;
   }
 
-  /** Returns true if a further command must be refused, because it would wait too long. */
+  isOverloaded(now: number): boolean {
+    return now < this.overloadedUntil;
+  }
+
+  /** Returns true if a further request must be refused, because it would wait too long. */
   refuses(now: number): boolean {
     if (this.size <= this.startsPerMs * standingWaitMs) return false;
-    if (now >= this.overloadedUntil && now - this.occupiedSince < burstMsMax) return false;
+    if (!this.isOverloaded(now) && now - this.occupiedSince < burstMsMax) return false;
     this.overloadedUntil = now + overloadMs;
     return true;
   }
 
-  /** Counts a command of the namespace that has started, whether or not it has waited. */
+  /** Counts a request of the sender that has started. */
   countStart(): void {
     this.startsSinceReview += 1;
   }
@@ -68,35 +72,39 @@ export class WaitingCommands {
     this.overloadedUntil = since + overloadMs;
   }
 
-  /** `hasBegun` is true if an earlier attempt of the command is in progress or has ended. */
-  add(waiter: Waiter, hasBegun: boolean): void {
+  add(waiter: Waiter, isUrgent: boolean): void {
     if (this.size === 0) this.occupiedSince = waiter.since;
-    (hasBegun ? this.repeated : this.others).add(waiter);
+    (isUrgent ? this.urgent : this.others).add(waiter);
     if (waiter.commandId !== null) this.byCommandId.set(waiter.commandId, waiter);
   }
 
   startNext(): void {
-    const [waiter] = this.repeated.size > 0 ? this.repeated : this.others;
+    const [waiter] = this.urgent.size > 0 ? this.urgent : this.others;
     if (waiter !== undefined) this.remove(waiter).start();
   }
 
-  /** Measures the rate of starts, and fails the commands that have waited for too long. */
+  /** Measures the rate of starts, and fails the requests that have waited for too long. */
   review(now: number, overdueError: () => MetadError): void {
     const elapsedMs = Math.max(1, now - this.reviewedAt);
     const weight = Math.min(1, elapsedMs / standingWaitMs);
     this.startsPerMs += (this.startsSinceReview / elapsedMs - this.startsPerMs) * weight;
     this.startsSinceReview = 0;
     this.reviewedAt = now;
-    for (const waiters of [this.repeated, this.others]) {
+    this.failLongWaiting(now, overdueError, waitMsMax);
+  }
+
+  /** Fails the requests that have waited for `waitedMs`, by default the limit under overload. */
+  failLongWaiting(now: number, error: () => MetadError, waitedMs = standingWaitMs): void {
+    for (const waiters of [this.urgent, this.others]) {
       for (const waiter of waiters) {
-        if (now - waiter.since < waitMsMax) break;
-        this.remove(waiter).fail(overdueError());
+        if (now - waiter.since < waitedMs) break;
+        this.remove(waiter).fail(error());
       }
     }
   }
 
   private remove(waiter: Waiter): Waiter {
-    if (!this.repeated.delete(waiter)) this.others.delete(waiter);
+    if (!this.urgent.delete(waiter)) this.others.delete(waiter);
     if (waiter.commandId !== null) this.byCommandId.delete(waiter.commandId);
     return waiter;
   }

@@ -1,0 +1,119 @@
+import type { MetadError } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import { clientBacklogError } from '../../limits/backlog-errors.js';
+import { RetryPacer } from '../../limits/retry-pacer.js';
+import { WaitingRequests } from '../../limits/waiting-requests.js';
+
+/** The node starts this many queries, and then reads its connection to the broker again. */
+const startsPerTurnMax = 256;
+/** The limit for the bodies of all waiting queries. A small body counts as `queryBytesMin`. */
+const waitingBytesMax = 64 * 1024 * 1024;
+const queryBytesMin = 512;
+const reviewMs = 100;
+
+export interface QueuedQuery {
+  /** The subject of the reply. Its tokens before the last one identify the client. */
+  readonly replySubject: string;
+  readonly byteLength: number;
+  reject(error: MetadError): void;
+}
+
+/**
+ * Holds the queries that arrive faster than the node answers them.
+ *
+ * Without this queue they would wait in the node's connection to the broker, where the node can neither
+ * measure the wait nor refuse them. Renewals and Raft's messages would wait behind them, and once the wait
+ * exceeded the callers' timeout, the node would compute only replies that nobody expects.
+ *
+ * Each client has its own queue, and the queues are served in turn. `WaitingRequests` decides when a
+ * client's burst has become an overload.
+ *
+ * Commands do not pass through this queue. Their quota refuses an excess as soon as it is parsed, and a further
+ * wait before the `FairQueue` and Raft would make their callers time out.
+ */
+export class QueryQueue<Query extends QueuedQuery> {
+  /** The queues by client. An empty queue is kept for as long as its overload lasts. */
+  private readonly queues = new Map<string, WaitingRequests>();
+  /** The queues that are not empty, in the order of their turns. */
+  private readonly startable = new Set<WaitingRequests>();
+  private startsLeft = startsPerTurnMax;
+  private isTurnScheduled = false;
+  private waitingBytes = 0;
+  private readonly retryPacer: RetryPacer;
+
+  constructor(
+    private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
+    /** Calls its argument after the event loop has read the sockets. */
+    private readonly afterTurn: (callback: () => void) => void = setImmediate,
+  ) {
+    this.retryPacer = new RetryPacer(clock);
+  }
+
+  /** Passes the query to `handle`, at once or in a later turn of the event loop, or rejects it. */
+  run(query: Query, handle: (query: Query) => void): void {
+    if (this.startsLeft > 0) return this.start(query, handle);
+    this.scheduleTurn();
+    const since = this.clock.monotonic();
+    const queue = this.queueOf(query, since);
+    const bytes = Math.max(queryBytesMin, query.byteLength);
+    // The oldest queries are refused instead of this one, because their callers are the first to time out.
+    if (queue.refuses(since)) queue.failLongWaiting(since, this.refuse);
+    if (this.waitingBytes + bytes > waitingBytesMax) return query.reject(this.refuse());
+    this.waitingBytes += bytes;
+    const start = (): void => {
+      this.waitingBytes -= bytes;
+      queue.countStart();
+      this.start(query, handle);
+    };
+    const fail = (error: MetadError): void => {
+      this.waitingBytes -= bytes;
+      query.reject(error);
+    };
+    queue.add({ commandId: null, since, start, fail }, false);
+    this.startable.add(queue);
+  }
+
+  private start(query: Query, handle: (query: Query) => void): void {
+    this.startsLeft -= 1;
+    this.retryPacer.countCompletion();
+    handle(query);
+  }
+
+  private queueOf({ replySubject }: Query, now: number): WaitingRequests {
+    const client = replySubject.slice(0, replySubject.lastIndexOf('.') + 1);
+    let queue = this.queues.get(client);
+    if (queue === undefined) {
+      if (this.queues.size === 0) this.clock.after(reviewMs, this.review);
+      this.queues.set(client, (queue = new WaitingRequests(now)));
+    }
+    return queue;
+  }
+
+  private scheduleTurn(): void {
+    if (this.isTurnScheduled) return;
+    this.isTurnScheduled = true;
+    this.afterTurn(this.startWaiting);
+  }
+
+  private readonly startWaiting = (): void => {
+    this.isTurnScheduled = false;
+    this.startsLeft = startsPerTurnMax;
+    for (const queue of this.startable) {
+      if (this.startsLeft === 0) return this.scheduleTurn();
+      this.startable.delete(queue);
+      queue.startNext();
+      if (queue.size > 0) this.startable.add(queue);
+    }
+  };
+
+  private readonly review = (): void => {
+    const now = this.clock.monotonic();
+    for (const [client, queue] of this.queues) {
+      queue.review(now, this.refuse);
+      if (queue.size === 0 && !queue.isOverloaded(now)) this.queues.delete(client);
+    }
+    if (this.queues.size > 0) this.clock.after(reviewMs, this.review);
+  };
+
+  private readonly refuse = (): MetadError => clientBacklogError(this.retryPacer.countRefusal());
+}
