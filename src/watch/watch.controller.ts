@@ -2,16 +2,22 @@ import { Controller } from '@nestjs/common';
 import { Ctx, MessagePattern } from '@nestjs/microservices';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { MESSAGE_PATTERNS } from '../transport/patterns.js';
+import { RefusalDelayer } from './refusal-delayer.js';
 import { WatchService } from './watch.service.js';
 
 /** Receives the requests that open and close watches over NATS. */
 @Controller()
 export class WatchController {
-  constructor(private readonly watches: WatchService) {}
+  constructor(
+    private readonly watches: WatchService,
+    private readonly refusals: RefusalDelayer,
+  ) {}
 
   /** Handles `watch.<namespace>` and `watch.<namespace>.<kind>`. */
   @MessagePattern(MESSAGE_PATTERNS.watch)
   openOrClose(@Ctx() request: IncomingRequest): Promise<object> {
-    return this.watches.openOrClose(request);
+    return this.watches
+      .openOrClose(request)
+      .catch((error: unknown) => this.refusals.rethrow(error, request));
   }
 }

@@ -11,6 +11,7 @@ import { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchMessageEncoder } from './watch-message-encoder.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
+import { RefusalDelayer } from './refusal-delayer.js';
 
 /**
  * Provides watches, the event feed and the `Catchup` query.
@@ -24,6 +25,7 @@ import { WatchService } from './watch.service.js';
 @Module({
   controllers: [WatchController],
   providers: [
+    RefusalDelayer,
     ReadEventsHandler,
     EventFeed,
     EventConsumersLifecycle,

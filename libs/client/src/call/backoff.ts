@@ -1,4 +1,5 @@
 import type { Random } from '@metad/foundation';
+import type { MetadError } from '@metad/contract';
 
 export interface BackoffOptions {
   readonly baseMs: number;
@@ -19,3 +20,7 @@ export function retryBackoffMs(
   const ceiling = Math.min(options.capMs, options.baseMs * 2 ** Math.min(attempt - 1, 16));
   return retryAfterMs + random.fraction() * ceiling;
 }
+
+/** Returns the delay that an error asks for, or zero. */
+export const retryAfterMsOf = ({ details: { retryAfterMs } }: MetadError): number =>
+  typeof retryAfterMs === 'number' && retryAfterMs > 0 ? retryAfterMs : 0;

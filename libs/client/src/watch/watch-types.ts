@@ -1,5 +1,6 @@
 import type { Clock, Random } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
+import type { MetadError } from '@metad/contract';
 import type { AnyRecord } from '../compat/record-types.js';
 
 /** The part of a generated declaration that says which fields the application's types require. */
@@ -167,8 +168,8 @@ export interface WatchTransport {
    */
   close(watchId: string): void;
   newId(): string;
-  /** Waits for the backoff delay before attempt number `attempt`. */
-  backoff(attempt: number): Promise<void>;
+  /** Waits for the backoff delay before attempt number `attempt`, and for as long as `refusal` asks. */
+  backoff(attempt: number, refusal?: MetadError): Promise<void>;
   onRestored(listener: () => void): () => void;
   onClose(listener: () => void): () => void;
 }

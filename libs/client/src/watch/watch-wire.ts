@@ -1,5 +1,5 @@
 import { MetadError } from '@metad/contract';
-import { retryBackoffMs } from '../call/backoff.js';
+import { retryBackoffMs, retryAfterMsOf } from '../call/backoff.js';
 import { noReplyError } from '../call/call.js';
 import { uuidV7 } from '../call/uuid-v7.js';
 import type { ClientCore } from '../client-core.js';
@@ -44,9 +44,10 @@ export function createWatchTransport(
         reply: core.newInbox(namespace),
       }),
     newId: () => uuidV7(core.clock.now()),
-    backoff: (attempt) =>
+    backoff: (attempt, refusal) =>
       new Promise((resolve) => {
-        core.clock.after(retryBackoffMs(backoff, attempt, core.random, 0), resolve);
+        const askedMs = refusal?.code === 'OVERLOADED' ? retryAfterMsOf(refusal) : 0;
+        core.clock.after(retryBackoffMs(backoff, attempt, core.random, askedMs), resolve);
       }),
     onRestored: (listener) => core.onRestored(listener),
     onClose: (listener) => core.onClose(listener),

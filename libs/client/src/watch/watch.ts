@@ -306,7 +306,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         }
         if (this.from !== 'snapshot' && this.isLost(error.code)) this.restart(error.code);
         else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) throw error;
-        await this.ports.backoff(attempt);
+        await this.ports.backoff(attempt, error);
         if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
         liveness = { heartbeat: true };
       }
