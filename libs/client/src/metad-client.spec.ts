@@ -505,6 +505,40 @@ describe('a client that is being refused', () => {
     expect(sent()).toBe(165);
   });
 
+  it('limits a large burst before any refusal', async () => {
+    const heard = scripted(null);
+    const client = await clientWith();
+    void Promise.allSettled(many(client, 5_000));
+    await clock.advance(0);
+    expect([heard.length, client.statistics().pending]).toEqual([1_536, 5_000]);
+  });
+
+  it('does not send its waiting calls as fast as they are refused', async () => {
+    const heard = scripted(refusal('OVERLOADED', { limit: 'backlog', retryAfterMs: 5_000 }));
+    const client = await clientWith();
+    void Promise.allSettled(many(client, 1));
+    await clock.advance(0);
+    void Promise.allSettled(many(client, 1_000));
+    await clock.advance(600);
+    expect(heard).toHaveLength(1 + 3 * 64);
+  });
+
+  it('opens a watch again only after the delay that the refusal asks for', async () => {
+    let requests = 0;
+    broker.answer('metad.v1.watch.*', (body) => {
+      if ('watchId' in body) requests += 1;
+      return refusal('OVERLOADED', { limit: 'watches', retryAfterMs: 9_000 });
+    });
+    const client = await clientWith();
+    const watch = client.watch({ kind: 'tenant' }, { from: 'snapshot' });
+    void watch[Symbol.asyncIterator]().next();
+    await clock.advance(8_900);
+    expect(requests).toBe(1);
+    await clock.advance(200);
+    expect(requests).toBe(2);
+    await client.close();
+  });
+
   it('completes every call in order', async () => {
     const heard = scripted(backlog, applied());
     const client = await clientWith();

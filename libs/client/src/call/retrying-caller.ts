@@ -6,7 +6,7 @@ import type { ConnectionStatusTracker } from '../wire/connection-status-tracker.
 import { readReply, type ParsedReplyBody } from '../wire/reply.js';
 import type { NatsRequester, RequestOutcome } from '../wire/nats-requester.js';
 import { abortReason, rejectOnAbort, waitOrAbort } from './abort.js';
-import { retryBackoffMs, type BackoffOptions } from './backoff.js';
+import { retryBackoffMs, type BackoffOptions, retryAfterMsOf } from './backoff.js';
 import { errorAfterLastAttempt, noReplyError, type SerializedRequest } from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
 import { isRefusalOfExcess, SendWindows, type SendWindow } from './send-windows.js';
@@ -111,7 +111,9 @@ export class RetryingCaller {
   private async attemptAll(call: SerializedRequest, progress: Progress): Promise<ParsedReplyBody> {
     for (;;) {
       if (call.signal?.aborted) throw abortReason(call.signal);
-      const window = mayWait(call) ? this.windows.find(call.subject) : undefined;
+      const window = mayWait(call)
+        ? this.windows.find(call.subject, this.parts.requester.size)
+        : undefined;
       const hasEntered = window !== undefined && (await this.enter(window, call, progress));
       let outcome = FULL;
       let reply: ParsedReplyBody | MetadError | undefined;
@@ -272,8 +274,7 @@ export class RetryingCaller {
     if (outcome.kind === 'noResponders' && isFinal(outcome)) return null;
     const retryable = outcome.kind === 'timeout' || ERROR_CODES[error.code].retryable;
     if (!retryable && call.isOfLaggard?.(error) !== true) return null;
-    const { retryAfterMs } = error.details;
-    const askedMs = typeof retryAfterMs === 'number' && retryAfterMs > 0 ? retryAfterMs : 0;
+    const askedMs = retryAfterMsOf(error);
     return retryBackoffMs(this.options.backoff, progress.attempts, this.parts.random, askedMs);
   }
 

@@ -1,8 +1,12 @@
 import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 
-/** A window opens with this many attempts in flight, and never allows fewer. */
+/** After a refusal, a window opens with this many attempts in flight. It never allows fewer. */
 const sizeMin = 64;
+/** A client with this many requests in flight opens a window of `size` without waiting for a refusal. */
+const BURST = { inFlightMin: 1_024, size: 512 };
+/** A refused attempt keeps its room for this long, or fast refusals would let every waiting call be refused. */
+const refusedPauseMs = 250;
 /** A window grows by one for this many attempts that were not refused, and shrinks by one for each that was. */
 const attemptsPerStep = 8;
 /** A window is removed once no call waits for it and none has been refused for this long. */
@@ -19,14 +23,16 @@ export const isRefusalOfExcess = ({ code, details }: MetadError): boolean =>
 
 /** Limits the attempts in flight. Further attempts wait in order. */
 export class SendWindow {
-  private size = sizeMin;
   private inFlight = 0;
+  private refusedAt: number;
   private readonly waiting = new Set<() => void>();
 
   constructor(
     private readonly clock: Clock,
-    private refusedAt: number,
-  ) {}
+    private size: number,
+  ) {
+    this.refusedAt = clock.monotonic();
+  }
 
   get waitingCount(): number {
     return this.waiting.size;
@@ -61,13 +67,18 @@ export class SendWindow {
   }
 
   leave(wasRefused: boolean): void {
-    this.inFlight -= 1;
     if (wasRefused) {
       this.size = Math.max(sizeMin, this.size - 1);
       this.refusedAt = this.clock.monotonic();
-    } else if (this.waiting.size > 0) {
-      this.size += 1 / attemptsPerStep;
+      this.clock.after(refusedPauseMs, () => this.freeRoom());
+    } else {
+      if (this.waiting.size > 0) this.size += 1 / attemptsPerStep;
+      this.freeRoom();
     }
+  }
+
+  private freeRoom(): void {
+    this.inFlight -= 1;
     for (const start of this.waiting) {
       if (this.inFlight >= this.size) return;
       this.inFlight += 1;
@@ -77,9 +88,9 @@ export class SendWindow {
 }
 
 /**
- * Lets a client send less while it is being refused. After a refusal, the calls of the same command
- * or query in the same namespace share a window, and wait in the client instead of costing a node
- * time. Other calls are not affected.
+ * Lets a client send less while it is being refused. After a refusal, or in a large burst, the
+ * calls of the same command or query in the same namespace share a window, and wait in the client instead of
+ * costing a node time. Other calls are not affected.
  */
 export class SendWindows {
   private readonly bySubject = new Map<string, SendWindow>();
@@ -92,16 +103,18 @@ export class SendWindows {
     return count;
   }
 
-  find(subject: string): SendWindow | undefined {
+  /** `inFlight` is the number of all the client's requests that wait for a reply. */
+  find(subject: string, inFlight: number): SendWindow | undefined {
+    if (inFlight >= BURST.inFlightMin) this.open(subject, BURST.size);
     if (this.bySubject.size === 0) return undefined;
     if (this.bySubject.get(subject)?.isExpired === true) this.bySubject.delete(subject);
     return this.bySubject.get(subject);
   }
 
-  open(subject: string): void {
+  open(subject: string, size = sizeMin): void {
     if (this.bySubject.has(subject)) return;
     for (const [other, window] of this.bySubject)
       if (window.isExpired) this.bySubject.delete(other);
-    this.bySubject.set(subject, new SendWindow(this.clock, this.clock.monotonic()));
+    this.bySubject.set(subject, new SendWindow(this.clock, size));
   }
 }
