@@ -1,6 +1,6 @@
 /**
  * Runs callers that each wait for one call at a time. The arguments are the broker's URL, the path of
- * the client library, the operation and a name for this process.
+ * the client library, the operation, a name for this process and the number of tenants.
  */
 import { pathToFileURL } from 'node:url';
 import type * as ClientModule from '@metad/client';
@@ -9,7 +9,7 @@ import { namespace } from '../peers/metad/records.js';
 export type CallerOperation = keyof typeof OPERATIONS;
 
 export type CallerRequest =
-  /** Ends the current callers without waiting for their calls, and starts this many others. */
+  /** Adds callers. A lower number ends all callers and the lock, and starts others on a new client. */
   | { readonly callers: number }
   /** Returns what has happened since the previous count. */
   | 'count';
@@ -21,8 +21,8 @@ export interface CallerCounts {
   readonly lostLocks: number;
 }
 
-const lockTtlMs = 5_000;
-const [servers = '', library = '', operation, name = ''] = process.argv.slice(2);
+const [servers = '', library = '', operation, name = '', tenants] = process.argv.slice(2);
+const tenantCount = Number(tenants);
 const { MetadClient } = (await import(pathToFileURL(library).href)) as typeof ClientModule;
 
 let serial = 0;
@@ -32,12 +32,12 @@ const put = (tenantId: string) => {
   return { command: 'PutItem', data };
 };
 
-type Operation = (client: ClientModule.MetadClient, caller: string) => Promise<unknown>;
+type Operation = (client: ClientModule.MetadClient, caller: string, at: number) => Promise<unknown>;
 const OPERATIONS = {
   writes: (client, caller) => client.command('PutItem', put(caller).data),
   transactions: (client, caller) =>
     client.command('Transaction', { commands: [put(caller), put(`${caller}-other`)] }),
-  lookups: (client, caller) => client.find('GetItem', { tenantId: caller, resourceId: 'r' }),
+  lookups: (client, _, at) => client.query('GetTenant', { tenantId: `tenant-${at % tenantCount}` }),
   lists: (client) => client.query('ListTenants', { cell: 'listed' }, { limit: 10 }),
   snapshots: async (client) => {
     for await (const { event } of client.watch({ kind: 'tenant' }, { from: 'snapshot' })) {
@@ -48,38 +48,47 @@ const OPERATIONS = {
 } satisfies Record<string, Operation>;
 
 let counts = { completed: 0, failed: 0, retries: 0, lostLocks: 0 };
-let stopCallers = (): Promise<void> => Promise.resolve();
 
 /** The callers share their client with the holder of a lock, as a fleet of reconcilers does. */
-async function startCallers(callers: number): Promise<void> {
+interface Fleet {
+  readonly client: ClientModule.MetadClient;
+  callers: number;
+  isStopped: boolean;
+}
+
+async function connectFleet(): Promise<Fleet> {
   const onRetry = (): void => void (counts.retries += 1);
   const client = await MetadClient.connect({ servers, namespace, timeoutMs: 60_000, onRetry });
-  let isStopped = false;
-  serial += 1;
-  const lock = await client.lock(`${name}-${serial}`, { ttlMs: lockTtlMs });
-  lock.signal.addEventListener('abort', () => void (isStopped || (counts.lostLocks += 1)));
-  stopCallers = () => {
-    isStopped = true;
-    return client.close();
-  };
+  return { client, callers: 0, isStopped: false };
+}
+
+async function callRepeatedly(own: Fleet, caller: number): Promise<void> {
   const run: Operation = OPERATIONS[operation as CallerOperation];
-  const loop = async (caller: string): Promise<void> => {
-    while (!isStopped) {
-      const result = await run(client, caller).then(
-        () => 'completed' as const,
-        () => 'failed' as const,
-      );
-      if (!isStopped) counts[result] += 1;
-    }
-  };
-  for (let at = 0; at < callers; at += 1) void loop(`${name}-${at}`);
+  while (!own.isStopped) {
+    const result = await run(own.client, `${name}-${caller}`, caller).then(
+      () => 'completed' as const,
+      () => 'failed' as const,
+    );
+    if (!own.isStopped) counts[result] += 1;
+  }
+}
+
+let fleet = await connectFleet();
+const holder = fleet;
+const lock = await holder.client.lock(name);
+lock.signal.addEventListener('abort', () => void (holder.isStopped || (counts.lostLocks += 1)));
+
+async function setCallers(callers: number): Promise<void> {
+  if (callers < fleet.callers) {
+    fleet.isStopped = true;
+    await fleet.client.close();
+    fleet = await connectFleet();
+  }
+  for (; fleet.callers < callers; fleet.callers += 1) void callRepeatedly(fleet, fleet.callers);
 }
 
 async function answer(request: CallerRequest): Promise<void> {
-  if (request !== 'count') {
-    await stopCallers();
-    await startCallers(request.callers);
-  }
+  if (request !== 'count') await setCallers(request.callers);
   process.send?.(counts satisfies CallerCounts);
   counts = { completed: 0, failed: 0, retries: 0, lostLocks: 0 };
 }

@@ -1,5 +1,4 @@
 import { fork, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadClient } from '@metad/client';
 import type { Build } from '../../test/cluster/process/release-builds.js';
@@ -26,7 +25,7 @@ const normalCallers = 200;
 const excessCallers = [2_000, 20_000];
 /** The number of records that a snapshot contains. */
 const tenantCount = 200;
-const SECONDS = { warmUp: 5, normal: 5, excess: 20, recovery: 5 };
+const SECONDS = { warmUp: 12, normal: 5, excess: 20, recovery: 5 };
 
 interface Phase extends CallerCounts {
   readonly perSecond: number;
@@ -69,10 +68,10 @@ export async function measureOverload(
   await placeTenants(servers);
   const program = new URL('../client/caller-process.js', import.meta.url);
   const children = Array.from({ length: clientCount }, (_, at) =>
-    fork(program, [servers.natsUrl, client, operation, `c${at}`]),
+    fork(program, [servers.natsUrl, client, operation, `c${at}`, `${tenantCount}`]),
   );
   try {
-    await Promise.all(children.map((child) => once(child, 'message')));
+    await Promise.all(children.map(nextMessage));
     const run = (callers: number, seconds: number, skipped = 0): Promise<Phase> =>
       runPhase(children, callers, seconds, skipped);
     const before = await run(normalCallers, SECONDS.normal, SECONDS.warmUp);
@@ -94,7 +93,7 @@ export async function measureOverload(
       { name: 'elections', unit: 'terms', value: (await sumOfTerms(servers)) - termsBefore },
     ];
   } finally {
-    for (const child of children) child.disconnect();
+    for (const child of children) child.kill();
   }
 }
 
@@ -127,7 +126,7 @@ async function askAll(
   const replies = await Promise.all(
     children.map(async (child) => {
       child.send(request);
-      return (await once(child, 'message'))[0] as CallerCounts;
+      return (await nextMessage(child)) as CallerCounts;
     }),
   );
   const sum = (name: keyof CallerCounts): number =>
@@ -138,6 +137,17 @@ async function askAll(
     retries: sum('retries'),
     lostLocks: sum('lostLocks'),
   };
+}
+
+function nextMessage(child: ChildProcess): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const fail = (): void => reject(new Error('a process of callers has ended'));
+    if (!child.connected) return fail();
+    child.once('exit', fail).once('message', (message) => {
+      child.off('exit', fail);
+      resolve(message);
+    });
+  });
 }
 
 async function placeTenants({ natsUrl }: MetadServers): Promise<void> {
