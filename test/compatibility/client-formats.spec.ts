@@ -42,7 +42,10 @@ it('reads the replay end in a loading marker of release 0.5', async () => {
   expect(parseCheckpoint(text)).toEqual({ state: 'loading', position: null, replayEnd });
 });
 
-it('reads the file of a cache of release 0.6', async () => {
+it.each([
+  [6, {}],
+  [7, { defaultsHash: '44136fa355b3678a' }],
+])('reads the file of a cache of level %i', async (level, added) => {
   const folder = mkdtempSync(join(tmpdir(), 'metad-cache-file-'));
   const identity = {
     subjectPrefix: 'metad.v1',
@@ -51,10 +54,10 @@ it('reads the file of a cache of release 0.6', async () => {
     declaration: { kind: 'disk', key: ['name'] },
   };
   const records = ['a', 'ü'].map((id) => ({ kind: 'disk', id, version: 7, data: { name: id } }));
-  const saved = { position: 'm1.aa.1.8,2.9', currentAt: 1_000_000, kindGeneration: 3, records };
+  const saved = { position: 'm1.aa.1.8,2.9', currentAt: 1_000_000, kindGeneration: 3, ...added, records };
   const file = new CacheFile(join(folder, 'cache'), identity);
   try {
-    const text = await readGoldenJson('cache-file', 6, async () => {
+    const text = await readGoldenJson('cache-file', level, async () => {
       await file.write(saved);
       return readFileSync(file.path, 'utf8');
     });

@@ -8,7 +8,7 @@ import {
   type JobReply,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS, isLockKind, type AnyKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import {
   noReplyError,
   PART_OF_RENEWAL,
@@ -355,6 +355,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       from: from ?? 'snapshot',
       progress: true,
       snapshotBatches: true,
+      watchDefaults: !isBuiltIn(kind),
       consistency,
     });
     const position = (): string | undefined => this.session.position();
@@ -651,6 +652,10 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     return this.core.options.routing !== 'any' && this.namespace !== ALL_NAMESPACES;
   }
 }
+
+/** The fields of a built-in kind never change, so neither do their defaults. */
+const isBuiltIn = (name: string): boolean =>
+  isLockKind(name) || BUILT_IN_DECLARATIONS.some(({ kind }) => kind === name);
 
 const isIncarnationChanged = (error: unknown): error is MetadError =>
   error instanceof MetadError && error.code === 'INCARNATION_CHANGED';

@@ -5,6 +5,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { invalidFieldError, type RecordBody } from '@metad/contract';
 import { canonicalJson } from '@metad/foundation';
 import { addRecordGetters } from '../compat/record-getters.js';
+import type { DefaultsVersion } from './watch-types.js';
 
 const format = 1;
 /** A save yields to the event loop after this many records. */
@@ -21,12 +22,10 @@ export interface CacheIdentity {
   readonly declaration: object | undefined;
 }
 
-export interface SavedCache {
+export interface SavedCache extends DefaultsVersion {
   readonly position: string;
   /** The wall-clock time at which the records were last known to be current. */
   readonly currentAt: number;
-  /** The generation of the cluster's declaration when the records were loaded, if it has one. */
-  readonly kindGeneration: number | undefined;
   readonly records: readonly RecordBody[];
 }
 

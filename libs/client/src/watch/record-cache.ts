@@ -135,8 +135,6 @@ export class RecordCache<R extends RecordBody> {
    * and `foreign` while they come from a file of another cluster or incarnation. Otherwise null.
    */
   private fileStatus: 'unchecked' | 'foreign' | null = null;
-  /** The generation of the kind's declaration when the latest snapshot was requested. */
-  private kindGeneration: number | undefined;
   private readonly freezes: boolean;
   private failure: Error | null = null;
   private readonly waiting: { resolve: () => void; reject: (error: Error) => void }[] = [];
@@ -249,8 +247,10 @@ export class RecordCache<R extends RecordBody> {
     this.stalenessBound?.check();
   }
 
-  private load({ records, position, currentAt, kindGeneration }: SavedCache, clock: Clock): void {
-    this.watch.markResumed(position, Math.max(0, clock.now() - currentAt));
+  private load(saved: SavedCache, clock: Clock): void {
+    const { records, position, currentAt, defaultsHash, kindGeneration } = saved;
+    const ageMs = Math.max(0, clock.now() - currentAt);
+    this.watch.markResumed(position, ageMs, { defaultsHash, kindGeneration });
     for (const record of records) {
       if (this.freezes) deepFreeze(record);
       this.coming?.put(this.keyOf(record), record as R);
@@ -258,33 +258,21 @@ export class RecordCache<R extends RecordBody> {
     const end: WatchMessage = { event: 'snapshot-end', position };
     this.receive(end);
     this.cacheSaver?.recordApplied(end);
-    this.kindGeneration = kindGeneration;
     this.fileStatus = 'unchecked';
   }
 
   /** Compares the file with the cluster. Any message shows that a node has answered the watch. */
   private checkFile(message: WatchMessage): void {
-    if (message.event === 'restart') {
-      const isForeign = message.reason === 'INCARNATION_CHANGED';
-      this.fileStatus = isForeign ? 'foreign' : null;
-      if (isForeign) this.isReady = false;
-    } else if (this.watch.kindGeneration === this.kindGeneration) {
-      this.fileStatus = null;
-    } else {
-      // A change of the declaration can alter records without events, for example by a new default.
-      // The watch ignores a reload while it is opening, so the file stays unchecked until `restart`.
-      this.watch.reload('KIND_CHANGED');
-    }
+    const isForeign = message.event === 'restart' && message.reason === 'INCARNATION_CHANGED';
+    this.fileStatus = isForeign ? 'foreign' : null;
+    if (isForeign) this.isReady = false;
   }
 
   private capture(clock: Clock): Omit<SavedCache, 'position'> | null {
     if (this.coming !== null) return null;
     const currentAt = Math.floor(clock.now() - (this.watch.standing().staleMs ?? 0));
-    return {
-      currentAt,
-      kindGeneration: this.kindGeneration,
-      records: [...this.copy.byKey.values()],
-    };
+    const { defaultsHash, kindGeneration } = this.watch.defaultsVersion ?? {};
+    return { currentAt, kindGeneration, defaultsHash, records: [...this.copy.byKey.values()] };
   }
 
   private async run(): Promise<void> {
@@ -313,7 +301,6 @@ export class RecordCache<R extends RecordBody> {
       case 'snapshot':
         return void this.coming?.put(this.keyOf(message.record), message.record as R);
       case 'snapshot-end':
-        this.kindGeneration = this.watch.kindGeneration;
         this.required = new RequiredPosition(this.ownWrites, message.position);
         this.stalenessBound?.requestIfReopened();
         return this.required.isReached ? this.complete() : this.scheduleReload();

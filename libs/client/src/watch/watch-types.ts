@@ -125,7 +125,20 @@ export interface WatchOptions {
    * fields.
    */
   readonly declaration?: GeneratedDeclaration;
+  /**
+   * If true, the watch yields `restart` and a new snapshot when the defaults of its kind's fields
+   * change, because such a change alters records without events. Default false.
+   */
+  readonly watchDefaults?: boolean | undefined;
   readonly signal?: AbortSignal;
+}
+
+/** Identifies the defaults that a node has filled into the records of a kind. */
+export interface DefaultsVersion {
+  /** Undefined if the node is older than 0.7. */
+  readonly defaultsHash?: string | undefined;
+  /** Undefined if the kind is compiled into the node. */
+  readonly kindGeneration: number | undefined;
 }
 
 /** The connection state and position of a watch. */

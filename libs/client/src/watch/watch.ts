@@ -8,6 +8,7 @@ import { StalenessTracker } from './staleness-tracker.js';
 import { WatchCursor } from './watch-cursor.js';
 import type {
   ChangeMessage,
+  DefaultsVersion,
   RecordFilter,
   SnapshotMessage,
   WatchInbox,
@@ -128,6 +129,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   declaration?: KindDeclaration | undefined;
   /** The generation of the watched custom kind's declaration when the watch was last opened. */
   kindGeneration?: number | undefined;
+  /** With `watchDefaults`, the defaults of the records that were received since the last snapshot. */
+  defaultsVersion: DefaultsVersion | null = null;
 
   constructor(
     private readonly ports: WatchTransport,
@@ -184,7 +187,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   /** Makes a new watch report a saved position and its age, and not be live until it has caught up. */
-  markResumed(position: string, ageMs: number): void {
+  markResumed(position: string, ageMs: number, defaultsVersion?: DefaultsVersion): void {
+    this.defaultsVersion = defaultsVersion ?? null;
     this.cursor.reach(position);
     this.stalenessTracker.currentAt = this.ports.clock.monotonic() - ageMs;
   }
@@ -281,13 +285,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.losses > 1) await this.ports.backoff(this.losses - 1);
     let liveness: LivenessFields = { heartbeat: true, node };
     let snapshotBatches = this.options.snapshotBatches === true;
+    let watchDefaults = this.options.watchDefaults === true;
     for (let attempt = 1; !this.ended; attempt += 1) {
       if (this.choosesNode && liveness.heartbeat && liveness.node === undefined) {
         liveness = { heartbeat: true, node: (await this.ports.ping?.())?.node };
         if (this.ended) return;
       }
       try {
-        await this.openOnce(liveness, snapshotBatches);
+        await this.openOnce(liveness, snapshotBatches, watchDefaults);
         return;
       } catch (error) {
         if (!(error instanceof MetadError)) throw error;
@@ -300,6 +305,15 @@ export class Watch implements AsyncIterable<WatchMessage> {
           snapshotBatches = false;
           continue;
         }
+        if (watchDefaults && rejectsField(error, 'watchDefaults')) {
+          // Nodes before 0.7 reject the field. Omit it only for a named node that has rejected it,
+          // because a newer node would otherwise serve the watch without it for good.
+          const mayChoose = liveness.heartbeat && liveness.node === undefined;
+          const chosen = mayChoose ? (await this.ports.ping?.())?.node : undefined;
+          if (chosen === undefined) watchDefaults = false;
+          else liveness = { heartbeat: true, node: chosen };
+          continue;
+        }
         if (liveness.heartbeat && rejectsField(error, 'heartbeat')) {
           liveness = {};
           continue;
@@ -309,11 +323,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
         await this.ports.backoff(attempt);
         if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
         liveness = { heartbeat: true };
+        watchDefaults = this.options.watchDefaults === true;
       }
     }
   }
 
-  private async openOnce(liveness: LivenessFields, snapshotBatches: boolean): Promise<void> {
+  private async openOnce(liveness: LivenessFields, snapshotBatches: boolean, watchDefaults: boolean): Promise<void> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
     this.cursor.reopened();
@@ -332,11 +347,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
       inbox: inbox.subject,
       ...(from === 'snapshot' && consistency !== undefined && { consistency }),
       ...(from === 'snapshot' && snapshotBatches && { snapshotBatches }),
+      ...(watchDefaults && { watchDefaults }),
       ...liveness,
     });
     // Ignore the reply if the watch was closed while the open request was in flight.
     if (this.session?.id !== id) return;
     this.opening = false;
+    if (this.options.watchDefaults === true && !this.adoptDefaults(reply, from))
+      return this.reload('DEFAULTS_CHANGED');
     this.heardAt = this.ports.clock.monotonic();
     this.upgradeCheckedAt = this.heardAt;
     this.declaration = reply['declaration'] as KindDeclaration | undefined;
@@ -359,6 +377,19 @@ export class Watch implements AsyncIterable<WatchMessage> {
       this.push({ event: 'progress', position: this.cursor.position() }, '');
     }
     for (const [data, to] of early) onMessage(data, to);
+  }
+
+  /** Returns false if a watch would resume with other defaults than its earlier records have. */
+  private adoptDefaults(reply: Readonly<Record<string, unknown>>, from: string): boolean {
+    const { defaultsHash, kindGeneration } = reply as Partial<DefaultsVersion>;
+    const known = from === 'snapshot' ? null : this.defaultsVersion;
+    const isSame =
+      defaultsHash !== undefined && known?.defaultsHash !== undefined
+        ? defaultsHash === known.defaultsHash
+        : known === null || kindGeneration === known.kindGeneration;
+    if (isSame)
+      this.defaultsVersion = { defaultsHash: defaultsHash ?? known?.defaultsHash, kindGeneration };
+    return isSame;
   }
 
   /**
@@ -484,9 +515,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
     else this.opening = false;
   }
 
-  /** Returns true if no node can resume the watch from the last received position. */
+  /** Returns true if the watch needs a snapshot, and cannot resume from the last received position. */
   private isLost(reason: string): boolean {
-    if (reason !== 'POSITION_COMPACTED') return reason === 'INCARNATION_CHANGED';
+    if (reason !== 'POSITION_COMPACTED')
+      return reason === 'INCARNATION_CHANGED' || reason === 'DEFAULTS_CHANGED';
     this.compactedErrors += 1;
     return this.compactedErrors === compactedErrorsMax;
   }

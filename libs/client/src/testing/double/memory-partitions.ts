@@ -54,6 +54,7 @@ export class MemoryPartitions {
   private readonly machines = new Map<PartitionId, PartitionStateMachine>();
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
   private readonly listeners = new Set<(entry: AppliedEntry) => void>();
+  private readonly kindsListeners: (() => void)[] = [];
 
   /** `time` is the current time in milliseconds since 1970. Only `advance` changes it. */
   constructor(
@@ -74,6 +75,11 @@ export class MemoryPartitions {
       const entries = encodeKindsEntries(this.stamp(), diffDynamicKinds(kinds, this.now), null);
       for (const entry of entries) this.apply(partition, entry);
     }
+    for (const listener of this.kindsListeners) listener();
+  }
+
+  onKindsChanged(listener: () => void): void {
+    this.kindsListeners.push(listener);
   }
 
   partitions(): readonly PartitionId[] {

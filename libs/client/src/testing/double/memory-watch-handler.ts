@@ -13,12 +13,14 @@ import type { PartitionId } from '@metad/foundation';
 import {
   changeLeavesFilter,
   changeMatchesFilter,
+  defaultsHashOf,
   limitWatchRequestToKind,
   omitEmptyWatchFields,
   parseWatchConsistency,
   parseWatchFilter,
   partitionsForFilter,
   recordMatchesFilter,
+  requireKindForDefaults,
   type WatchFilter,
 } from '@metad/kinds/queries';
 import { presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
@@ -33,6 +35,8 @@ import type { MemoryPartitions } from './memory-partitions.js';
  */
 class MemoryWatch {
   readonly previous = new Map<PartitionId, number>();
+  /** The hash of the kind's defaults when the watch was opened. Null without `watchDefaults`. */
+  defaultsHash: string | null = null;
   private isProgressDue = false;
   /** The number of messages sent, by which the client detects a lost one. */
   private messages = 0;
@@ -139,6 +143,14 @@ class MemoryWatch {
     this.send({ event: 'progress', position: this.position(), messages: this.messages, confirmed });
   }
 
+  /** The consumer closes the watch when it receives the reset. */
+  resetIfDefaultsChanged(): void {
+    if (this.defaultsHash === null) return;
+    if (defaultsHashOf(this.filter.kind, this.partitions.now.registry) === this.defaultsHash) return;
+    this.defaultsHash = null;
+    this.send({ event: 'reset', reason: 'DEFAULTS_CHANGED', available: null });
+  }
+
   private send(message: object): void {
     this.messages += 1;
     this.deliver(message);
@@ -152,7 +164,11 @@ export class MemoryWatchHandler {
   constructor(
     private readonly partitions: MemoryPartitions,
     private readonly connection: WireConnection,
-  ) {}
+  ) {
+    partitions.onKindsChanged(() => {
+      for (const { watch } of this.open.values()) watch.resetIfDefaultsChanged();
+    });
+  }
 
   /**
    * Handles a request to open or close a watch. Throws the same MetadError as a real node would for
@@ -179,8 +195,11 @@ export class MemoryWatchHandler {
       ? null
       : validateLogPosition(history, parseLogPosition(from, 'from'), 'from');
     const parsed = parseWatchFilter(namespace, filter, state);
+    const watchDefaults = value['watchDefaults'] === true;
+    if (watchDefaults) requireKindForDefaults(parsed);
     const memoryInbox = new MemoryInbox(this.connection, inbox ?? '');
     const watch = new MemoryWatch(state, parsed, (message) => memoryInbox.send(message));
+    if (watchDefaults) watch.defaultsHash = defaultsHashOf(parsed.kind, state.now.registry);
     const position = watch.position();
     if (indexes !== null) watch.replay(indexes);
     // A consumer that resumes learns from `progress` that it has caught up.
@@ -199,6 +218,7 @@ export class MemoryWatchHandler {
       watchId,
       node: 'memory',
       ...(applied && { kindGeneration: applied.generation }),
+      ...(watch.defaultsHash !== null && { defaultsHash: watch.defaultsHash }),
       ...(indexes === null && from !== 'snapshot' && { position }),
     };
   }

@@ -1,0 +1,115 @@
+import { afterEach, expect, it } from '@jest/globals';
+import { invalidFieldError } from '@metad/contract';
+import { eventually } from '../../../../test/fixtures/eventually.js';
+import { MetadClient } from '../metad-client.js';
+import { ManualClock, MemoryBroker, MemoryMetad, type JsonMessageBody } from '../testing/index.js';
+
+const placement = {
+  kind: 'placement',
+  about: 'Cells of tenants',
+  key: ['name'],
+  fields: { cell: { type: 'text' } },
+};
+const withField = (field: object) => ({
+  ...placement,
+  fields: { ...placement.fields, tier: { type: 'text', ...field } },
+});
+
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0)) await cleanup();
+});
+
+async function startCache() {
+  const metad = new MemoryMetad({ kinds: [placement] });
+  const writer = await metad.client('prod');
+  const place = (name) => writer.command('PutPlacement', { name, cell: 'eu-1' });
+  await place('acme');
+  const { connection, ...wire } = metad.wire as any;
+  const client = await MetadClient.over(connection, { ...wire, namespace: 'prod' });
+  cleanups.push(
+    () => client.close(),
+    () => metad.close(),
+  );
+  const changes: unknown[] = [];
+  const onChange = (record, before) => changes.push([record.data, before?.data]);
+  const cache: any = client.cache('placement' as never, { onChange });
+  await cache.ready();
+  return { metad, connection, client, cache, changes, place };
+}
+
+it.each([false, true])('a cache shows a new default (disconnected meanwhile: %s)', async (isCut) => {
+  const { metad, connection, cache, changes } = await startCache();
+  if (isCut) connection.cut();
+  await metad.applyKind(withField({ default: 'basic' }));
+  if (isCut) connection.restore();
+  await eventually('the cache has the default', () => cache.get('acme').data.tier === 'basic');
+  const before = { name: 'acme', cell: 'eu-1' };
+  expect(changes).toEqual([[{ ...before, tier: 'basic' }, before]]);
+});
+
+it('a cache does not reload for a change that leaves the defaults alone', async () => {
+  const { metad, connection, cache, place } = await startCache();
+  const loaded = cache.get('acme');
+  await metad.applyKind(withField({ optional: true }));
+  connection.cut();
+  await place('zeta');
+  connection.restore();
+  await eventually('the cache has resumed', () => cache.size === 2);
+  expect(cache.get('acme')).toBe(loaded);
+});
+
+it('only a watch with watchDefaults restarts', async () => {
+  const { metad, client, place } = await startCache();
+  const [plain, asking] = [{}, { watchDefaults: true }].map((options) =>
+    client.watch({ kind: 'placement' }, options)[Symbol.asyncIterator](),
+  );
+  await place('first');
+  await Promise.all([plain.next(), asking.next()]);
+  await metad.applyKind(withField({ default: 'basic' }));
+  await place('second');
+  expect((await plain.next()).value).toMatchObject({ event: 'change', id: 'second' });
+  expect((await asking.next()).value).toEqual({ event: 'restart', reason: 'DEFAULTS_CHANGED' });
+});
+
+/** Requests without a name reach a node of 0.6 and `pinged` in turns. Only `new` runs 0.7. */
+async function startMixedCluster(pinged: 'old' | 'new') {
+  const [clock, broker] = [new ManualClock(), new MemoryBroker()];
+  const cluster = { kindGeneration: 1, opened: [] as JsonMessageBody[] };
+  let unnamed = 0;
+  const nodes = broker.answer('metad.v1.watch.*', (body) => {
+    if (body['close'] !== undefined) return null;
+    if (body['ping'] === true) return { node: pinged };
+    const node = body['node'] ?? ((unnamed += 1) % 2 === 1 ? 'old' : pinged);
+    if (node === 'old' && 'watchDefaults' in body)
+      return invalidFieldError('watchDefaults', 'is not a known field').toBody();
+    cluster.opened.push({ ...body, node });
+    const end = { event: 'snapshot-end', position: 'm1.aa.1.1' };
+    if (body['from'] === 'snapshot') nodes.publish(String(body['inbox']), JSON.stringify(end));
+    return { node, kindGeneration: cluster.kindGeneration };
+  });
+  const connection = broker.connect();
+  const client = await MetadClient.over(connection, { namespace: 'prod', clock });
+  cleanups.push(() => client.close());
+  await client.cache('placement' as never).ready();
+  async function reconnect() {
+    connection.cut();
+    connection.restore();
+    await clock.advance(0);
+  }
+  return { cluster, reconnect };
+}
+
+it('a cache on nodes of 0.6 loads, and reloads when it resumes in another generation', async () => {
+  const { cluster, reconnect } = await startMixedCluster('old');
+  await reconnect();
+  cluster.kindGeneration = 2;
+  await reconnect();
+  const starts = cluster.opened.map(({ from }) => from);
+  expect(starts).toEqual(['snapshot', 'm1.aa.1.1', 'm1.aa.1.1', 'snapshot']);
+});
+
+it('a cache that a node of 0.6 has rejected still asks a newer node for changes of defaults', async () => {
+  const { cluster } = await startMixedCluster('new');
+  expect(cluster.opened).toMatchObject([{ node: 'new', watchDefaults: true }]);
+});
