@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { ManualClock, MemoryBroker } from '@metad/client/testing';
+import { ManualClock, MemoryBroker, MemoryMetad } from '@metad/client/testing';
 import { createNatsSubjectBuilders, invalidFieldError, MetadError } from '@metad/contract';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
@@ -29,6 +29,9 @@ async function start() {
     isOld: false,
     lags: false,
     losesChanges: false,
+    /** How far the client's two clocks are behind the true time. */
+    monotonicLagMs: 0,
+    wallLagMs: 0,
   };
   const counts = { barriers: 0 };
   const acknowledgedAt: number[] = [];
@@ -100,8 +103,8 @@ async function start() {
   const client = await MetadClient.over(connection, {
     namespace: 'prod',
     clock: {
-      now: () => clock.now(),
-      monotonic: () => clock.monotonic(),
+      now: () => clock.now() - faults.wallLagMs,
+      monotonic: () => clock.monotonic() - faults.monotonicLagMs,
       after: (ms, callback) => clock.after(ms, () => run(callback)),
     },
   });
@@ -193,6 +196,31 @@ describe('a cache with maxStaleMs', () => {
       expect(read).toThrow(/last confirmed as current 1110 ms ago, and maxStaleMs is 900/);
     faults.isPaused = false;
     expect(await load(1_000, () => cache.get('acme'))).toEqual({ failed: 0, violations: 0 });
+  });
+
+  it.each([
+    ['its machine was suspended', 5_000, { monotonicLagMs: 5_000 }],
+    ['its wall clock was set back', 5_000, { wallLagMs: 60_000 }],
+    ['both of its clocks have run 5% slow', 900, { monotonicLagMs: 50, wallLagMs: 50 }],
+  ])('keeps the bound after %s, and recovers', async (_name, pauseMs, lags) => {
+    const { clock, faults, waiting, load, open } = await start();
+    const cache = await open();
+    faults.isPaused = true;
+    await clock.advance(pauseMs + 1 - cache.standing().confirmedMs!);
+    Object.assign(faults, lags, { isPaused: false });
+    expect(() => cache.get('acme')).toThrow('last confirmed as current');
+    for (const task of waiting.splice(0)) task();
+    await clock.advance(50);
+    expect(await load(1_000, () => cache.get('acme'))).toEqual({ failed: 0, violations: 0 });
+  });
+
+  it('stays readable when a test advances the time of MemoryMetad', async () => {
+    const metad = new MemoryMetad();
+    cleanups.push(() => metad.close());
+    const cache = (await metad.client('prod')).cache('tenant', { maxStaleMs: 600_000 });
+    await cache.ready();
+    await metad.advance(3_600_000);
+    expect(cache.get('acme')).toBeNull();
   });
 
   it('does not replace its confirmed records with the snapshot of a lagging node', async () => {

@@ -4,7 +4,10 @@ import { abortError } from './errors.js';
 
 /** The longest delay that `setTimeout` accepts. A time to live can be longer. */
 export const timerMsMax = 2 ** 31 - 1;
-/** The fraction of the time to live for which a client relies on an acknowledged claim. */
+/**
+ * The fraction of a time to live, or of a bound on staleness, on which a client relies. The rest is a
+ * margin for a clock that runs slow.
+ */
 const usableFraction = 0.9;
 
 /** The key of a record of the kind `_lock`. */
@@ -22,14 +25,15 @@ export const instantOf = (clock: Clock): Instant => ({
 });
 
 /**
- * Returns the time for which a claim that was first sent at `sentAt` can still be relied on. The
- * clock that has advanced more counts: the monotonic clock stops while a machine is suspended, and
- * the wall clock can be set back.
+ * Returns the time since `instant`. The clock that has advanced more counts: the monotonic clock
+ * stops while a machine is suspended, and the wall clock can be set back.
  */
-export function usableMs(clock: Clock, sentAt: Instant, ttlMs: number): number {
-  const elapsedMs = Math.max(clock.monotonic() - sentAt.monotonic, clock.now() - sentAt.wall);
-  return ttlMs * usableFraction - elapsedMs;
-}
+export const elapsedMs = (clock: Clock, instant: Instant): number =>
+  Math.max(clock.monotonic() - instant.monotonic, clock.now() - instant.wall);
+
+/** Returns the time for which the answer to a request that was first sent at `sentAt` still holds. */
+export const usableMs = (clock: Clock, sentAt: Instant, ttlMs: number): number =>
+  ttlMs * usableFraction - elapsedMs(clock, sentAt);
 
 /** An acknowledged claim of a lock record. */
 export interface Claim {

@@ -4,7 +4,7 @@ import { deepFreeze, type Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { fullIdOf } from '../compat/record-identity.js';
 import type { Cached } from '../compat/record-types.js';
-import { systemClock } from '../wire/system-clock.js';
+import { systemClock, type ClientClock } from '../wire/system-clock.js';
 import type { Watch } from './watch.js';
 import type { CacheFile, SavedCache } from './cache-file.js';
 import { CacheSaver } from './cache-saver.js';
@@ -33,7 +33,7 @@ export const CACHED_DECLARATION = Symbol('declaration');
 
 /** What a cache needs from the client that created it. */
 interface CacheContext {
-  readonly clock: Clock;
+  readonly clock: ClientClock;
   /** The declaration of the cached kind, if the client has one. */
   readonly declaration: KindDeclaration | undefined;
   /** Returns the log position of the client's acknowledged writes, if there are any. */
@@ -156,7 +156,7 @@ export class RecordCache<R extends RecordBody> {
     this.stalenessBound =
       maxStaleMs === undefined
         ? null
-        : new StalenessBound(maxStaleMs, watch, context?.clock ?? systemClock, (error) =>
+        : new StalenessBound(maxStaleMs, watch, context?.clock.forCacheAge ?? context?.clock ?? systemClock, (error) =>
             this.reportUnsupported(error),
           );
     if (context?.file !== undefined) {

@@ -1,5 +1,6 @@
 import { invalidFieldError, MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
+import { elapsedMs, instantOf, usableMs, type Instant } from '../coordination/lease.js';
 import type { Watch } from './watch.js';
 import { rejectsField } from './watch-wire.js';
 
@@ -20,10 +21,11 @@ export function checkMaxStaleMs(maxStaleMs: number | undefined): void {
  * The age of a cache counts from the moment at which it sent its latest confirmed request, and
  * never from the arrival of a message. A message can wait in the network, or in the socket of a
  * paused process, for any length of time. The request's token is the time of sending.
+ * A confirmation expires like a lease: by either of two clocks, and with a margin for drift.
  */
 export class StalenessBound {
-  /** The cache contains every write that was acknowledged before this monotonic time. */
-  private confirmedAt: number | null = null;
+  /** The cache contains every write that was acknowledged before this instant. */
+  private confirmedAt: Instant | null = null;
   /** The error of the latest failed request, unless a confirmation has followed it. */
   private failure: MetadError | null = null;
   /** The value of `watch.reopened` at the latest request that was sent. */
@@ -41,11 +43,11 @@ export class StalenessBound {
 
   /** Milliseconds since the latest confirmed request was sent, or null before the first. */
   get ageMs(): number | null {
-    return this.confirmedAt === null ? null : this.clock.monotonic() - this.confirmedAt;
+    return this.confirmedAt === null ? null : elapsedMs(this.clock, this.confirmedAt);
   }
 
   get isMet(): boolean {
-    return (this.ageMs ?? Infinity) <= this.maxStaleMs;
+    return this.confirmedAt !== null && usableMs(this.clock, this.confirmedAt, this.maxStaleMs) > 0;
   }
 
   /** Throws POSITION_NOT_REACHED unless the cache may be read now. */
@@ -60,9 +62,10 @@ export class StalenessBound {
 
   /** Call this method only after the readable copy has applied every message before the token. */
   recordConfirmation(token: string): void {
-    const sentAt = Number(token);
-    if (!(sentAt <= this.clock.monotonic())) return;
-    this.confirmedAt = Math.max(this.confirmedAt ?? sentAt, sentAt);
+    const [monotonic = NaN, wall = NaN] = token.split(' ').map(Number);
+    if (!(monotonic <= this.clock.monotonic()) || Number.isNaN(wall)) return;
+    if (monotonic >= (this.confirmedAt?.monotonic ?? -Infinity))
+      this.confirmedAt = { monotonic, wall };
     this.failure = null;
   }
 
@@ -76,7 +79,8 @@ export class StalenessBound {
     this.cancelRequest?.();
     const intervalMs = Math.min(Math.floor(this.maxStaleMs / requestsPerBound), intervalMsMax);
     this.cancelRequest = clock.after(intervalMs, () => this.request());
-    const reply = watch.requestConfirmation(String(clock.monotonic()));
+    const { monotonic, wall } = instantOf(clock);
+    const reply = watch.requestConfirmation(`${monotonic} ${wall}`);
     if (reply === null) return;
     this.requestedOpening = watch.reopened;
     reply.catch((error: unknown) => this.recordFailure(error));
@@ -95,7 +99,7 @@ export class StalenessBound {
     const status =
       ageMs === null
         ? 'the cache has not been confirmed as current yet'
-        : `the cache was last confirmed as current ${Math.ceil(ageMs)} ms ago, and maxStaleMs is ${maxStaleMs}`;
+        : `the cache was last confirmed as current ${Math.ceil(ageMs)} ms ago, and maxStaleMs is ${maxStaleMs} including a margin for clock drift`;
     const cause = this.isStopped ? 'the cache is closed' : failure?.message;
     return new MetadError('POSITION_NOT_REACHED', cause ? `${status}: ${cause}` : status, {
       limit: 'maxStaleMs',

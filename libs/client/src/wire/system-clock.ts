@@ -3,6 +3,11 @@ import type { Clock } from '@metad/foundation';
 export interface ClientClock extends Clock {
   /** Called when the client starts work that renews leases. Only `MemoryMetad` implements it. */
   onLeaseUse?(): void;
+  /**
+   * The clock for the age of a cache, if it is not this one. Only `MemoryMetad` has it, because its
+   * `advance` moves the wall clock, which a cache would take for a suspension of the machine.
+   */
+  readonly forCacheAge?: Clock;
 }
 
 /** The real clock, based on `Date.now`, `performance.now` and `setTimeout`. */

@@ -1,3 +1,4 @@
+import type { Clock } from '@metad/foundation';
 import { systemClock, type ClientClock } from '../../wire/system-clock.js';
 
 interface Timer {
@@ -39,6 +40,8 @@ export class MemoryClientClock implements ClientClock {
     this.timers.add(timer);
     return cancel;
   };
+
+  readonly forCacheAge: Clock = { now: this.monotonic, monotonic: this.monotonic, after: this.after };
 
   /** Returns the whole milliseconds until the next timer is due, or Infinity if there is none. */
   msUntilNextTimer(): number {
