@@ -19,6 +19,7 @@ import { copyData, copyOptions } from './copy.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
+import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
 import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
@@ -51,9 +52,11 @@ export class ClientCore {
   readonly caller: RetryingCaller;
   readonly requestSerializer: RequestSerializer;
   readonly handles: OpenHandles;
+  readonly denialWarnings = new DenialWarnings((warning, key) => this.warnOnce(warning, key));
   /** For each cache with `persist`, a promise that resolves after the cache's last save. */
   readonly savingCaches = new Set<Promise<void>>();
   private readonly restoredListeners = new Set<() => void>();
+  private readonly denialListeners = new Set<(subject: string) => void>();
   private readonly closers = new Set<() => void>();
   private readonly reportedWarnings = new Set<string>();
   private disconnects = 0;
@@ -66,13 +69,8 @@ export class ClientCore {
     this.random = options.random ?? systemRandom;
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
-    this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
-    this.renewalRequester = new NatsRequester(
-      connection,
-      this.clock,
-      this.newInboxToken(),
-      options,
-    );
+    this.requester = this.newRequester();
+    this.renewalRequester = this.newRequester();
     this.backoff = copyOptions(options.backoff ?? backoffDefault);
     this.kinds = copyData([
       ...BUILT_IN_DECLARATIONS,
@@ -94,6 +92,7 @@ export class ClientCore {
       refused: (subject) => {
         this.requester.refuse(subject);
         this.renewalRequester.refuse(subject);
+        for (const listener of this.denialListeners) listener(subject);
       },
     });
     this.requestSerializer = new RequestSerializer(
@@ -144,6 +143,12 @@ export class ClientCore {
     return () => void this.restoredListeners.delete(listener);
   }
 
+  /** Calls `listener` for every publish that the broker denies. Returns a function that removes it. */
+  onPublishDenied(listener: (subject: string) => void): () => void {
+    this.denialListeners.add(listener);
+    return () => void this.denialListeners.delete(listener);
+  }
+
   /** Reports a warning, unless a warning with the same key was reported before. */
   warnOnce(warning: CommandWarning, key: string = warning.code): void {
     const { code, message } = warning;
@@ -167,6 +172,13 @@ export class ClientCore {
     const counted = { calls, failed, retries, timeouts, noResponders, disconnects };
     const pending = this.caller.pending + this.renewalRequester.size;
     return { ...counted, mapRefreshes: this.routes.refreshes, pending };
+  }
+
+  private newRequester(): NatsRequester {
+    const { connection, clock, options, denialWarnings } = this;
+    return new NatsRequester(connection, clock, this.newInboxToken(), options, (subject, namespace) =>
+      denialWarnings.subscriptionDenied(subject, namespace),
+    );
   }
 
   private newCaller(options: ClientOptions): RetryingCaller {

@@ -77,9 +77,9 @@ export interface ClientOptions<
   /** Called before every retry with the error and the delay. Must not throw. */
   readonly onRetry?: (report: RetryReport) => void;
   /**
-   * Called for the first warning with each code in the replies to commands, and once for each
-   * field that `strict` would reject. By default, the client passes the warning to
-   * `process.emitWarning`. Must not throw.
+   * Called once for each problem that fails no call, such as a warning in a reply, a denial by the
+   * broker, an unknown option or a field that `strict` would reject. By default, the client passes
+   * the warning to `process.emitWarning`. Must not throw.
    */
   readonly onWarning?: (warning: CommandWarning) => void;
   /** Replaces the system clock in tests. */

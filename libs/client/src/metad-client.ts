@@ -357,6 +357,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       snapshotBatches: true,
       watchDefaults: !isBuiltIn(kind),
       consistency,
+      retryDenied: options.retryDenied,
     });
     const position = (): string | undefined => this.session.position();
     const context = { clock: core.clock, declaration, position, file, saved };

@@ -40,6 +40,8 @@ export const integer =
       ? null
       : `must be an integer from ${min} to ${max}`;
 
+export const boolean: Check = (value) => (typeof value === 'boolean' ? null : 'must be a boolean');
+
 const isFunction: Check = (value) => (typeof value === 'function' ? null : 'must be a function');
 
 /** Checks of the arguments and options that several coordination methods share. */
@@ -48,7 +50,7 @@ export const checks = {
   handler: isFunction,
   ttlMs: optional(integer(MIN_TTL_MS, MAX_TTL_MS)),
   owner: optional(text(ownerLabelBytesMax)),
-  waitOnClose: optional((value) => (typeof value === 'boolean' ? null : 'must be a boolean')),
+  waitOnClose: optional(boolean),
   signal: optional((value) => (value instanceof AbortSignal ? null : 'must be an AbortSignal')),
   onError: optional(isFunction),
 };

@@ -10,7 +10,7 @@ import {
 import { copyData, copyRecord, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheStatus, RecordCache } from '../watch/record-cache.js';
-import { checkArgument, checkOptions, checks, id, optional, type Check } from './check-options.js';
+import { boolean, checkArgument, checkOptions, checks, id, optional, type Check } from './check-options.js';
 
 export interface RouterOptions {
   /** Called after a ready router's shard map or routing table was created, changed or removed. */
@@ -20,6 +20,8 @@ export interface RouterOptions {
    * `process.emitWarning`.
    */
   readonly onError?: (error: Error) => void;
+  /** If true, the router warns and keeps trying while the broker denies its watch. Default false. */
+  readonly retryDenied?: boolean | undefined;
 }
 
 /**
@@ -87,7 +89,7 @@ function cacheOptionsFor(
   options: RouterOptions,
 ): RouterOptions & { readonly filter: { readonly id: string } } {
   checkArgument(method, 'namespace', namespace, isOneNamespace);
-  checkOptions(method, options, { onChange: optional(checks.handler), onError: checks.onError });
+  checkOptions(method, options, { onChange: optional(checks.handler), onError: checks.onError, retryDenied: optional(boolean) });
   // `extendOptions` binds an inherited method to its object.
   const onChange: ((...records: unknown[]) => void) | undefined = extendOptions(
     options,

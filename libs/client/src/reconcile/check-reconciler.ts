@@ -1,6 +1,7 @@
 import { ALL_NAMESPACES } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import {
+  boolean,
   checkArgument,
   checkOptions,
   checks,
@@ -31,7 +32,7 @@ const indexesCheck = optional((value) =>
     : 'must be an object of functions',
 );
 
-const booleanCheck = optional((value) => (typeof value === 'boolean' ? null : 'must be a boolean'));
+const booleanCheck = optional(boolean);
 
 const optionChecks: Record<keyof ReconcilerOptions, Check> = {
   name: checks.lockName,

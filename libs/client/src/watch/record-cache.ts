@@ -43,7 +43,7 @@ interface CacheContext {
   readonly saved?: SavedCache | Error | null | undefined;
 }
 
-export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency'> {
+export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency' | 'retryDenied'> {
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
   /**
@@ -81,8 +81,8 @@ export interface CacheStatus {
   /** True once the cache holds a complete snapshot and the client's own earlier writes. */
   readonly ready: boolean;
   /**
-   * True while the cache is receiving changes from a current node whose heartbeats arrive on time.
-   * While false, the cache keeps its records, but may miss changes.
+   * True while the cache is receiving changes from a current node whose heartbeats arrive on time,
+   * and can acknowledge them. While false, the cache keeps its records, but may miss changes.
    */
   readonly live: boolean;
   /**

@@ -130,6 +130,11 @@ export interface WatchOptions {
    * change, because such a change alters records without events. Default false.
    */
   readonly watchDefaults?: boolean | undefined;
+  /**
+   * If true, the watch warns and keeps trying while the broker denies its subject. By default, it
+   * fails with FORBIDDEN.
+   */
+  readonly retryDenied?: boolean | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -146,6 +151,7 @@ export interface WatchStatus {
   /**
    * True while the watch is open on a node whose heartbeats arrive on time. False from the moment
    * at which that node reports that it is stale, until the watch has caught up on a current node.
+   * Also false while the broker denies the watch's acknowledgements.
    */
   readonly live: boolean;
   /** Milliseconds since the last message other than a heartbeat. Null before the first. */
@@ -163,11 +169,16 @@ export interface WatchStatus {
 export interface WatchTransport {
   readonly clock: Clock;
   readonly random: Random;
-  /** Subscribes to a new NATS inbox. */
-  subscribe(onMessage: (data: Uint8Array, reply: string) => void): WatchInbox;
+  /**
+   * Subscribes to a new NATS inbox. `onAnswerDenied` is called when the broker denies the
+   * acknowledgement of one of this inbox's messages.
+   */
+  subscribe(onMessage: (data: Uint8Array, reply: string) => void, onAnswerDenied?: () => void): WatchInbox;
   answer(reply: string): void;
   /** Sends the request that opens a watch. Resolves with the reply or throws a MetadError. */
   open(request: object): Promise<Plain>;
+  /** Warns that the broker has denied a request whose error the consumer does not receive. */
+  warnOfDenial?(): void;
   /**
    * Asks all nodes which of them are running. Resolves with the first reply, or with null if none
    * arrives in time. The reply of a node of an earlier release names no node. `isStale` concerns

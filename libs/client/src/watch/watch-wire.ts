@@ -7,10 +7,12 @@ import { readReply } from '../wire/reply.js';
 import type { RequestOutcome } from '../wire/nats-requester.js';
 import type { NatsPublishOptions } from '../wire/wire-connection.js';
 import { warnIfKindIsNotServed, watchSubjectOf } from './watch-subject.js';
-import type { PingReply, RecordFilter, WatchTransport } from './watch-types.js';
+import type { PingReply, RecordFilter, WatchInbox, WatchTransport } from './watch-types.js';
 
 const openTimeoutMs = 5_000;
 const pingTimeoutMs = 1_000;
+/** An inbox remembers this many reply subjects. Flow control leaves fewer of them unanswered. */
+const replySubjectsMax = 16;
 const backoff = { baseMs: 50, capMs: 2_000 };
 
 /**
@@ -23,21 +25,18 @@ export function createWatchTransport(
   watched: RecordFilter,
 ): WatchTransport {
   const subject = watchSubjectOf(core, namespace, watched);
+  const mayNeedWatchKinds =
+    watched['kind'] !== undefined && subject === core.subjects.watch(namespace);
+  const warnOfDenial = (): void =>
+    core.denialWarnings.watchRequestDenied(subject, mayNeedWatchKinds);
   return {
     clock: core.clock,
     random: core.random,
-    subscribe: (onMessage) => {
-      const inbox = core.newInbox(namespace);
-      const subscription = core.connection.subscribe(inbox, {
-        callback: (error, { data, reply }) => {
-          if (!error) onMessage(data, reply ?? '');
-        },
-      });
-      return { subject: inbox, unsubscribe: () => unsubscribe(core, subscription) };
-    },
+    subscribe: (onMessage, onAnswerDenied) => subscribe(core, namespace, onMessage, onAnswerDenied),
     answer: (reply) => publish(core, reply, ''),
     open: (request) => open(core, namespace, subject, request),
-    ping: (filter) => ping(core, namespace, subject, filter),
+    warnOfDenial,
+    ping: (filter) => ping(core, namespace, subject, filter, warnOfDenial),
     // A node ignores a request without a reply subject, although nobody waits for this reply.
     close: (watchId) =>
       publish(core, subject, JSON.stringify({ close: watchId }), {
@@ -53,6 +52,37 @@ export function createWatchTransport(
   };
 }
 
+/**
+ * Only the denied acknowledgements of an open inbox count. The broker also denies those of an earlier
+ * inbox after a reconnect, because it grants `allow_responses` to the connection that got the message.
+ */
+function subscribe(
+  core: ClientCore,
+  namespace: string,
+  onMessage: (data: Uint8Array, reply: string) => void,
+  onAnswerDenied: (() => void) | undefined,
+): WatchInbox {
+  const inbox = core.newInbox(namespace);
+  const replySubjects: string[] = [];
+  const subscription = core.connection.subscribe(inbox, {
+    callback: (error, { data, reply = '' }) => {
+      if (error) return core.denialWarnings.subscriptionDenied(inbox, namespace);
+      if (reply !== '' && replySubjects.push(reply) > replySubjectsMax) replySubjects.shift();
+      onMessage(data, reply);
+    },
+  });
+  const stopListening = core.onPublishDenied((denied) => {
+    if (!replySubjects.includes(denied)) return;
+    onAnswerDenied?.();
+    core.denialWarnings.acknowledgementDenied(denied);
+  });
+  const unsubscribe = (): void => {
+    stopListening();
+    if (!core.connection.isClosed()) subscription.unsubscribe();
+  };
+  return { subject: inbox, unsubscribe };
+}
+
 async function open(core: ClientCore, namespace: string, subject: string, request: object) {
   const { follower, requester } = core;
   await follower.untilConnected(openTimeoutMs);
@@ -60,6 +90,7 @@ async function open(core: ClientCore, namespace: string, subject: string, reques
     ? await requester.request(subject, JSON.stringify(request), openTimeoutMs, namespace)
     : { kind: 'noResponders', reason: 'disconnected' };
   warnIfKindIsNotServed(core, namespace, subject, outcome);
+  if (!follower.connected) core.denialWarnings.warnIfLoginDenied(follower.failure);
   if (outcome.kind !== 'reply') throw noReplyError('query', subject, outcome, follower.failure);
   const reply = readReply(outcome.message.data);
   if (reply instanceof MetadError) throw explainMissingConsistency(reply, request);
@@ -71,16 +102,22 @@ async function ping(
   namespace: string,
   subject: string,
   filter: RecordFilter | undefined,
+  onDenied: () => void,
 ): Promise<PingReply | null> {
   if (!core.follower.connected) return null;
   const payload = JSON.stringify({ ping: true, filter });
   const outcome = await core.requester.request(subject, payload, pingTimeoutMs, namespace);
+  if (outcome.kind === 'noResponders' && outcome.reason === 'forbidden') onDenied();
   if (outcome.kind !== 'reply') return null;
   const reply = readReply(outcome.message.data);
   if (reply instanceof MetadError) return {};
   const { node, staleMs } = reply;
   return typeof node === 'string' ? { node, isStale: staleMs !== undefined } : {};
 }
+
+/** Returns true if the broker, and not a node, has denied the request. */
+export const isDeniedByBroker = (error: unknown): boolean =>
+  error instanceof MetadError && error.details['reason'] === 'forbidden';
 
 /** Returns true if a node has rejected the request because of the field `name`. */
 export function rejectsField(error: MetadError, name: string): boolean {
@@ -112,8 +149,4 @@ function publish(
   } catch {
     return; // Publishing fails while the NATS connection is draining, so drop the message.
   }
-}
-
-function unsubscribe(core: ClientCore, subscription: { unsubscribe(): void }): void {
-  if (!core.connection.isClosed()) subscription.unsubscribe();
 }

@@ -1,6 +1,7 @@
 import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
+import { AcknowledgementMonitor } from './acknowledgement-monitor.js';
 import { convertChange } from './convert-change.js';
 import { HeartbeatMonitor } from './heartbeat-monitor.js';
 import { copyFilter } from './record-filter.js';
@@ -17,7 +18,7 @@ import type {
   WatchTransport,
   WatchStatus,
 } from './watch-types.js';
-import { rejectsField } from './watch-wire.js';
+import { isDeniedByBroker, rejectsField } from './watch-wire.js';
 
 /**
  * Maximum number of messages buffered for the consumer. Flow control normally keeps the buffer
@@ -92,6 +93,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   /** Null while the watch is not open, or if its node sends no heartbeats. */
   private heartbeatMonitor: HeartbeatMonitor | null = null;
   private readonly stalenessTracker: StalenessTracker;
+  private readonly acknowledgementMonitor: AcknowledgementMonitor;
   /**
    * True once a node has been silent or stale. The broker may keep passing requests to that node, so
    * every later request names a node that has answered a ping.
@@ -139,6 +141,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   ) {
     this.filter = copyFilter(filter);
     this.stalenessTracker = new StalenessTracker(ports, this.filter, (node) => this.moveTo(node));
+    this.acknowledgementMonitor = new AcknowledgementMonitor(ports);
     this.from = options.from ?? 'now';
     const { signal } = options;
     const onAbort = (): void => this.close();
@@ -158,7 +161,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const heardMs = heardAt === null ? null : now - heardAt;
     const { currentAt } = this.stalenessTracker;
     const staleMs = currentAt === null ? heardMs : Math.max(now - currentAt, heardMs ?? 0);
-    const live = this.isConnected && currentAt === null;
+    const live = this.isConnected && currentAt === null && !this.acknowledgementMonitor.isDenied;
     return { live, heardMs, staleMs, position: this.cursor.position() };
   }
 
@@ -200,7 +203,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
   requestConfirmation(token: string): Promise<unknown> | null {
     const { session, node } = this;
     if (session === null || this.opening || this.inSnapshot) return null;
-    return this.ports.open({ confirm: session.id, inbox: session.inbox.subject, node, token });
+    const request = { confirm: session.id, inbox: session.inbox.subject, node, token };
+    return this.ports.open(request).catch((error: unknown) => {
+      if (isDeniedByBroker(error)) this.ports.warnOfDenial?.();
+      throw error;
+    });
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage, void, void> {
@@ -250,7 +257,20 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private answerTaken(): void {
     const reply = this.taken?.reply ?? '';
     this.taken = null;
-    if (reply !== '' && !this.ended) this.ports.answer(reply);
+    if (!this.ended) this.answer(reply);
+  }
+
+  /** Acknowledges a message, unless its reply subject is empty. */
+  private answer(reply: string): void {
+    if (reply === '') return;
+    this.ports.answer(reply);
+    this.acknowledgementMonitor.recordSent();
+  }
+
+  /** The node may now hold changes back, so the watch is stale until it reports that it has caught up. */
+  private onAnswerDenied(): void {
+    this.acknowledgementMonitor.recordDenial();
+    this.stalenessTracker.currentAt ??= this.heardAt;
   }
 
   private start(node?: string): void {
@@ -319,6 +339,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
           continue;
         }
         if (this.from !== 'snapshot' && this.isLost(error.code)) this.restart(error.code);
+        else if (this.options.retryDenied === true && isDeniedByBroker(error))
+          this.ports.warnOfDenial?.();
         else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) throw error;
         await this.ports.backoff(attempt);
         if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
@@ -336,7 +358,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const id = this.ports.newId();
     const early: [Uint8Array, string][] = [];
     let onMessage = (data: Uint8Array, reply: string): void => void early.push([data, reply]);
-    const inbox = this.ports.subscribe((data, reply) => onMessage(data, reply));
+    const inbox = this.ports.subscribe((data, reply) => onMessage(data, reply), () => this.onAnswerDenied());
     this.session = { id, inbox };
     const { from, filter } = this;
     const { consistency } = this.options;
@@ -441,7 +463,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         break;
       default:
         // An unknown message type from a newer server is acknowledged and ignored.
-        if (reply !== '') this.ports.answer(reply);
+        this.answer(reply);
     }
   }
 
@@ -465,7 +487,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       this.blockedSince = null;
       convertChange(change, this.options.declaration);
       this.push(change, reply);
-    } else if (reply !== '') this.ports.answer(reply);
+    } else this.answer(reply);
   }
 
   private onProgress({ position, behind, staleMs, confirmed }: Wire, reply: string): void {
@@ -479,9 +501,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
       ...(typeof confirmed === 'string' && { confirmed }),
     };
     const hidden = this.options.progress !== true;
-    if (hidden && this.buffer.length === 0 && this.taken === null) {
-      if (reply !== '') this.ports.answer(reply);
-    } else this.push(message, reply, hidden);
+    if (hidden && this.buffer.length === 0 && this.taken === null) this.answer(reply);
+    else this.push(message, reply, hidden);
   }
 
   /**

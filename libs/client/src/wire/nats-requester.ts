@@ -1,7 +1,7 @@
 import { splitJsonArray } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { readReply } from './reply.js';
-import { ReplyInboxes, type ReplyInboxOptions } from './reply-inboxes.js';
+import { ReplyInboxes, type DeniedInboxListener, type ReplyInboxOptions } from './reply-inboxes.js';
 import { RequestBatcher } from './request-batcher.js';
 import type { WireConnection, NatsMessageHeaders, WireMessage } from './wire-connection.js';
 
@@ -117,11 +117,12 @@ export class NatsRequester {
     private readonly clock: Clock,
     inboxName: string,
     options: RequesterOptions = {},
+    onInboxDenied?: DeniedInboxListener,
   ) {
     this.pendingMax = options.pendingMax ?? pendingMaxDefault;
     this.headers = options.headers === undefined ? {} : { headers: options.headers };
     const onReply = (token: string, message: WireMessage): void => this.onReply(token, message);
-    this.inboxes = new ReplyInboxes(connection, inboxName, options, onReply);
+    this.inboxes = new ReplyInboxes(connection, inboxName, options, onReply, onInboxDenied);
   }
 
   /** Number of requests that are still waiting for a reply. */

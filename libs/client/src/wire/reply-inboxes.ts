@@ -18,6 +18,8 @@ export interface ReplyInboxOptions {
   readonly namespace?: string;
 }
 
+export type DeniedInboxListener = (subject: string, namespace: string) => void;
+
 interface Inbox {
   /** Prefix of this inbox's reply subjects. Each request appends its own unique token. */
   readonly root: string;
@@ -46,6 +48,7 @@ export class ReplyInboxes {
     private readonly name: string,
     { inboxPrefix = INBOX_PREFIX, namespace = ALL_NAMESPACES }: ReplyInboxOptions,
     private readonly onReply: (token: string, message: WireMessage) => void,
+    private readonly onDenied?: DeniedInboxListener,
   ) {
     this.prefix = inboxPrefix;
     this.namespace = namespace;
@@ -77,10 +80,10 @@ export class ReplyInboxes {
     const root = `${replyInboxPrefixForNamespace(this.prefix, namespace)}.${this.name}.`;
     const subscription = this.connection.subscribe(`${root}*`, {
       callback: (error, message) => {
-        if (error)
-          // The broker denied the subscription. The next request subscribes again.
-          this.opened.delete(namespace);
-        else this.onReply(message.subject.slice(root.length), message);
+        if (!error) return this.onReply(message.subject.slice(root.length), message);
+        // The broker denied the subscription. The next request subscribes again.
+        this.opened.delete(namespace);
+        this.onDenied?.(`${root}*`, namespace);
       },
     });
     const inbox = { root, subscription };
