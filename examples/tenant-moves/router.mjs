@@ -3,9 +3,11 @@ import { MetadClient, MetadError } from '@metad/client';
 import { addressOf, connection, maxStaleMs } from './settings.mjs';
 
 const metad = await MetadClient.connect({ ...connection, waitForConnection: false });
-const placements = metad.cache('placement', { maxStaleMs, persist: process.env.CACHE_FILE });
+const persist = process.env.CACHE_FILE;
+const placements = metad.cache('placement', { maxStaleMs, persist, retryDenied: true });
 
 async function route(customer) {
+  if (!placements.standing().ready) return [503, { error: 'the placements are not loaded yet' }];
   const placement = placements.get(customer);
   if (!placement) return [404, { error: 'there is no such customer' }];
   const { cell, epoch, movingTo } = placement.data;

@@ -30,6 +30,7 @@ MetadClient.prototype.cache = function (kind, { maxStaleMs }) {
   let receivedAt = -Infinity;
   const records = cache.call(this, kind, { onChange: () => (receivedAt = performance.now()) });
   return {
+    standing: () => records.standing(),
     get(id) {
       if (performance.now() - receivedAt <= maxStaleMs) return records.get(id);
       throw new MetadError('NO_LEADER', 'the cache is stale');
@@ -45,6 +46,23 @@ it('has its declarations, its router and its mover quoted word for word in the g
   expect(blocks.length).toBeGreaterThan(2);
   const unindented = (text: string) => text.replace(/^ +/gm, '');
   for (const block of blocks) expect(unindented(sources)).toContain(unindented(block));
+});
+
+it('does not report a customer as absent before it has loaded, even without maxStaleMs', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'metad-tenant-moves-'));
+  copyExample(import.meta.dirname, folder);
+  const unbounded = read('router.mjs').replace('{ maxStaleMs, ', '{ ');
+  expect(unbounded).not.toBe(read('router.mjs'));
+  writeFileSync(join(folder, 'unbounded.mjs'), unbounded);
+  const env = { PORT: '0', NATS_URL: `nats://127.0.0.1:${await testPort()}` };
+  const router = new ProcessUnderTest(join(folder, 'unbounded.mjs'), [], env);
+  try {
+    const [, port] = await router.says(/on port (\d+)\n/);
+    expect((await fetch(`http://127.0.0.1:${port}/acme`)).status).toBe(503);
+  } finally {
+    await router.kill();
+    rmSync(folder, { recursive: true, force: true });
+  }
 });
 
 it('lets no second cell adopt a customer whose move was undone', async () => {

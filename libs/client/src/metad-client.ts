@@ -360,7 +360,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       retryDenied: options.retryDenied,
     });
     const position = (): string | undefined => this.session.position();
-    const context = { clock: core.clock, declaration, position, file, saved };
+    const warnOnce = core.warnOnce.bind(core);
+    const context = { clock: core.clock, declaration, position, warnOnce, file, saved };
     const cache = new RecordCache(namespace, watch, filter, options, context);
     if (file !== undefined) {
       const ended: Promise<void> = cache.ended().then(() => void core.savingCaches.delete(ended));

@@ -110,15 +110,17 @@ function createRouter<R extends RecordBody, Input, Result>(
   recordId: string,
   resolveIn: (record: R, input: Input) => Result | null,
 ): Router<Input, Result> {
+  let hasLoaded = false;
   return {
     ready: () => cache.ready(),
     standing: () => cache.standing(),
     close: () => cache.close(),
     resolve(input) {
+      hasLoaded ||= cache.standing().ready;
+      if (!hasLoaded)
+        throw new Error(`the router has not loaded ${recordId} yet: await ready() before resolve()`);
       const record = cache.get(recordId);
-      if (record !== null) return copyData(resolveIn(record, input));
-      if (cache.standing().ready) return null;
-      throw new Error(`the router has not loaded ${recordId} yet: await ready() before resolve()`);
+      return record && copyData(resolveIn(record, input));
     },
   };
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { MetadError, type RecordBody } from '@metad/contract';
+import { MetadError, type CommandWarning, type RecordBody } from '@metad/contract';
 import { deepFreeze, type Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { fullIdOf } from '../compat/record-identity.js';
@@ -38,6 +38,8 @@ interface CacheContext {
   readonly declaration: KindDeclaration | undefined;
   /** Returns the log position of the client's acknowledged writes, if there are any. */
   position(): string | undefined;
+  /** Reports a warning, unless one with the same key was reported before. */
+  warnOnce?(warning: CommandWarning, key: string): void;
   /** The file of the option `persist`, and the result of reading it. */
   readonly file?: CacheFile | undefined;
   readonly saved?: SavedCache | Error | null | undefined;
@@ -186,7 +188,7 @@ export class RecordCache<R extends RecordBody> {
 
   /**
    * Returns a record by id (`<tenant>/<resource>` for a resource), or null. Pass `namespace` if the
-   * cache spans several namespaces.
+   * cache spans several namespaces. A cache that is not ready also returns null, with one warning.
    */
   get(id: string, namespace = this.namespace): Cached<R> | null {
     this.checkReadable();
@@ -245,6 +247,17 @@ export class RecordCache<R extends RecordBody> {
       throw new MetadError('POSITION_NOT_REACHED', message, { retryAfterMs: 100 });
     }
     this.stalenessBound?.check();
+    if (this.isLoaded) return;
+    this.warnOfMissingRecords(
+      'read',
+      'was read before it had loaded its records, so existing records seem absent; await ready(), or test standing().ready before a read',
+    );
+  }
+
+  private warnOfMissingRecords(cause: 'read' | 'failed', problem: string): void {
+    const name = `the cache of ${this.filter['kind'] as string} in ${this.namespace}`;
+    const warning = { code: 'CACHE_NOT_LOADED', message: `${name} ${problem}` };
+    this.context?.warnOnce?.(warning, `${name} ${cause}`);
   }
 
   private load(saved: SavedCache, clock: Clock): void {
@@ -284,8 +297,11 @@ export class RecordCache<R extends RecordBody> {
       }
       this.settle(new Error('the cache was closed before it finished loading its records'));
     } catch (error) {
-      if (this.isLoaded) this.report(error);
-      this.settle(toError(error));
+      const failure = toError(error);
+      if (this.isLoaded) this.report(failure);
+      else if (this.waiting.length === 0)
+        this.warnOfMissingRecords('failed', `will never load its records: ${failure.message}`);
+      this.settle(failure);
     } finally {
       this.stalenessBound?.stop();
       this.cancelReload?.();
