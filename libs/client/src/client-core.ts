@@ -18,6 +18,7 @@ import { OpenHandles } from './coordination/open-handles.js';
 import { copyData, copyOptions } from './copy.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
+import { emitWarning, OPTION_NAMES, unknownOptionWarning } from './unknown-options.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
 import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
@@ -59,6 +60,7 @@ export class ClientCore {
   private readonly denialListeners = new Set<(subject: string) => void>();
   private readonly closers = new Set<() => void>();
   private readonly reportedWarnings = new Set<string>();
+  private readonly examinedOptions = new Set<string>();
   private disconnects = 0;
 
   private constructor(
@@ -110,6 +112,7 @@ export class ClientCore {
   static async start(connection: WireConnection, options: ClientOptions): Promise<ClientCore> {
     await loadKeyHashFunction();
     const core = new ClientCore(connection, options);
+    core.warnOfUnknownOptions('MetadClient', options);
     // Track the NATS connection's status in the background until the connection closes.
     void core.follower.follow();
     return core;
@@ -151,11 +154,28 @@ export class ClientCore {
 
   /** Reports a warning, unless a warning with the same key was reported before. */
   warnOnce(warning: CommandWarning, key: string = warning.code): void {
-    const { code, message } = warning;
     if (this.reportedWarnings.has(key) || this.reportedWarnings.size >= warningsMax) return;
     this.reportedWarnings.add(key);
     if (this.options.onWarning) this.options.onWarning(warning);
-    else process.emitWarning(message, { type: 'MetadWarning', code });
+    else emitWarning(warning);
+  }
+
+  /**
+   * Warns once of each unknown option of a method. The classes for Nest's buses pass their option
+   * `namespace` on, so that option is known if it equals `namespace`.
+   */
+  warnOfUnknownOptions(method: keyof typeof OPTION_NAMES, options: object, namespace?: string): void {
+    const known = OPTION_NAMES[method];
+    for (const name in options) {
+      if (known.has(name)) continue;
+      if (name === 'namespace' && (Reflect.get(options, name) ?? namespace) === namespace) continue;
+      // The search for a similar name is too slow to repeat in every call.
+      const key = `${method} option ${name}`;
+      if (this.examinedOptions.has(key) || this.examinedOptions.size >= warningsMax) continue;
+      this.examinedOptions.add(key);
+      const warning = unknownOptionWarning(method, options, name, known);
+      if (warning !== null) this.warnOnce(warning, key);
+    }
   }
 
   /** Ends all pending calls and watches. Does not close the NATS connection. */

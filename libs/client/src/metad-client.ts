@@ -312,6 +312,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    * of the existing records, and runs until it is closed.
    */
   watch(filter: RecordFilter = {}, options: WatchOptions = {}): Watch {
+    this.core.warnOfUnknownOptions('watch', options);
     const normalized = this.core.requestSerializer.normalizeFilter('watch', filter);
     const transport = createWatchTransport(this.core, this.namespace, normalized);
     return new Watch(transport, normalized, options);
@@ -331,6 +332,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       ...this.core.requestSerializer.normalizeFilter('cache', options.filter),
       kind,
     };
+    this.core.warnOfUnknownOptions('cache', options);
     checkMaxStaleMs(options.maxStaleMs);
     const { core, namespace } = this;
     const { maxStaleMs, persist } = options;
@@ -480,6 +482,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     options: AdminOptions = {},
   ): Promise<AdminOperations[Name]['reply']> {
     const { core } = this;
+    core.warnOfUnknownOptions('admin', options);
     const { node = '_any', timeoutMs = core.options.timeoutMs ?? timeoutMsDefault } = options;
     const [noun = '', verb = ''] = operation.split('.');
     for (const [field, name] of Object.entries({ node, noun, verb })) requireValidName(field, name);
@@ -499,6 +502,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    * is cancelled, throws an error whose `cause` is the job. Outages of up to a minute are tolerated.
    */
   waitForJob(jobId: string, options: WaitForJobOptions = {}): Promise<JobReply> {
+    this.core.warnOfUnknownOptions('waitForJob', options);
     return waitForJob(this, this.core.clock, jobId, options);
   }
 
@@ -566,6 +570,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   private commandCall(name: string, data: Fields, options: CommandOptions): SerializedRequest {
     const { core, namespace } = this;
+    core.warnOfUnknownOptions('command', options, namespace);
     const { expect, knownFields, deadline, dryRun, wait, brief = false, ifExists } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
     if (name === 'Batch' && isObject(data)) checkStepNamespaces(data['commands'], namespace);
@@ -619,6 +624,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   private queryCall(name: string, params: Fields, options: QueryOptions): SerializedRequest {
     const { core, namespace } = this;
+    core.warnOfUnknownOptions('query', options, namespace);
     const { maxLagMs, limit, cursor, consistency } = options;
     const point = this.routed() ? core.points.ofQuery(namespace, name, params) : null;
     const isSession = consistency === 'session';

@@ -3,6 +3,7 @@ import type { LoggerService, Type } from '@nestjs/common';
 import { retryBackoffMs, type BackoffOptions } from '../call/backoff.js';
 import { systemRandom } from '../client-core.js';
 import { checkArgument, integer, optional } from '../coordination/check-options.js';
+import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
 import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
 import type { CheckpointStore } from './checkpoint-store.js';
@@ -73,6 +74,9 @@ export interface EventSubscriptionDependencies {
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
 }
 
+const OPTION_NAMES = optionNames<EventSubscriptionOptions>({
+  name: true, checkpoints: true, from: true, handlers: true, namespace: true, backoff: true, batchSize: true,
+});
 const backoffDefault = { baseMs: 100, capMs: 10_000 };
 /** Time for which a subscription waits for a node to report the end of the log. */
 const logEndWaitMsMax = 5_000;
@@ -135,6 +139,7 @@ export class EventSubscription {
     private readonly ports: EventSubscriptionDependencies,
     private readonly options: EventSubscriptionOptions,
   ) {
+    warnOfUnknownOptions(`subscription ${options.name}`, options, OPTION_NAMES);
     checkArgument(
       `subscription ${options.name}`,
       'batchSize',

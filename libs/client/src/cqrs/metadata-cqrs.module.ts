@@ -3,6 +3,7 @@ import { CommandHandler, QueryHandler } from '@nestjs/cqrs';
 import type { KindDeclaration } from '@metad/kinds';
 import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
+import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import { commandsOf, queriesOf, type BusCommandOptions, type BusQueryOptions } from './classes.js';
 import * as commands from './commands.js';
 import * as queries from './queries.js';
@@ -61,7 +62,10 @@ export interface MetadataCqrsOptions {
  */
 @Module({})
 export class MetadataCqrsModule {
-  static forRoot({ kinds = [] }: MetadataCqrsOptions = {}): DynamicModule {
+  static forRoot(options: MetadataCqrsOptions = {}): DynamicModule {
+    const known = optionNames<MetadataCqrsOptions>({ kinds: true });
+    warnOfUnknownOptions('MetadataCqrsModule', options, known);
+    const { kinds = [] } = options;
     const providers = [
       TransactionHandler,
       ...each(commands, createCommandHandler),

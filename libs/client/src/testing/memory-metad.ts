@@ -12,6 +12,7 @@ import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
 import { copyData, extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
+import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { applyKind } from './double/apply-kind.js';
 import { MemoryClientClock } from './double/memory-client-clock.js';
@@ -50,6 +51,10 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
   readonly now?: Date;
 }
 
+const OPTION_NAMES = optionNames<MemoryMetadOptions>({
+  kinds: true, partitions: true, gathered: true, strictBatches: true, strict: true, now: true,
+});
+
 const runPendingPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function layoutOf(partitions: number, gathered = 'none'): Layout {
@@ -80,6 +85,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly clocks: MemoryClientClock[] = [];
 
   constructor(options: MemoryMetadOptions<K> = {}) {
+    warnOfUnknownOptions('MemoryMetad', options, OPTION_NAMES);
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
     this.kinds = parseKinds(copyData(kinds)) as K[];
     this.strict = options.strict ?? false;

@@ -3,6 +3,7 @@ import { EntitySchema, type DataSource, type EntityManager, type Repository } fr
 import { checkArgument, integer } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
+import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import { PostgresTransactions } from './postgres-transactions.js';
 
 interface CheckpointRow {
@@ -79,8 +80,11 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
 
   constructor(
     private readonly dataSource: DataSource,
-    { timeoutMs = timeoutMsDefault }: TypeOrmCheckpointStoreOptions = {},
+    options: TypeOrmCheckpointStoreOptions = {},
   ) {
+    const known = optionNames<TypeOrmCheckpointStoreOptions>({ timeoutMs: true });
+    warnOfUnknownOptions('TypeOrmCheckpointStore', options, known);
+    const { timeoutMs = timeoutMsDefault } = options;
     checkArgument(
       'TypeOrmCheckpointStore',
       'timeoutMs',
