@@ -45,6 +45,7 @@ async function start(options = {}, clientOptions = {}, cluster = metad) {
   const client = await MetadClient.over(connection, {
     ...wire,
     namespace: 'prod',
+    onWarning: () => undefined,
     ...clientOptions,
   });
   clients.push(client);

@@ -798,3 +798,32 @@ describe('a cache', () => {
     expect(found(cache, 'eu')).toEqual(['d']);
   });
 });
+
+describe('a denied acknowledgement', () => {
+  it.each([
+    ['counts if it belongs to the open watch', false],
+    ['does not count if its message arrived before a reconnect', true],
+  ])('%s', async (_name, reconnects) => {
+    const warnings: string[] = [];
+    const onWarning = ({ code }) => warnings.push(code);
+    const ownConnection = broker.connect();
+    const own = await MetadClient.over(ownConnection, { namespace: 'prod', clock, onWarning });
+    ownConnection.forbidden.add('answers.1');
+    const watch = own.watch();
+    await clock.advance(1);
+    node.change(11, 10, {}, 'answers.1');
+    await clock.advance(1);
+    if (reconnects) {
+      ownConnection.cut();
+      ownConnection.restore();
+      await clock.advance(1);
+    }
+    const messages = watch[Symbol.asyncIterator]();
+    await messages.next();
+    void messages.next();
+    await clock.advance(1);
+    expect(watch.standing().live).toBe(reconnects);
+    expect(warnings).toEqual(reconnects ? [] : ['BROKER_DENIED']);
+    await own.close();
+  });
+});
