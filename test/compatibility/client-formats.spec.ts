@@ -54,7 +54,13 @@ it.each([
     declaration: { kind: 'disk', key: ['name'] },
   };
   const records = ['a', 'ü'].map((id) => ({ kind: 'disk', id, version: 7, data: { name: id } }));
-  const saved = { position: 'm1.aa.1.8,2.9', currentAt: 1_000_000, kindGeneration: 3, ...added, records };
+  const saved = {
+    position: 'm1.aa.1.8,2.9',
+    currentAt: 1_000_000,
+    kindGeneration: 3,
+    ...added,
+    records,
+  };
   const file = new CacheFile(join(folder, 'cache'), identity);
   try {
     const text = await readGoldenJson('cache-file', level, async () => {

@@ -38,15 +38,18 @@ async function startCache() {
   return { metad, connection, client, cache, changes, place };
 }
 
-it.each([false, true])('a cache shows a new default (disconnected meanwhile: %s)', async (isCut) => {
-  const { metad, connection, cache, changes } = await startCache();
-  if (isCut) connection.cut();
-  await metad.applyKind(withField({ default: 'basic' }));
-  if (isCut) connection.restore();
-  await eventually('the cache has the default', () => cache.get('acme').data.tier === 'basic');
-  const before = { name: 'acme', cell: 'eu-1' };
-  expect(changes).toEqual([[{ ...before, tier: 'basic' }, before]]);
-});
+it.each([false, true])(
+  'a cache shows a new default (disconnected meanwhile: %s)',
+  async (isCut) => {
+    const { metad, connection, cache, changes } = await startCache();
+    if (isCut) connection.cut();
+    await metad.applyKind(withField({ default: 'basic' }));
+    if (isCut) connection.restore();
+    await eventually('the cache has the default', () => cache.get('acme').data.tier === 'basic');
+    const before = { name: 'acme', cell: 'eu-1' };
+    expect(changes).toEqual([[{ ...before, tier: 'basic' }, before]]);
+  },
+);
 
 it('a cache does not reload for a change that leaves the defaults alone', async () => {
   const { metad, connection, cache, place } = await startCache();
@@ -62,10 +65,11 @@ it('a cache does not reload for a change that leaves the defaults alone', async 
 it('only a watch with watchDefaults restarts', async () => {
   const { metad, client, place } = await startCache();
   const [plain, asking] = [{}, { watchDefaults: true }].map((options) =>
-    client.watch({ kind: 'placement' }, options)[Symbol.asyncIterator](),
+    client.watch({ kind: 'placement' }, { ...options, from: 'snapshot' })[Symbol.asyncIterator](),
   );
-  await place('first');
-  await Promise.all([plain.next(), asking.next()]);
+  for (const event of ['snapshot', 'snapshot-end'])
+    for (const watch of [plain, asking])
+      expect((await watch.next()).value).toMatchObject({ event });
   await metad.applyKind(withField({ default: 'basic' }));
   await place('second');
   expect((await plain.next()).value).toMatchObject({ event: 'change', id: 'second' });

@@ -28,7 +28,7 @@ const hashDefaults = memoizeByObject((fields: Fields) => {
 /**
  * Returns a hash of the defaults of a kind's fields, or null if the kind does not exist.
  *
- * A node fills in defaults when it reads a record, so a change of defaults alters records without
+ * A node fills in defaults when it reads a record, so a change of defaults can alter records without
  * events. Any other change of a declaration either rewrites records, which causes events, or leaves
  * them as they are. A copy of the records must therefore be reloaded only when this hash changes.
  */
