@@ -164,7 +164,11 @@ export class ClientCore {
    * Warns once of each unknown option of a method. The classes for Nest's buses pass their option
    * `namespace` on, so that option is known if it equals `namespace`.
    */
-  warnOfUnknownOptions(method: keyof typeof OPTION_NAMES, options: object, namespace?: string): void {
+  warnOfUnknownOptions(
+    method: keyof typeof OPTION_NAMES,
+    options: object,
+    namespace?: string,
+  ): void {
     const known = OPTION_NAMES[method];
     for (const name in options) {
       if (known.has(name)) continue;
@@ -196,8 +200,12 @@ export class ClientCore {
 
   private newRequester(): NatsRequester {
     const { connection, clock, options, denialWarnings } = this;
-    return new NatsRequester(connection, clock, this.newInboxToken(), options, (subject, namespace) =>
-      denialWarnings.subscriptionDenied(subject, namespace),
+    return new NatsRequester(
+      connection,
+      clock,
+      this.newInboxToken(),
+      options,
+      (subject, namespace) => denialWarnings.subscriptionDenied(subject, namespace),
     );
   }
 

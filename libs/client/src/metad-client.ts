@@ -8,7 +8,12 @@ import {
   type JobReply,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { BUILT_IN_DECLARATIONS, isLockKind, type AnyKindDeclaration, type KindDeclaration } from '@metad/kinds';
+import {
+  BUILT_IN_DECLARATIONS,
+  isLockKind,
+  type AnyKindDeclaration,
+  type KindDeclaration,
+} from '@metad/kinds';
 import {
   noReplyError,
   PART_OF_RENEWAL,

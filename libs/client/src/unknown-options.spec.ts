@@ -30,7 +30,12 @@ it.each([
   ['watch', 'form', 'from', (options) => tenants.watch({}, options)],
   ['command', 'expects', 'expect', (options) => tenants.put(acme, options)],
   ['command', 'dryrun', 'dryRun', (options) => tenants.update('acme', (data) => data, options)],
-  ['command', 'timeout', 'timeoutMs', (options) => client.transaction([tenants.steps.put(acme)], options)],
+  [
+    'command',
+    'timeout',
+    'timeoutMs',
+    (options) => client.transaction([tenants.steps.put(acme)], options),
+  ],
   ['query', 'consistancy', 'consistency', (options) => tenants.list({}, options)],
   ['admin', 'nodes', 'node', (options) => client.admin('kind.list', {}, options).catch(ignored)],
 ])('%s warns once of %s, and works as without it', async (method, name, meant, call) => {
@@ -46,7 +51,9 @@ it('lists the options if none is similar, and accepts only the namespace that a 
   await tenants.get('acme', { namespace: undefined });
   expect(warnings).toEqual([]);
   await tenants.get('acme', { namespace: 'test' });
-  expect(warnings).toEqual([expect.stringMatching(/query: namespace .* options are consistency, /)]);
+  expect(warnings).toEqual([
+    expect.stringMatching(/query: namespace .* options are consistency, /),
+  ]);
 });
 
 it('warns only of the similar names among inherited options and the members of a class', () => {
@@ -77,6 +84,9 @@ it.each([
   const emitWarning = jest.spyOn(process, 'emitWarning').mockImplementation(ignored);
   await create({ [name]: 1 });
   expect(emitWarning.mock.calls).toEqual([
-    [expect.stringContaining(`${name} is not an option`), { type: 'MetadWarning', code: 'UNKNOWN_OPTION' }],
+    [
+      expect.stringContaining(`${name} is not an option`),
+      { type: 'MetadWarning', code: 'UNKNOWN_OPTION' },
+    ],
   ]);
 });

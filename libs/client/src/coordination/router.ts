@@ -10,7 +10,15 @@ import {
 import { copyData, copyRecord, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheStatus, RecordCache } from '../watch/record-cache.js';
-import { boolean, checkArgument, checkOptions, checks, id, optional, type Check } from './check-options.js';
+import {
+  boolean,
+  checkArgument,
+  checkOptions,
+  checks,
+  id,
+  optional,
+  type Check,
+} from './check-options.js';
 
 export interface RouterOptions {
   /** Called after a ready router's shard map or routing table was created, changed or removed. */
@@ -89,7 +97,11 @@ function cacheOptionsFor(
   options: RouterOptions,
 ): RouterOptions & { readonly filter: { readonly id: string } } {
   checkArgument(method, 'namespace', namespace, isOneNamespace);
-  checkOptions(method, options, { onChange: optional(checks.handler), onError: checks.onError, retryDenied: optional(boolean) });
+  checkOptions(method, options, {
+    onChange: optional(checks.handler),
+    onError: checks.onError,
+    retryDenied: optional(boolean),
+  });
   // `extendOptions` binds an inherited method to its object.
   const onChange: ((...records: unknown[]) => void) | undefined = extendOptions(
     options,
@@ -118,7 +130,9 @@ function createRouter<R extends RecordBody, Input, Result>(
     resolve(input) {
       hasLoaded ||= cache.standing().ready;
       if (!hasLoaded)
-        throw new Error(`the router has not loaded ${recordId} yet: await ready() before resolve()`);
+        throw new Error(
+          `the router has not loaded ${recordId} yet: await ready() before resolve()`,
+        );
       const record = cache.get(recordId);
       return record && copyData(resolveIn(record, input));
     },

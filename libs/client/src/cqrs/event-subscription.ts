@@ -75,7 +75,13 @@ export interface EventSubscriptionDependencies {
 }
 
 const OPTION_NAMES = optionNames<EventSubscriptionOptions>({
-  name: true, checkpoints: true, from: true, handlers: true, namespace: true, backoff: true, batchSize: true,
+  name: true,
+  checkpoints: true,
+  from: true,
+  handlers: true,
+  namespace: true,
+  backoff: true,
+  batchSize: true,
 });
 const backoffDefault = { baseMs: 100, capMs: 10_000 };
 /** Time for which a subscription waits for a node to report the end of the log. */

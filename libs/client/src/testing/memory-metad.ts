@@ -52,7 +52,12 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
 }
 
 const OPTION_NAMES = optionNames<MemoryMetadOptions>({
-  kinds: true, partitions: true, gathered: true, strictBatches: true, strict: true, now: true,
+  kinds: true,
+  partitions: true,
+  gathered: true,
+  strictBatches: true,
+  strict: true,
+  now: true,
 });
 
 const runPendingPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

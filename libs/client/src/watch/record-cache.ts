@@ -45,7 +45,10 @@ interface CacheContext {
   readonly saved?: SavedCache | Error | null | undefined;
 }
 
-export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency' | 'retryDenied'> {
+export interface CacheOptions<R extends RecordBody> extends Pick<
+  WatchOptions,
+  'consistency' | 'retryDenied'
+> {
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
   /**
@@ -158,8 +161,11 @@ export class RecordCache<R extends RecordBody> {
     this.stalenessBound =
       maxStaleMs === undefined
         ? null
-        : new StalenessBound(maxStaleMs, watch, context?.clock.forCacheAge ?? context?.clock ?? systemClock, (error) =>
-            this.reportUnsupported(error),
+        : new StalenessBound(
+            maxStaleMs,
+            watch,
+            context?.clock.forCacheAge ?? context?.clock ?? systemClock,
+            (error) => this.reportUnsupported(error),
           );
     if (context?.file !== undefined) {
       const { file, saved, clock } = context;

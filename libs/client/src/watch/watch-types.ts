@@ -173,7 +173,10 @@ export interface WatchTransport {
    * Subscribes to a new NATS inbox. `onAnswerDenied` is called when the broker denies the
    * acknowledgement of one of this inbox's messages.
    */
-  subscribe(onMessage: (data: Uint8Array, reply: string) => void, onAnswerDenied?: () => void): WatchInbox;
+  subscribe(
+    onMessage: (data: Uint8Array, reply: string) => void,
+    onAnswerDenied?: () => void,
+  ): WatchInbox;
   answer(reply: string): void;
   /** Sends the request that opens a watch. Resolves with the reply or throws a MetadError. */
   open(request: object): Promise<Plain>;

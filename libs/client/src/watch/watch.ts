@@ -350,7 +350,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
     }
   }
 
-  private async openOnce(liveness: LivenessFields, snapshotBatches: boolean, watchDefaults: boolean): Promise<void> {
+  private async openOnce(
+    liveness: LivenessFields,
+    snapshotBatches: boolean,
+    watchDefaults: boolean,
+  ): Promise<void> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
     this.cursor.reopened();
@@ -358,7 +362,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const id = this.ports.newId();
     const early: [Uint8Array, string][] = [];
     let onMessage = (data: Uint8Array, reply: string): void => void early.push([data, reply]);
-    const inbox = this.ports.subscribe((data, reply) => onMessage(data, reply), () => this.onAnswerDenied());
+    const inbox = this.ports.subscribe(
+      (data, reply) => onMessage(data, reply),
+      () => this.onAnswerDenied(),
+    );
     this.session = { id, inbox };
     const { from, filter } = this;
     const { consistency } = this.options;

@@ -37,7 +37,8 @@ export class DenialWarnings {
 
   /** Warns if `failure`, the error of the latest attempt to connect, is a rejected login. */
   warnIfLoginDenied(failure: unknown): void {
-    if (!(failure instanceof Error) || !/authorization|authentication/i.test(failure.message)) return;
+    if (!(failure instanceof Error) || !/authorization|authentication/i.test(failure.message))
+      return;
     this.warn(
       'login',
       `the broker denied the login (${failure.message}), so watches and caches cannot open; check the client's credentials`,

@@ -41,7 +41,11 @@ export class MemoryClientClock implements ClientClock {
     return cancel;
   };
 
-  readonly forCacheAge: Clock = { now: this.monotonic, monotonic: this.monotonic, after: this.after };
+  readonly forCacheAge: Clock = {
+    now: this.monotonic,
+    monotonic: this.monotonic,
+    after: this.after,
+  };
 
   /** Returns the whole milliseconds until the next timer is due, or Infinity if there is none. */
   msUntilNextTimer(): number {

@@ -146,7 +146,8 @@ class MemoryWatch {
   /** The consumer closes the watch when it receives the reset. */
   resetIfDefaultsChanged(): void {
     if (this.defaultsHash === null) return;
-    if (defaultsHashOf(this.filter.kind, this.partitions.now.registry) === this.defaultsHash) return;
+    if (defaultsHashOf(this.filter.kind, this.partitions.now.registry) === this.defaultsHash)
+      return;
     this.defaultsHash = null;
     this.send({ event: 'reset', reason: 'DEFAULTS_CHANGED', available: null });
   }
