@@ -18,7 +18,9 @@ import { OpenHandles } from './coordination/open-handles.js';
 import { copyData, copyOptions } from './copy.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
+import { emitWarning, OPTION_NAMES, unknownOptionWarning } from './unknown-options.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
+import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
 import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
@@ -51,11 +53,14 @@ export class ClientCore {
   readonly caller: RetryingCaller;
   readonly requestSerializer: RequestSerializer;
   readonly handles: OpenHandles;
+  readonly denialWarnings = new DenialWarnings((warning, key) => this.warnOnce(warning, key));
   /** For each cache with `persist`, a promise that resolves after the cache's last save. */
   readonly savingCaches = new Set<Promise<void>>();
   private readonly restoredListeners = new Set<() => void>();
+  private readonly denialListeners = new Set<(subject: string) => void>();
   private readonly closers = new Set<() => void>();
   private readonly reportedWarnings = new Set<string>();
+  private readonly examinedOptions = new Set<string>();
   private disconnects = 0;
 
   private constructor(
@@ -66,13 +71,8 @@ export class ClientCore {
     this.random = options.random ?? systemRandom;
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
-    this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
-    this.renewalRequester = new NatsRequester(
-      connection,
-      this.clock,
-      this.newInboxToken(),
-      options,
-    );
+    this.requester = this.newRequester();
+    this.renewalRequester = this.newRequester();
     this.backoff = copyOptions(options.backoff ?? backoffDefault);
     this.kinds = copyData([
       ...BUILT_IN_DECLARATIONS,
@@ -94,6 +94,7 @@ export class ClientCore {
       refused: (subject) => {
         this.requester.refuse(subject);
         this.renewalRequester.refuse(subject);
+        for (const listener of this.denialListeners) listener(subject);
       },
     });
     this.requestSerializer = new RequestSerializer(
@@ -111,6 +112,7 @@ export class ClientCore {
   static async start(connection: WireConnection, options: ClientOptions): Promise<ClientCore> {
     await loadKeyHashFunction();
     const core = new ClientCore(connection, options);
+    core.warnOfUnknownOptions('MetadClient', options);
     // Track the NATS connection's status in the background until the connection closes.
     void core.follower.follow();
     return core;
@@ -144,13 +146,40 @@ export class ClientCore {
     return () => void this.restoredListeners.delete(listener);
   }
 
+  /** Calls `listener` for every publish that the broker denies. Returns a function that removes it. */
+  onPublishDenied(listener: (subject: string) => void): () => void {
+    this.denialListeners.add(listener);
+    return () => void this.denialListeners.delete(listener);
+  }
+
   /** Reports a warning, unless a warning with the same key was reported before. */
   warnOnce(warning: CommandWarning, key: string = warning.code): void {
-    const { code, message } = warning;
     if (this.reportedWarnings.has(key) || this.reportedWarnings.size >= warningsMax) return;
     this.reportedWarnings.add(key);
     if (this.options.onWarning) this.options.onWarning(warning);
-    else process.emitWarning(message, { type: 'MetadWarning', code });
+    else emitWarning(warning);
+  }
+
+  /**
+   * Warns once of each unknown option of a method. The classes for Nest's buses pass their option
+   * `namespace` on, so that option is known if it equals `namespace`.
+   */
+  warnOfUnknownOptions(
+    method: keyof typeof OPTION_NAMES,
+    options: object,
+    namespace?: string,
+  ): void {
+    const known = OPTION_NAMES[method];
+    for (const name in options) {
+      if (known.has(name)) continue;
+      if (name === 'namespace' && (Reflect.get(options, name) ?? namespace) === namespace) continue;
+      // The search for a similar name is too slow to repeat in every call.
+      const key = `${method} option ${name}`;
+      if (this.examinedOptions.has(key) || this.examinedOptions.size >= warningsMax) continue;
+      this.examinedOptions.add(key);
+      const warning = unknownOptionWarning(method, options, name, known);
+      if (warning !== null) this.warnOnce(warning, key);
+    }
   }
 
   /** Ends all pending calls and watches. Does not close the NATS connection. */
@@ -167,6 +196,17 @@ export class ClientCore {
     const counted = { calls, failed, retries, timeouts, noResponders, disconnects };
     const pending = this.caller.pending + this.renewalRequester.size;
     return { ...counted, mapRefreshes: this.routes.refreshes, pending };
+  }
+
+  private newRequester(): NatsRequester {
+    const { connection, clock, options, denialWarnings } = this;
+    return new NatsRequester(
+      connection,
+      clock,
+      this.newInboxToken(),
+      options,
+      (subject, namespace) => denialWarnings.subscriptionDenied(subject, namespace),
+    );
   }
 
   private newCaller(options: ClientOptions): RetryingCaller {

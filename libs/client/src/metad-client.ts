@@ -8,7 +8,12 @@ import {
   type JobReply,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
+import {
+  BUILT_IN_DECLARATIONS,
+  isLockKind,
+  type AnyKindDeclaration,
+  type KindDeclaration,
+} from '@metad/kinds';
 import {
   noReplyError,
   PART_OF_RENEWAL,
@@ -312,6 +317,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    * of the existing records, and runs until it is closed.
    */
   watch(filter: RecordFilter = {}, options: WatchOptions = {}): Watch {
+    this.core.warnOfUnknownOptions('watch', options);
     const normalized = this.core.requestSerializer.normalizeFilter('watch', filter);
     const transport = createWatchTransport(this.core, this.namespace, normalized);
     return new Watch(transport, normalized, options);
@@ -331,6 +337,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       ...this.core.requestSerializer.normalizeFilter('cache', options.filter),
       kind,
     };
+    this.core.warnOfUnknownOptions('cache', options);
     checkMaxStaleMs(options.maxStaleMs);
     const { core, namespace } = this;
     const { maxStaleMs, persist } = options;
@@ -355,10 +362,13 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       from: from ?? 'snapshot',
       progress: true,
       snapshotBatches: true,
+      watchDefaults: !isBuiltIn(kind),
       consistency,
+      retryDenied: options.retryDenied,
     });
     const position = (): string | undefined => this.session.position();
-    const context = { clock: core.clock, declaration, position, file, saved };
+    const warnOnce = core.warnOnce.bind(core);
+    const context = { clock: core.clock, declaration, position, warnOnce, file, saved };
     const cache = new RecordCache(namespace, watch, filter, options, context);
     if (file !== undefined) {
       const ended: Promise<void> = cache.ended().then(() => void core.savingCaches.delete(ended));
@@ -477,6 +487,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     options: AdminOptions = {},
   ): Promise<AdminOperations[Name]['reply']> {
     const { core } = this;
+    core.warnOfUnknownOptions('admin', options);
     const { node = '_any', timeoutMs = core.options.timeoutMs ?? timeoutMsDefault } = options;
     const [noun = '', verb = ''] = operation.split('.');
     for (const [field, name] of Object.entries({ node, noun, verb })) requireValidName(field, name);
@@ -496,6 +507,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    * is cancelled, throws an error whose `cause` is the job. Outages of up to a minute are tolerated.
    */
   waitForJob(jobId: string, options: WaitForJobOptions = {}): Promise<JobReply> {
+    this.core.warnOfUnknownOptions('waitForJob', options);
     return waitForJob(this, this.core.clock, jobId, options);
   }
 
@@ -563,6 +575,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   private commandCall(name: string, data: Fields, options: CommandOptions): SerializedRequest {
     const { core, namespace } = this;
+    core.warnOfUnknownOptions('command', options, namespace);
     const { expect, knownFields, deadline, dryRun, wait, brief = false, ifExists } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
     if (name === 'Batch' && isObject(data)) checkStepNamespaces(data['commands'], namespace);
@@ -616,6 +629,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   private queryCall(name: string, params: Fields, options: QueryOptions): SerializedRequest {
     const { core, namespace } = this;
+    core.warnOfUnknownOptions('query', options, namespace);
     const { maxLagMs, limit, cursor, consistency } = options;
     const point = this.routed() ? core.points.ofQuery(namespace, name, params) : null;
     const isSession = consistency === 'session';
@@ -651,6 +665,10 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     return this.core.options.routing !== 'any' && this.namespace !== ALL_NAMESPACES;
   }
 }
+
+/** The fields of a built-in kind never change, so neither do their defaults. */
+const isBuiltIn = (name: string): boolean =>
+  isLockKind(name) || BUILT_IN_DECLARATIONS.some(({ kind }) => kind === name);
 
 const isIncarnationChanged = (error: unknown): error is MetadError =>
   error instanceof MetadError && error.code === 'INCARNATION_CHANGED';

@@ -10,7 +10,15 @@ import {
 import { copyData, copyRecord, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheStatus, RecordCache } from '../watch/record-cache.js';
-import { checkArgument, checkOptions, checks, id, optional, type Check } from './check-options.js';
+import {
+  boolean,
+  checkArgument,
+  checkOptions,
+  checks,
+  id,
+  optional,
+  type Check,
+} from './check-options.js';
 
 export interface RouterOptions {
   /** Called after a ready router's shard map or routing table was created, changed or removed. */
@@ -20,6 +28,8 @@ export interface RouterOptions {
    * `process.emitWarning`.
    */
   readonly onError?: (error: Error) => void;
+  /** If true, the router warns and keeps trying while the broker denies its watch. Default false. */
+  readonly retryDenied?: boolean | undefined;
 }
 
 /**
@@ -87,7 +97,11 @@ function cacheOptionsFor(
   options: RouterOptions,
 ): RouterOptions & { readonly filter: { readonly id: string } } {
   checkArgument(method, 'namespace', namespace, isOneNamespace);
-  checkOptions(method, options, { onChange: optional(checks.handler), onError: checks.onError });
+  checkOptions(method, options, {
+    onChange: optional(checks.handler),
+    onError: checks.onError,
+    retryDenied: optional(boolean),
+  });
   // `extendOptions` binds an inherited method to its object.
   const onChange: ((...records: unknown[]) => void) | undefined = extendOptions(
     options,
@@ -108,15 +122,19 @@ function createRouter<R extends RecordBody, Input, Result>(
   recordId: string,
   resolveIn: (record: R, input: Input) => Result | null,
 ): Router<Input, Result> {
+  let hasLoaded = false;
   return {
     ready: () => cache.ready(),
     standing: () => cache.standing(),
     close: () => cache.close(),
     resolve(input) {
+      hasLoaded ||= cache.standing().ready;
+      if (!hasLoaded)
+        throw new Error(
+          `the router has not loaded ${recordId} yet: await ready() before resolve()`,
+        );
       const record = cache.get(recordId);
-      if (record !== null) return copyData(resolveIn(record, input));
-      if (cache.standing().ready) return null;
-      throw new Error(`the router has not loaded ${recordId} yet: await ready() before resolve()`);
+      return record && copyData(resolveIn(record, input));
     },
   };
 }

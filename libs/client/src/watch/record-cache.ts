@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { MetadError, type RecordBody } from '@metad/contract';
+import { MetadError, type CommandWarning, type RecordBody } from '@metad/contract';
 import { deepFreeze, type Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { fullIdOf } from '../compat/record-identity.js';
 import type { Cached } from '../compat/record-types.js';
-import { systemClock } from '../wire/system-clock.js';
+import { systemClock, type ClientClock } from '../wire/system-clock.js';
 import type { Watch } from './watch.js';
 import type { CacheFile, SavedCache } from './cache-file.js';
 import { CacheSaver } from './cache-saver.js';
@@ -33,17 +33,22 @@ export const CACHED_DECLARATION = Symbol('declaration');
 
 /** What a cache needs from the client that created it. */
 interface CacheContext {
-  readonly clock: Clock;
+  readonly clock: ClientClock;
   /** The declaration of the cached kind, if the client has one. */
   readonly declaration: KindDeclaration | undefined;
   /** Returns the log position of the client's acknowledged writes, if there are any. */
   position(): string | undefined;
+  /** Reports a warning, unless one with the same key was reported before. */
+  warnOnce?(warning: CommandWarning, key: string): void;
   /** The file of the option `persist`, and the result of reading it. */
   readonly file?: CacheFile | undefined;
   readonly saved?: SavedCache | Error | null | undefined;
 }
 
-export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency'> {
+export interface CacheOptions<R extends RecordBody> extends Pick<
+  WatchOptions,
+  'consistency' | 'retryDenied'
+> {
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
   /**
@@ -81,8 +86,8 @@ export interface CacheStatus {
   /** True once the cache holds a complete snapshot and the client's own earlier writes. */
   readonly ready: boolean;
   /**
-   * True while the cache is receiving changes from a current node whose heartbeats arrive on time.
-   * While false, the cache keeps its records, but may miss changes.
+   * True while the cache is receiving changes from a current node whose heartbeats arrive on time,
+   * and can acknowledge them. While false, the cache keeps its records, but may miss changes.
    */
   readonly live: boolean;
   /**
@@ -135,8 +140,6 @@ export class RecordCache<R extends RecordBody> {
    * and `foreign` while they come from a file of another cluster or incarnation. Otherwise null.
    */
   private fileStatus: 'unchecked' | 'foreign' | null = null;
-  /** The generation of the kind's declaration when the latest snapshot was requested. */
-  private kindGeneration: number | undefined;
   private readonly freezes: boolean;
   private failure: Error | null = null;
   private readonly waiting: { resolve: () => void; reject: (error: Error) => void }[] = [];
@@ -158,8 +161,11 @@ export class RecordCache<R extends RecordBody> {
     this.stalenessBound =
       maxStaleMs === undefined
         ? null
-        : new StalenessBound(maxStaleMs, watch, context?.clock ?? systemClock, (error) =>
-            this.reportUnsupported(error),
+        : new StalenessBound(
+            maxStaleMs,
+            watch,
+            context?.clock.forCacheAge ?? context?.clock ?? systemClock,
+            (error) => this.reportUnsupported(error),
           );
     if (context?.file !== undefined) {
       const { file, saved, clock } = context;
@@ -188,7 +194,7 @@ export class RecordCache<R extends RecordBody> {
 
   /**
    * Returns a record by id (`<tenant>/<resource>` for a resource), or null. Pass `namespace` if the
-   * cache spans several namespaces.
+   * cache spans several namespaces. A cache that is not ready also returns null, with one warning.
    */
   get(id: string, namespace = this.namespace): Cached<R> | null {
     this.checkReadable();
@@ -247,10 +253,23 @@ export class RecordCache<R extends RecordBody> {
       throw new MetadError('POSITION_NOT_REACHED', message, { retryAfterMs: 100 });
     }
     this.stalenessBound?.check();
+    if (this.isLoaded) return;
+    this.warnOfMissingRecords(
+      'read',
+      'was read before it had loaded its records, so existing records seem absent; await ready(), or test standing().ready before a read',
+    );
   }
 
-  private load({ records, position, currentAt, kindGeneration }: SavedCache, clock: Clock): void {
-    this.watch.markResumed(position, Math.max(0, clock.now() - currentAt));
+  private warnOfMissingRecords(cause: 'read' | 'failed', problem: string): void {
+    const name = `the cache of ${this.filter['kind'] as string} in ${this.namespace}`;
+    const warning = { code: 'CACHE_NOT_LOADED', message: `${name} ${problem}` };
+    this.context?.warnOnce?.(warning, `${name} ${cause}`);
+  }
+
+  private load(saved: SavedCache, clock: Clock): void {
+    const { records, position, currentAt, defaultsHash, kindGeneration } = saved;
+    const ageMs = Math.max(0, clock.now() - currentAt);
+    this.watch.markResumed(position, ageMs, { defaultsHash, kindGeneration });
     for (const record of records) {
       if (this.freezes) deepFreeze(record);
       this.coming?.put(this.keyOf(record), record as R);
@@ -258,33 +277,21 @@ export class RecordCache<R extends RecordBody> {
     const end: WatchMessage = { event: 'snapshot-end', position };
     this.receive(end);
     this.cacheSaver?.recordApplied(end);
-    this.kindGeneration = kindGeneration;
     this.fileStatus = 'unchecked';
   }
 
   /** Compares the file with the cluster. Any message shows that a node has answered the watch. */
   private checkFile(message: WatchMessage): void {
-    if (message.event === 'restart') {
-      const isForeign = message.reason === 'INCARNATION_CHANGED';
-      this.fileStatus = isForeign ? 'foreign' : null;
-      if (isForeign) this.isReady = false;
-    } else if (this.watch.kindGeneration === this.kindGeneration) {
-      this.fileStatus = null;
-    } else {
-      // A change of the declaration can alter records without events, for example by a new default.
-      // The watch ignores a reload while it is opening, so the file stays unchecked until `restart`.
-      this.watch.reload('KIND_CHANGED');
-    }
+    const isForeign = message.event === 'restart' && message.reason === 'INCARNATION_CHANGED';
+    this.fileStatus = isForeign ? 'foreign' : null;
+    if (isForeign) this.isReady = false;
   }
 
   private capture(clock: Clock): Omit<SavedCache, 'position'> | null {
     if (this.coming !== null) return null;
     const currentAt = Math.floor(clock.now() - (this.watch.standing().staleMs ?? 0));
-    return {
-      currentAt,
-      kindGeneration: this.kindGeneration,
-      records: [...this.copy.byKey.values()],
-    };
+    const { defaultsHash, kindGeneration } = this.watch.defaultsVersion ?? {};
+    return { currentAt, kindGeneration, defaultsHash, records: [...this.copy.byKey.values()] };
   }
 
   private async run(): Promise<void> {
@@ -296,8 +303,11 @@ export class RecordCache<R extends RecordBody> {
       }
       this.settle(new Error('the cache was closed before it finished loading its records'));
     } catch (error) {
-      if (this.isLoaded) this.report(error);
-      this.settle(toError(error));
+      const failure = toError(error);
+      if (this.isLoaded) this.report(failure);
+      else if (this.waiting.length === 0)
+        this.warnOfMissingRecords('failed', `will never load its records: ${failure.message}`);
+      this.settle(failure);
     } finally {
       this.stalenessBound?.stop();
       this.cancelReload?.();
@@ -313,7 +323,6 @@ export class RecordCache<R extends RecordBody> {
       case 'snapshot':
         return void this.coming?.put(this.keyOf(message.record), message.record as R);
       case 'snapshot-end':
-        this.kindGeneration = this.watch.kindGeneration;
         this.required = new RequiredPosition(this.ownWrites, message.position);
         this.stalenessBound?.requestIfReopened();
         return this.required.isReached ? this.complete() : this.scheduleReload();

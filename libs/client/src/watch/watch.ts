@@ -1,6 +1,7 @@
 import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
+import { AcknowledgementMonitor } from './acknowledgement-monitor.js';
 import { convertChange } from './convert-change.js';
 import { HeartbeatMonitor } from './heartbeat-monitor.js';
 import { copyFilter } from './record-filter.js';
@@ -8,6 +9,7 @@ import { StalenessTracker } from './staleness-tracker.js';
 import { WatchCursor } from './watch-cursor.js';
 import type {
   ChangeMessage,
+  DefaultsVersion,
   RecordFilter,
   SnapshotMessage,
   WatchInbox,
@@ -16,7 +18,7 @@ import type {
   WatchTransport,
   WatchStatus,
 } from './watch-types.js';
-import { rejectsField } from './watch-wire.js';
+import { isDeniedByBroker, rejectsField } from './watch-wire.js';
 
 /**
  * Maximum number of messages buffered for the consumer. Flow control normally keeps the buffer
@@ -91,6 +93,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   /** Null while the watch is not open, or if its node sends no heartbeats. */
   private heartbeatMonitor: HeartbeatMonitor | null = null;
   private readonly stalenessTracker: StalenessTracker;
+  private readonly acknowledgementMonitor: AcknowledgementMonitor;
   /**
    * True once a node has been silent or stale. The broker may keep passing requests to that node, so
    * every later request names a node that has answered a ping.
@@ -128,6 +131,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   declaration?: KindDeclaration | undefined;
   /** The generation of the watched custom kind's declaration when the watch was last opened. */
   kindGeneration?: number | undefined;
+  /** With `watchDefaults`, the defaults of the records that were received since the last snapshot. */
+  defaultsVersion: DefaultsVersion | null = null;
 
   constructor(
     private readonly ports: WatchTransport,
@@ -136,6 +141,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   ) {
     this.filter = copyFilter(filter);
     this.stalenessTracker = new StalenessTracker(ports, this.filter, (node) => this.moveTo(node));
+    this.acknowledgementMonitor = new AcknowledgementMonitor(ports);
     this.from = options.from ?? 'now';
     const { signal } = options;
     const onAbort = (): void => this.close();
@@ -155,7 +161,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const heardMs = heardAt === null ? null : now - heardAt;
     const { currentAt } = this.stalenessTracker;
     const staleMs = currentAt === null ? heardMs : Math.max(now - currentAt, heardMs ?? 0);
-    const live = this.isConnected && currentAt === null;
+    const live = this.isConnected && currentAt === null && !this.acknowledgementMonitor.isDenied;
     return { live, heardMs, staleMs, position: this.cursor.position() };
   }
 
@@ -184,7 +190,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   /** Makes a new watch report a saved position and its age, and not be live until it has caught up. */
-  markResumed(position: string, ageMs: number): void {
+  markResumed(position: string, ageMs: number, defaultsVersion?: DefaultsVersion): void {
+    this.defaultsVersion = defaultsVersion ?? null;
     this.cursor.reach(position);
     this.stalenessTracker.currentAt = this.ports.clock.monotonic() - ageMs;
   }
@@ -196,7 +203,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
   requestConfirmation(token: string): Promise<unknown> | null {
     const { session, node } = this;
     if (session === null || this.opening || this.inSnapshot) return null;
-    return this.ports.open({ confirm: session.id, inbox: session.inbox.subject, node, token });
+    const request = { confirm: session.id, inbox: session.inbox.subject, node, token };
+    return this.ports.open(request).catch((error: unknown) => {
+      if (isDeniedByBroker(error)) this.ports.warnOfDenial?.();
+      throw error;
+    });
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage, void, void> {
@@ -246,7 +257,20 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private answerTaken(): void {
     const reply = this.taken?.reply ?? '';
     this.taken = null;
-    if (reply !== '' && !this.ended) this.ports.answer(reply);
+    if (!this.ended) this.answer(reply);
+  }
+
+  /** Acknowledges a message, unless its reply subject is empty. */
+  private answer(reply: string): void {
+    if (reply === '') return;
+    this.ports.answer(reply);
+    this.acknowledgementMonitor.recordSent();
+  }
+
+  /** The node may now hold changes back, so the watch is stale until it reports that it has caught up. */
+  private onAnswerDenied(): void {
+    this.acknowledgementMonitor.recordDenial();
+    this.stalenessTracker.currentAt ??= this.heardAt;
   }
 
   private start(node?: string): void {
@@ -281,13 +305,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.losses > 1) await this.ports.backoff(this.losses - 1);
     let liveness: LivenessFields = { heartbeat: true, node };
     let snapshotBatches = this.options.snapshotBatches === true;
+    let watchDefaults = this.options.watchDefaults === true;
     for (let attempt = 1; !this.ended; attempt += 1) {
       if (this.choosesNode && liveness.heartbeat && liveness.node === undefined) {
         liveness = { heartbeat: true, node: (await this.ports.ping?.())?.node };
         if (this.ended) return;
       }
       try {
-        await this.openOnce(liveness, snapshotBatches);
+        await this.openOnce(liveness, snapshotBatches, watchDefaults);
         return;
       } catch (error) {
         if (!(error instanceof MetadError)) throw error;
@@ -300,20 +325,36 @@ export class Watch implements AsyncIterable<WatchMessage> {
           snapshotBatches = false;
           continue;
         }
+        if (watchDefaults && rejectsField(error, 'watchDefaults')) {
+          // Nodes before 0.7 reject the field. Omit it only for a named node that has rejected it,
+          // because a newer node would otherwise serve the watch without it for good.
+          const mayChoose = liveness.heartbeat && liveness.node === undefined;
+          const chosen = mayChoose ? (await this.ports.ping?.())?.node : undefined;
+          if (chosen === undefined) watchDefaults = false;
+          else liveness = { heartbeat: true, node: chosen };
+          continue;
+        }
         if (liveness.heartbeat && rejectsField(error, 'heartbeat')) {
           liveness = {};
           continue;
         }
         if (this.from !== 'snapshot' && this.isLost(error.code)) this.restart(error.code);
+        else if (this.options.retryDenied === true && isDeniedByBroker(error))
+          this.ports.warnOfDenial?.();
         else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) throw error;
         await this.ports.backoff(attempt, error);
         if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
         liveness = { heartbeat: true };
+        watchDefaults = this.options.watchDefaults === true;
       }
     }
   }
 
-  private async openOnce(liveness: LivenessFields, snapshotBatches: boolean): Promise<void> {
+  private async openOnce(
+    liveness: LivenessFields,
+    snapshotBatches: boolean,
+    watchDefaults: boolean,
+  ): Promise<void> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
     this.cursor.reopened();
@@ -321,7 +362,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const id = this.ports.newId();
     const early: [Uint8Array, string][] = [];
     let onMessage = (data: Uint8Array, reply: string): void => void early.push([data, reply]);
-    const inbox = this.ports.subscribe((data, reply) => onMessage(data, reply));
+    const inbox = this.ports.subscribe(
+      (data, reply) => onMessage(data, reply),
+      () => this.onAnswerDenied(),
+    );
     this.session = { id, inbox };
     const { from, filter } = this;
     const { consistency } = this.options;
@@ -332,11 +376,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
       inbox: inbox.subject,
       ...(from === 'snapshot' && consistency !== undefined && { consistency }),
       ...(from === 'snapshot' && snapshotBatches && { snapshotBatches }),
+      ...(watchDefaults && { watchDefaults }),
       ...liveness,
     });
     // Ignore the reply if the watch was closed while the open request was in flight.
     if (this.session?.id !== id) return;
     this.opening = false;
+    if (this.options.watchDefaults === true && !this.adoptDefaults(reply, from))
+      return this.reload('DEFAULTS_CHANGED');
     this.heardAt = this.ports.clock.monotonic();
     this.upgradeCheckedAt = this.heardAt;
     this.declaration = reply['declaration'] as KindDeclaration | undefined;
@@ -359,6 +406,19 @@ export class Watch implements AsyncIterable<WatchMessage> {
       this.push({ event: 'progress', position: this.cursor.position() }, '');
     }
     for (const [data, to] of early) onMessage(data, to);
+  }
+
+  /** Returns false if a watch would resume with other defaults than its earlier records have. */
+  private adoptDefaults(reply: Readonly<Record<string, unknown>>, from: string): boolean {
+    const { defaultsHash, kindGeneration } = reply as Partial<DefaultsVersion>;
+    const known = from === 'snapshot' ? null : this.defaultsVersion;
+    const isSame =
+      defaultsHash !== undefined && known?.defaultsHash !== undefined
+        ? defaultsHash === known.defaultsHash
+        : known === null || kindGeneration === known.kindGeneration;
+    if (isSame)
+      this.defaultsVersion = { defaultsHash: defaultsHash ?? known?.defaultsHash, kindGeneration };
+    return isSame;
   }
 
   /**
@@ -410,7 +470,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         break;
       default:
         // An unknown message type from a newer server is acknowledged and ignored.
-        if (reply !== '') this.ports.answer(reply);
+        this.answer(reply);
     }
   }
 
@@ -434,7 +494,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       this.blockedSince = null;
       convertChange(change, this.options.declaration);
       this.push(change, reply);
-    } else if (reply !== '') this.ports.answer(reply);
+    } else this.answer(reply);
   }
 
   private onProgress({ position, behind, staleMs, confirmed }: Wire, reply: string): void {
@@ -448,9 +508,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
       ...(typeof confirmed === 'string' && { confirmed }),
     };
     const hidden = this.options.progress !== true;
-    if (hidden && this.buffer.length === 0 && this.taken === null) {
-      if (reply !== '') this.ports.answer(reply);
-    } else this.push(message, reply, hidden);
+    if (hidden && this.buffer.length === 0 && this.taken === null) this.answer(reply);
+    else this.push(message, reply, hidden);
   }
 
   /**
@@ -484,9 +543,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
     else this.opening = false;
   }
 
-  /** Returns true if no node can resume the watch from the last received position. */
+  /** Returns true if the watch needs a snapshot, and cannot resume from the last received position. */
   private isLost(reason: string): boolean {
-    if (reason !== 'POSITION_COMPACTED') return reason === 'INCARNATION_CHANGED';
+    if (reason !== 'POSITION_COMPACTED')
+      return reason === 'INCARNATION_CHANGED' || reason === 'DEFAULTS_CHANGED';
     this.compactedErrors += 1;
     return this.compactedErrors === compactedErrorsMax;
   }

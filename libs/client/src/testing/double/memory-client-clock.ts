@@ -1,3 +1,4 @@
+import type { Clock } from '@metad/foundation';
 import { systemClock, type ClientClock } from '../../wire/system-clock.js';
 
 interface Timer {
@@ -38,6 +39,12 @@ export class MemoryClientClock implements ClientClock {
     const cancelRealTimer = systemClock.after(delayMs, fire);
     this.timers.add(timer);
     return cancel;
+  };
+
+  readonly forCacheAge: Clock = {
+    now: this.monotonic,
+    monotonic: this.monotonic,
+    after: this.after,
   };
 
   /** Returns the whole milliseconds until the next timer is due, or Infinity if there is none. */
