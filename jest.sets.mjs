@@ -7,12 +7,15 @@ export const SYSTEM_ONLY = [
   'test/system/',
   'examples/',
   'src/http/client-certificates.spec.ts', // Needs openssl.
+  'test/deploy/chart.spec.ts', // Needs helm.
   'test/deploy/publish.spec.ts', // Needs git and a repository.
   // These take too long for the quick set.
   'libs/client/src/coordination/locks-and-elections.spec.ts',
   'libs/client/src/coordination/shards-and-registration.spec.ts',
-  'libs/client/src/cqrs/metadata-events.module.spec.ts',
-  'libs/client/src/reconcile/reconcile.spec.ts',
+  'libs/client/src/cqrs/',
+  'libs/client/src/inherited-options.spec.ts',
+  'libs/client/src/reconcile/',
+  'libs/client/src/testing/',
   'libs/kinds/src/rules/plain-data.spec.ts',
   'libs/raft/src/replay/replay-thread.spec.ts',
   'libs/state-machine/src/managed/remainders.spec.ts',
@@ -22,12 +25,7 @@ export const SYSTEM_ONLY = [
   'src/backup/restore/restore-transactions.spec.ts',
   'src/backup/restore/restore-trimmed.spec.ts',
   'src/backup/restore/restored-kinds-resolver.spec.ts',
-  'src/cli/metactl/import/csv.spec.ts',
-  'src/cli/metactl/import/import-source.spec.ts',
-  'src/cli/metactl/import/json-values.spec.ts',
-  'src/cli/metactl/input/csv-cells.spec.ts',
-  'src/cli/metactl/kinds/from-crd/convert.spec.ts',
-  'src/cli/metactl/output/plain-text.spec.ts',
+  'src/cli/metactl/',
   'src/cli/mirror/mirror.spec.ts',
   'src/command/leader-wait-queue.spec.ts',
   'src/command/lock-queue.service.spec.ts',
@@ -60,16 +58,20 @@ export const SYSTEM_ONLY = [
   'test/integration/raft-lost-snapshot.spec.ts',
   'test/integration/raft-members.spec.ts',
   'test/integration/raft-placed-leaders.spec.ts',
+  'test/integration/raft-slow-nodes.spec.ts',
   'test/integration/raft-stability.spec.ts',
   'test/integration/state-comparison.spec.ts',
   'test/property/changing-kinds.spec.ts',
   'test/property/computed-pairs.spec.ts',
+  'test/property/layouts.spec.ts',
   'test/property/nested-values.spec.ts',
+  'test/property/reference-capacity.spec.ts',
   'test/property/written-kinds.spec.ts',
   'test/simulation/planted-bugs.spec.ts',
   'test/simulation/transactions.spec.ts',
   'test/simulation/transactions/planted-bugs.spec.ts',
   'test/simulation/whole-reads.spec.ts',
+  'test/tidy.spec.ts',
 ];
 
 /** Suites that run in both sets and divide their cases with `test/fixtures/share.ts`. */

@@ -49,7 +49,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'tools/demo/': /control-plane-trace/,
   'tools/packages/': /installed|client-package|publish/,
   'package.json': /installed|cli-prepare/,
-  'deploy/': /topology|permissions|observability|publish/,
+  'deploy/': /chart|topology|permissions|observability|publish/,
   'docs/': /guides|client-package|examples\//,
   'README.md': /first-start|guides/,
 };
