@@ -1,0 +1,306 @@
+package metad
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+// These tests run nats-server with a scripted node. The system suites of the repository use real nodes.
+
+// patience only ends a test that hangs.
+const patience = 2 * time.Minute
+
+const (
+	mayPublish   = `publish: { allow: ["metad.v1.watch.prod.site", "metad.v1.query.prod.GetSite", "metad.v1.cmd.prod.PutSite"] }`
+	maySubscribe = `subscribe: { allow: ["_INBOX.prod.>"] }`
+	mayRespond   = `allow_responses: { max: 1, expires: "1m" }`
+	routerRole   = mayPublish + "\n" + maySubscribe + "\n" + mayRespond
+)
+
+type testBroker struct {
+	t      *testing.T
+	folder string
+	server *exec.Cmd
+	url    string
+	// node is a connection without restrictions.
+	node *nats.Conn
+}
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for giveUpAt := time.Now().Add(patience); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(giveUpAt) {
+			t.Fatal("never happened: " + what)
+		}
+	}
+}
+
+// startBroker starts nats-server with the users node and router, of whom the router has permissions.
+func startBroker(t *testing.T, permissions string) *testBroker {
+	t.Parallel()
+	b := &testBroker{t: t, folder: t.TempDir()}
+	b.server = exec.Command("nats-server", "-c", b.configure(permissions), "--ports_file_dir", b.folder)
+	must(t, b.server.Start())
+	t.Cleanup(func() {
+		b.server.Process.Kill()
+		b.server.Wait()
+	})
+	eventually(t, "the broker listens", func() bool {
+		var ports struct{ Nats []string }
+		text, _ := os.ReadFile(filepath.Join(b.folder, fmt.Sprintf("nats-server_%d.ports", b.server.Process.Pid)))
+		if json.Unmarshal(text, &ports) == nil {
+			b.url = ports.Nats[0]
+		}
+		return b.url != ""
+	})
+	b.node = b.connect("node")
+	return b
+}
+
+func (b *testBroker) configure(permissions string) string {
+	path := filepath.Join(b.folder, "nats.conf")
+	must(b.t, os.WriteFile(path, []byte(`listen: "127.0.0.1:-1"
+		authorization { timeout: 120, users = [
+			{ user: node, password: secret }
+			{ user: router, password: secret, permissions: { `+permissions+` } }
+		] }`), 0o600))
+	return path
+}
+
+func (b *testBroker) connect(user string, options ...nats.Option) *nats.Conn {
+	quiet := nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})
+	conn, err := nats.Connect(b.url, append([]nats.Option{nats.UserInfo(user, "secret"), nats.Timeout(patience), quiet}, options...)...)
+	must(b.t, err)
+	b.t.Cleanup(conn.Close)
+	return conn
+}
+
+func (b *testBroker) client(options ...Option) *Client {
+	client, err := New(b.connect("router"), "prod", options...)
+	must(b.t, err)
+	return client
+}
+
+// serve answers the requests on a subject, unless answer returns "".
+func (b *testBroker) serve(subject string, answer func(request Fields) string) {
+	_, err := b.node.Subscribe("metad.v1."+subject, func(msg *nats.Msg) {
+		var request Fields
+		if json.Unmarshal(msg.Data, &request) != nil || msg.Reply == "" {
+			return
+		}
+		if reply := answer(request); reply != "" {
+			msg.Respond([]byte(reply))
+		}
+	})
+	must(b.t, err)
+	must(b.t, b.node.FlushTimeout(patience))
+}
+
+// serveWatch sends a snapshot with the record a if it is requested, and then progress messages.
+func (b *testBroker) serveWatch(request Fields) string {
+	inbox, isOpening := request["inbox"].(string)
+	if !isOpening {
+		return `{"node":"n1"}`
+	}
+	sent := 0
+	acknowledgements := b.node.NewInbox()
+	send := func(message string) error {
+		sent++
+		return b.node.PublishRequest(inbox, fmt.Sprintf("%s.%d", acknowledgements, sent), []byte(message))
+	}
+	if request["from"] == "snapshot" {
+		send(batch(record("a", "eu")))
+		send(snapshotEnd(1))
+	}
+	go func() {
+		for send(progress(sent, "")) == nil {
+			time.Sleep(200 * time.Millisecond)
+		}
+	}()
+	return `{"node":"n1","heartbeatMs":60000}`
+}
+
+// runningCache is a cache whose Run has been started.
+type runningCache struct {
+	*Cache[site]
+	mu      sync.Mutex
+	reports []error
+	ended   chan error
+}
+
+func runCache(t *testing.T, client *Client) *runningCache {
+	c := &runningCache{ended: make(chan error, 1)}
+	cache, err := NewCache(client, "site", CacheConfig[site]{OnError: func(err error) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.reports = append(c.reports, err)
+	}})
+	must(t, err)
+	c.Cache = cache
+	ctx := testContext(t)
+	go func() { c.ended <- cache.Run(ctx) }()
+	return c
+}
+
+func testContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// awaitReport returns the first reported error that matches want.
+func (c *runningCache) awaitReport(t *testing.T, want error) (found error) {
+	t.Helper()
+	eventually(t, "the cache reports "+want.Error(), func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, found = range c.reports {
+			if errors.Is(found, want) {
+				return true
+			}
+		}
+		return false
+	})
+	return found
+}
+
+func TestCacheReportsADenialAndRecoversWhenItIsCorrected(t *testing.T) {
+	for cause, permissions := range map[string]string{
+		"publishing to metad.v1.watch.prod.site": strings.Replace(routerRole, "prod.site", "prod.other", 1),
+		"subscribing below _INBOX.prod":          strings.Replace(routerRole, "_INBOX.prod", "_INBOX.prod.router", 1),
+		"needs allow_responses":                  mayPublish + "\n" + maySubscribe,
+	} {
+		cause, permissions := cause, permissions
+		t.Run(cause, func(t *testing.T) {
+			b := startBroker(t, permissions)
+			b.serve("watch.prod.site", b.serveWatch)
+			c := runCache(t, b.client(WatchKinds()))
+			mentions(t, c.awaitReport(t, ErrPermissionDenied), cause)
+			equal(t, c.Status().Live, false)
+			is(t, c.Status().Err, ErrPermissionDenied)
+
+			b.configure(routerRole)
+			must(t, b.server.Process.Signal(syscall.SIGHUP))
+			eventually(t, "the cache is live", func() bool { return c.Status().Live })
+			equal(t, describeRecords(t, c.Cache), "a=eu")
+		})
+	}
+}
+
+func TestDeniedWatchNamesTheMissingOption(t *testing.T) {
+	b := startBroker(t, routerRole)
+	c := runCache(t, b.client())
+	mentions(t, c.awaitReport(t, ErrPermissionDenied), "needs the option WatchKinds")
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	is(t, c.Ready(ended), ErrPermissionDenied)
+	_, err := c.Get("a")
+	is(t, err, ErrNotLoaded)
+	mentions(t, runCache(t, b.client(WatchKinds())).awaitReport(t, nats.ErrNoResponders), "METAD_WATCH_KINDS=on")
+}
+
+func TestDeniedRequestFailsAndReachesTheProgramsHandler(t *testing.T) {
+	b := startBroker(t, routerRole)
+	handled := make(chan error, 1)
+	handler := nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { handled <- err })
+	client, err := New(b.connect("router", handler), "prod")
+	must(t, err)
+	_, err = Lookup[site](testContext(t), client, "secret", Fields{"name": "a"})
+	is(t, err, ErrPermissionDenied)
+	mentions(t, <-handled, "GetSecret")
+}
+
+func TestCacheOmitsTheFieldsThatAnEarlierReleaseRejects(t *testing.T) {
+	b := startBroker(t, routerRole)
+	b.serve("watch.prod.site", func(request Fields) string {
+		for _, field := range []string{"watchDefaults", "snapshotBatches"} {
+			if request[field] != nil {
+				return `{"error":{"code":"INVALID_ARGUMENT","details":{"faults":[{"field":"` + field + `"}]}}}`
+			}
+		}
+		return b.serveWatch(request)
+	})
+	c := runCache(t, b.client(WatchKinds()))
+	must(t, c.Ready(testContext(t)))
+	equal(t, describeRecords(t, c.Cache), "a=eu")
+}
+
+func TestRunEndsIfTheFilterIsRejectedOrTheConnectionIsClosed(t *testing.T) {
+	b := startBroker(t, routerRole)
+	client := b.client(WatchKinds())
+	c := runCache(t, client)
+	c.awaitReport(t, nats.ErrNoResponders)
+	client.transport.conn.Close()
+	is(t, <-c.ended, nats.ErrConnectionClosed)
+
+	b.serve("watch.prod.site", func(Fields) string { return `{"error":{"code":"INVALID_ARGUMENT"}}` })
+	c = runCache(t, b.client(WatchKinds()))
+	is(t, c.Ready(testContext(t)), ErrInvalidArgument)
+	is(t, <-c.ended, ErrInvalidArgument)
+	mentions(t, c.Run(testContext(t)), "already")
+}
+
+func TestCommandRepeatsItsIDAndReportsAnUnknownOutcome(t *testing.T) {
+	b := startBroker(t, routerRole)
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	attempts := map[any]int{}
+	b.serve("cmd.prod.PutSite", func(request Fields) string {
+		attempts[request["commandId"]]++
+		switch {
+		case request["commandId"] == "unanswered":
+			cancel()
+			return ""
+		case attempts[request["commandId"]] == 1:
+			return `{"error":{"code":"OUTCOME_UNKNOWN","status":504,"retryable":true}}`
+		}
+		return `{"outcome":"duplicate","version":7}`
+	})
+	client := b.client()
+	result, err := client.Command(ctx, "PutSite", site{"eu"})
+	must(t, err)
+	equal(t, result, Result{Outcome: "duplicate", Version: 7})
+	_, err = client.Command(ctx, "PutSite", site{"eu"}, CommandID("unanswered"))
+	is(t, err, ErrOutcomeUnknown)
+	_, err = client.Command(ctx, "PutSite", site{"eu"})
+	is(t, err, context.Canceled)
+	equal(t, errors.Is(err, ErrOutcomeUnknown), false)
+}
+
+func TestConcurrentLookupsGetTheirOwnReplies(t *testing.T) {
+	b := startBroker(t, routerRole)
+	b.serve("query.prod.GetSite", func(request Fields) string {
+		name := request["params"].(map[string]any)["name"].(string)
+		if name == "missing" {
+			return `{"error":{"code":"NOT_FOUND","status":404,"definite":true}}`
+		}
+		return `{"item":` + record(name, "cell-"+name) + `}`
+	})
+	client, ctx := b.client(), testContext(t)
+	var lookups sync.WaitGroup
+	for i := 0; i < 100; i++ {
+		lookups.Add(1)
+		go func(name string) {
+			defer lookups.Done()
+			if found, err := Lookup[site](ctx, client, "site", Fields{"name": name}); found.Data.Cell != "cell-"+name {
+				t.Errorf("the lookup of %s returned %+v, %v", name, found, err)
+			}
+		}(fmt.Sprint(i))
+	}
+	lookups.Wait()
+	_, err := Lookup[site](ctx, client, "site", Fields{"name": "missing"})
+	is(t, err, ErrNotFound)
+	equal(t, len(client.transport.pending)+len(client.transport.listeners), 0)
+}

@@ -1,0 +1,356 @@
+package metad
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// maxStaleMin is the smallest bound that outlasts an ordinary round trip to the leaders.
+const maxStaleMin = 100 * time.Millisecond
+
+// CacheConfig configures a [Cache]. All fields are optional.
+type CacheConfig[T any] struct {
+	// Filter limits the cache to the records that meet its conditions, such as {"cell": "eu-1"} or
+	// {"selector": "tier=gold"}. The page docs/reference/filters.md lists the conditions.
+	Filter Fields
+
+	// MaxStale makes every read either reflect all writes that were acknowledged, to any client,
+	// more than this long ago, or fail with ErrStale. It must be at least 100 ms.
+	//
+	// The cache asks the leaders for a confirmation three times per bound, and at least every 5 s.
+	// It relies on a confirmation for 90% of the bound, which allows for drift between clocks. That
+	// time counts from the sending of the request, on the monotonic clock or the wall clock,
+	// whichever has advanced more. Reads therefore fail during an election that lasts longer than
+	// about half of the bound, and after the process or its machine has been suspended.
+	MaxStale time.Duration
+
+	// File is the path of a file in which the cache saves its records, readable only by its user.
+	// The next cache with this path starts from the file, even without a broker, and then catches up.
+	// Until then, its records are as old as the file. With MaxStale, it serves them only once it has
+	// caught up. Give each cache a path of its own.
+	//
+	// The cache saves about a second after a change, and when Run returns. Each save writes all
+	// records, and is followed by a pause of ten times its duration.
+	//
+	// A file that cannot be used is reported to OnError, and the cache starts without records. If
+	// the file is damaged, or has another version, subject prefix, namespace, kind or filter, the
+	// first save renames it to File + ".ignored", in place of any earlier such file. If the file is
+	// unreadable or was not written by this package, the cache leaves it alone and saves nothing.
+	// If a node says that the file is from another cluster or from before a restore, reads fail
+	// with ErrNotLoaded until the cache has reloaded.
+	File string
+
+	// OnChange is called for each record that the cache first loads, and then after each change.
+	// After a reload, it is called for each record that differs. Applying all calls to an empty map
+	// thus gives the records of the cache.
+	//
+	// The calls are made one at a time by Run, and may read the cache. While a call runs, the cache
+	// receives no changes. A version of a record that cannot be decoded goes to OnError instead.
+	OnChange func(Change[T])
+
+	// OnOpen is called by Run each time that a node accepts the cache's watch. The argument from is
+	// "snapshot" or the position at which the watch resumes.
+	OnOpen func(node, from string)
+
+	// OnError receives the reason for each interruption of the watch, including denials by the
+	// broker, and the errors of the file and of decoding. An error is not repeated while it lasts.
+	// The calls are made one at a time. By default, the errors go to the standard logger.
+	OnError func(error)
+}
+
+// Change describes how a record of a cache has changed.
+type Change[T any] struct {
+	ID string
+	// Before is nil if the record is new to the cache.
+	Before *Record[T]
+	// After is nil if the record was deleted or no longer matches the filter.
+	After *Record[T]
+}
+
+// Status describes the condition of a cache.
+type Status struct {
+	// Loaded is true if the cache has a complete set of records, from the cluster or from its file.
+	Loaded bool
+	// Live is true while the cache has caught up with a node that sends its heartbeats on time and
+	// believes itself to be current. A node takes about 4 s to notice that it is cut off, so only
+	// MaxStale gives a guarantee.
+	Live bool
+	// Records is the number of records in the cache.
+	Records int
+	// Err is the reason for the latest interruption of the watch, or nil if it has been live since.
+	Err error
+}
+
+// recordSource says where the records of a cache come from.
+type recordSource int
+
+const (
+	sourceNone recordSource = iota
+	// sourceFile is a file whose position no node has accepted yet.
+	sourceFile
+	// sourceForeignFile is a file of another cluster or incarnation. Its records are not served.
+	sourceForeignFile
+	sourceCluster
+)
+
+// Cache is a copy in memory of the records of one kind, which [Cache.Run] keeps up to date. It is
+// safe for concurrent use. All readers share the maps, slices and pointers in the records, and must
+// not modify them.
+//
+// Reads do not contact the cluster, so a write reaches the cache shortly after it is acknowledged.
+// Use [Lookup] to read your own write. Readers see all changes of a log entry at once, such as
+// those of a batch. They see a transaction over several partitions one partition at a time.
+//
+// While the cluster is unreachable, and during a reload, the cache serves the records that it has.
+// Set [CacheConfig].MaxStale if these may not be of any age.
+type Cache[T any] struct {
+	client *Client
+	kind   string
+	// filter is the filter of the watch, which includes the kind.
+	filter json.RawMessage
+	config CacheConfig[T]
+	// file is nil if the cache saves nothing. fileErr is the problem that reading the file has shown.
+	file    *cacheFile
+	fileErr error
+	now     func() instant
+
+	hasRun   atomic.Bool
+	reportMu sync.Mutex
+
+	mu sync.RWMutex
+	// Only the goroutine of Run changes content and source, so it reads them without the lock.
+	content content[T]
+	source  recordSource
+	// revision counts the changes of content.entries.
+	revision uint64
+	// The cache is live for liveFor after receivedAt.
+	receivedAt instant
+	liveFor    time.Duration
+	// The cache has every write that was acknowledged before confirmedAt, unless that is nil.
+	confirmedAt *instant
+	watchErr    error
+	confirmErr  error
+	// runErr is nil until Run returns.
+	runErr error
+	// progressed is closed and replaced whenever Ready may have a result.
+	progressed chan struct{}
+}
+
+// NewCache returns a cache of a kind, and reads its file if there is one. Call [Cache.Run] next.
+func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache[T], error) {
+	if err := checkName("kind", kind); err != nil {
+		return nil, err
+	}
+	if config.MaxStale != 0 && config.MaxStale < maxStaleMin {
+		return nil, fmt.Errorf("%w: MaxStale is %v, but must be at least %v", ErrInvalidArgument, config.MaxStale, maxStaleMin)
+	}
+	if _, hasKind := config.Filter["kind"]; hasKind {
+		return nil, fmt.Errorf("%w: the filter must not name a kind", ErrInvalidArgument)
+	}
+	conditions := Fields{"kind": kind}
+	for name, value := range config.Filter {
+		conditions[name] = value
+	}
+	filter, err := json.Marshal(conditions)
+	if err != nil {
+		return nil, &causedError{ErrInvalidArgument, err}
+	}
+	c := &Cache[T]{
+		client:     client,
+		kind:       kind,
+		filter:     filter,
+		config:     config,
+		now:        readClocks,
+		progressed: make(chan struct{}),
+	}
+	if config.File != "" {
+		c.loadFile()
+	}
+	return c, nil
+}
+
+// Run loads the records and keeps them up to date until ctx ends. Call it once. Afterwards the
+// records remain readable, within MaxStale if that is set.
+//
+// Run recovers from lost messages, from nodes that fail, freeze or are cut off, and from the loss of
+// the broker. It reloads all records after a restore, after the kind's defaults have changed, and if
+// the changes that it has missed are no longer stored. A load includes every acknowledged write, and
+// therefore needs a leader in each partition. Run keeps trying if the broker denies a subject,
+// because the permissions may be corrected.
+//
+// Run returns the error of ctx. It returns earlier, and also calls OnError, if the connection is
+// closed, or if a node rejects the kind or the filter of a cache that has no records.
+func (c *Cache[T]) Run(ctx context.Context) error {
+	if c.hasRun.Swap(true) {
+		return errors.New("the cache has already been run")
+	}
+	if c.fileErr != nil {
+		c.report(c.fileErr)
+	}
+	c.notifyDifferences(nil, c.content.entries)
+	if c.file != nil {
+		defer c.startSaving()()
+	}
+	err := newWatcher(c).run(ctx)
+	c.update(func() { c.runErr, c.liveFor = err, 0 })
+	return err
+}
+
+// Ready waits until the cache can be read: it has loaded its records and, with MaxStale, has been
+// confirmed. Ready fails if Run returns or ctx ends first. The error then also matches the reason
+// for the delay, such as [ErrPermissionDenied].
+func (c *Cache[T]) Ready(ctx context.Context) error {
+	for {
+		c.mu.RLock()
+		readErr, runErr, watchErr, progressed := c.checkReadable(), c.runErr, c.watchErr, c.progressed
+		c.mu.RUnlock()
+		switch {
+		case readErr == nil:
+			return nil
+		case runErr != nil:
+			return runErr
+		case ctx.Err() != nil && watchErr != nil:
+			return &causedError{ctx.Err(), watchErr}
+		case ctx.Err() != nil:
+			return &causedError{ctx.Err(), readErr}
+		}
+		select {
+		case <-progressed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Get returns the record with an id. The error is [ErrNotFound] only if the cache has loaded its
+// records and none has this id. The other errors are [ErrNotLoaded], [ErrStale] and [ErrDecode].
+func (c *Cache[T]) Get(id string) (Record[T], error) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if err := c.checkReadable(); err != nil {
+		return Record[T]{}, err
+	}
+	found, ok := c.content.entries[id]
+	if !ok {
+		return Record[T]{}, ErrNotFound
+	}
+	if found.err != nil {
+		return Record[T]{}, found.err
+	}
+	return found.record, nil
+}
+
+// All returns the records in no particular order, or fails with [ErrNotLoaded] or [ErrStale]. If
+// some records cannot be decoded, it returns the others together with [ErrDecode].
+func (c *Cache[T]) All() (records []Record[T], err error) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if err := c.checkReadable(); err != nil {
+		return nil, err
+	}
+	records = make([]Record[T], 0, len(c.content.entries))
+	for _, found := range c.content.entries {
+		if found.err != nil {
+			err = found.err
+		} else {
+			records = append(records, found.record)
+		}
+	}
+	return records, err
+}
+
+// Status returns the current condition of the cache.
+func (c *Cache[T]) Status() Status {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return Status{
+		Loaded:  c.isLoaded(),
+		Live:    c.liveFor > 0 && c.now().since(c.receivedAt) < c.liveFor,
+		Records: len(c.content.entries),
+		Err:     c.watchErr,
+	}
+}
+
+func (c *Cache[T]) isLoaded() bool { return c.source == sourceFile || c.source == sourceCluster }
+
+// checkReadable returns the error of a read. The caller holds the lock.
+func (c *Cache[T]) checkReadable() error {
+	var err error
+	switch bound := c.config.MaxStale; {
+	case c.source == sourceForeignFile:
+		err = fmt.Errorf("%w: its file is from another cluster or from before a restore", ErrNotLoaded)
+	case !c.isLoaded():
+		err = ErrNotLoaded
+	case bound == 0:
+		return nil
+	case c.confirmedAt == nil:
+		err = fmt.Errorf("%w: it has not been confirmed yet", ErrStale)
+	default:
+		age := c.now().since(*c.confirmedAt)
+		if age <= bound-bound/10 {
+			return nil
+		}
+		err = fmt.Errorf("%w: it was last confirmed %v ago, and MaxStale is %v", ErrStale, age.Round(time.Millisecond), bound)
+	}
+	// The cause is added as text only. It can be a node's NOT_FOUND for a watch, and the caller must
+	// not take that for a missing record.
+	for _, cause := range []error{c.runErr, c.watchErr, c.confirmErr} {
+		if cause != nil {
+			return fmt.Errorf("%w: %v", err, cause)
+		}
+	}
+	return err
+}
+
+// update makes a change under the lock, and wakes the callers of Ready.
+func (c *Cache[T]) update(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+	close(c.progressed)
+	c.progressed = make(chan struct{})
+}
+
+// setLive makes the cache live for the given time from now, or ends its being live if that is zero.
+func (c *Cache[T]) setLive(liveFor time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.setLiveLocked(liveFor)
+}
+
+func (c *Cache[T]) setLiveLocked(liveFor time.Duration) {
+	c.receivedAt, c.liveFor = c.now(), liveFor
+	if liveFor > 0 {
+		c.watchErr = nil
+	}
+}
+
+// confirm records that the cache has every write that was acknowledged before the token's time. A
+// confirmation stays valid after a reload, because every snapshot is linearizable.
+func (c *Cache[T]) confirm(token string) {
+	sentAt, ok := parseToken(token)
+	if !ok || sentAt.monotonic > c.now().monotonic {
+		return
+	}
+	c.update(func() {
+		if c.confirmedAt == nil || sentAt.monotonic > c.confirmedAt.monotonic {
+			c.confirmedAt = &sentAt
+		}
+		c.confirmErr = nil
+	})
+}
+
+func (c *Cache[T]) report(err error) {
+	c.reportMu.Lock()
+	defer c.reportMu.Unlock()
+	if c.config.OnError != nil {
+		c.config.OnError(err)
+	} else {
+		log.Printf("metad: the cache of %s: %v", c.kind, err)
+	}
+}

@@ -1,0 +1,118 @@
+package metad
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+)
+
+var (
+	namePattern   = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+	prefixPattern = regexp.MustCompile(`^[^\s.*>]+(\.[^\s.*>]+)*$`)
+	wordStart     = regexp.MustCompile(`(^_?|-)[a-z]`)
+)
+
+// Fields is a JSON object, such as a key, a filter or the data of a command.
+type Fields map[string]any
+
+// Client sends the requests of one namespace. It is safe for concurrent use.
+type Client struct {
+	transport     *transport
+	subjectPrefix string
+	namespace     string
+	watchesKinds  bool
+}
+
+// Option configures a [Client].
+type Option func(*Client)
+
+// SubjectPrefix sets the cluster's METAD_SUBJECT_PREFIX. The default is "metad.v1".
+func SubjectPrefix(prefix string) Option {
+	return func(c *Client) { c.subjectPrefix = prefix }
+}
+
+// WatchKinds makes each cache use the subject of its kind, so that the broker's user needs access
+// to that kind only. The nodes must run with METAD_WATCH_KINDS=on.
+func WatchKinds() Option {
+	return func(c *Client) { c.watchesKinds = true }
+}
+
+// New returns a client for a namespace. It sends nothing, and the connection may still be down.
+// The client lasts as long as the connection, so create one for each namespace and keep it.
+//
+// The broker reports a denied subject only to the connection's error handler. New therefore
+// installs a handler, which also calls the previous one. Set your own handler before you call New.
+func New(conn *nats.Conn, namespace string, options ...Option) (*Client, error) {
+	c := &Client{subjectPrefix: "metad.v1", namespace: namespace}
+	for _, option := range options {
+		option(c)
+	}
+	if err := checkName("namespace", namespace); err != nil {
+		return nil, err
+	}
+	switch {
+	case conn == nil:
+		return nil, fmt.Errorf("%w: the connection is nil", ErrInvalidArgument)
+	case namespace == "_all":
+		return nil, fmt.Errorf("%w: a client serves one namespace, not _all", ErrInvalidArgument)
+	case !prefixPattern.MatchString(c.subjectPrefix):
+		return nil, fmt.Errorf("%w: the prefix %q is not a subject", ErrInvalidArgument, c.subjectPrefix)
+	}
+	c.transport = newTransport(conn, namespace)
+	return c, nil
+}
+
+// Lookup returns a record as of every command that was acknowledged before the call, or
+// [ErrNotFound]. The key is a map or a struct with the key fields of the kind.
+//
+// Lookup retries until ctx ends, or for 30 seconds if ctx has no deadline.
+func Lookup[T any](ctx context.Context, c *Client, kind string, key any) (Record[T], error) {
+	if err := checkName("kind", kind); err != nil {
+		return Record[T]{}, err
+	}
+	var reply struct{ Item wireRecord }
+	subject := c.subject("query", lookupName(kind))
+	if _, err := c.call(ctx, subject, Fields{"params": key}, &reply); err != nil {
+		return Record[T]{}, err
+	}
+	return decodeRecord[T](&reply.Item)
+}
+
+// lookupName returns the name of the query that reads one record, such as GetGpuPool for gpu-pool.
+func lookupName(kind string) string {
+	name := "Get" + wordStart.ReplaceAllStringFunc(kind, func(start string) string {
+		return strings.ToUpper(start[len(start)-1:])
+	})
+	if strings.HasPrefix(kind, "_") {
+		return "_" + name
+	}
+	return name
+}
+
+// call sends a request with retries. The first result is true if the request has failed, but one of
+// its attempts may have taken effect.
+func (c *Client) call(ctx context.Context, subject string, body, reply any) (bool, error) {
+	data, err := json.Marshal(body)
+	if err != nil {
+		return false, &causedError{ErrInvalidArgument, err}
+	}
+	return retry(ctx, sleep, func(ctx context.Context) error {
+		return c.transport.request(ctx, subject, data, attemptTimeout, reply)
+	})
+}
+
+func (c *Client) subject(purpose string, names ...string) string {
+	return strings.Join(append([]string{c.subjectPrefix, purpose, c.namespace}, names...), ".")
+}
+
+// checkName rejects a name that would not be exactly one token of a subject.
+func checkName(what, name string) error {
+	if namePattern.MatchString(name) {
+		return nil
+	}
+	return fmt.Errorf("%w: the %s %q must consist of A-Z a-z 0-9 _ -", ErrInvalidArgument, what, name)
+}

@@ -1,0 +1,85 @@
+package metad
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"time"
+)
+
+// Result is the reply to a command that has succeeded.
+type Result struct {
+	// Outcome is "applied", "noop" if there was nothing to change, or "duplicate" if an earlier
+	// attempt with the same id had already succeeded.
+	Outcome string `json:"outcome"`
+	// Version is the version of the record after the command.
+	Version int64 `json:"version"`
+	// Fence is the fence of the record's ownership, or 0.
+	Fence int64 `json:"fence,omitempty"`
+	// Warnings are the node's remarks on the command.
+	Warnings []Warning `json:"warnings,omitempty"`
+}
+
+// Warning describes a problem that did not prevent a command from succeeding.
+type Warning struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+}
+
+type command struct {
+	ID     string `json:"commandId"`
+	Data   any    `json:"data"`
+	Expect Fields `json:"expect"`
+}
+
+// CommandOption configures one call of [Client.Command].
+type CommandOption func(*command)
+
+// Expect makes a command depend on conditions, such as {"version": 7}, {"absent": true} or the
+// value of a field. A nil map sets no condition, and an empty one is rejected.
+func Expect(conditions Fields) CommandOption {
+	return func(c *command) { c.Expect = conditions }
+}
+
+// CommandID sets the id of a command, which [NewCommandID] returns. After [ErrOutcomeUnknown], a
+// call with the same id and content gets the first outcome, or runs the command if it has not run.
+// Only a success, or a rejection by a precondition or rule, settles the outcome of an earlier call.
+func CommandID(id string) CommandOption {
+	return func(c *command) { c.ID = id }
+}
+
+// Command runs a command, such as "PutPlacement", at most once. The data is a map or a struct; give
+// its optional fields the tag omitempty.
+//
+// Command retries until ctx ends, or for 30 seconds if ctx has no deadline. All attempts have the
+// same command id, and each waits for as long as the node has asked. After any error other than
+// [ErrOutcomeUnknown], this call has had no effect.
+func (c *Client) Command(ctx context.Context, name string, data any, options ...CommandOption) (Result, error) {
+	if err := checkName("command", name); err != nil {
+		return Result{}, err
+	}
+	body := command{ID: NewCommandID(), Data: data}
+	for _, option := range options {
+		option(&body)
+	}
+	var result Result
+	mayHaveRun, err := c.call(ctx, c.subject("cmd", name), body, &result)
+	if mayHaveRun {
+		err = fmt.Errorf("command %s: %w", body.ID, &causedError{ErrOutcomeUnknown, err})
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	return result, nil
+}
+
+// NewCommandID returns a UUID of version 7. It contains the current time, which lets metad refuse a
+// retry that arrives after the command has been forgotten.
+func NewCommandID() string {
+	var id [16]byte
+	binary.BigEndian.PutUint64(id[:], uint64(time.Now().UnixMilli())<<16)
+	copy(id[6:], randomBytes(10))
+	id[6] = id[6]&0x0f | 0x70 // version
+	id[8] = id[8]&0x3f | 0x80 // variant
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}

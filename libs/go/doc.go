@@ -1,0 +1,25 @@
+// Package metad is a client for metad, a replicated metadata service on NATS.
+//
+// A [Client] serves one namespace over a NATS connection that the program owns. [Lookup] reads a
+// record, [Client.Command] changes records, and a [Cache] keeps a copy of all records of a kind in
+// memory. Records are decoded with encoding/json into a type of the program, which needs only the
+// fields that the program uses.
+//
+// # Connection
+//
+// Connect with nats.MaxReconnects(-1), because a cache stops when its connection is closed. With
+// nats.RetryOnFailedConnect(true), a cache can start from its file while the broker is down.
+//
+// Replies arrive below "_INBOX.<namespace>", which the usual broker roles allow. If the connection
+// has a nats.CustomInboxPrefix, the client uses that prefix instead.
+//
+// # Errors
+//
+// Test errors with errors.Is and the variables of this package. If a node has rejected the request,
+// errors.As finds an [*Error] with the code and the details.
+//
+// # Releases
+//
+// The package needs metad 0.5 or later, and [CacheConfig].MaxStale needs 0.6. If a kind gains a
+// default, a cache reloads at once with metad 0.7, and otherwise when it next opens its watch.
+package metad

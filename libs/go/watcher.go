@@ -1,0 +1,392 @@
+package metad
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	// watchID is the same for all watches, because a watch is identified by its inbox too.
+	watchID     = "cache"
+	openTimeout = 5 * time.Second
+	pingTimeout = time.Second
+	// bufferMax limits the messages that wait for the cache. Flow control normally keeps them far
+	// fewer. Further messages are dropped, which the stream detects as a loss.
+	bufferMax = 8192
+	// snapshotSilenceMax limits the silence that a node is allowed while it sends a snapshot.
+	snapshotSilenceMax = 15 * time.Second
+	// searchPause is the minimum time between two attempts to leave a stale node.
+	searchPause = 5 * time.Second
+	// compactedMax is the number of times that nodes may lack the changes after the cache's position
+	// before the cache reloads. Each attempt may reach another node, which may still have them.
+	compactedMax = 5
+	// With confirmationsPerBound requests per bound, reads continue if one request is lost.
+	confirmationsPerBound   = 3
+	confirmationIntervalMax = 5 * time.Second
+	// denialDelay is the time after which an acknowledgement that was not denied counts as allowed.
+	denialDelay = time.Second
+)
+
+var (
+	errNodeSilent  = errors.New("the node is silent")
+	errNodeStale   = errors.New("the node is stale")
+	errReconnected = errors.New("the connection to the broker was interrupted")
+)
+
+// watcher opens one watch after another for a cache, and holds the state that outlasts a watch.
+type watcher[T any] struct {
+	cache     *Cache[T]
+	transport *transport
+	subject   string
+
+	needsSnapshot bool
+	// choosesNode is true once a node has been silent or stale. The broker may keep passing requests
+	// to that node, so each later watch is opened on a node that has answered a ping.
+	choosesNode bool
+	// nextNode is a node that has just answered a ping, or "".
+	nextNode   string
+	searchedAt time.Time
+	// isDenied is true from a denial until the broker has allowed an acknowledgement again.
+	isDenied bool
+	// The following fields count from the last time at which the cache was live.
+	failures, compactions, snapshots int
+	lastReport                       string
+
+	reportUnconfirmable sync.Once
+}
+
+// openWatch is a watch that a node has accepted.
+type openWatch struct {
+	inbox    string
+	node     string
+	messages chan *nats.Msg
+	denied   <-chan error
+	// ackPrefix is the beginning of the subjects to which the watch's acknowledgements are sent.
+	ackPrefix  atomic.Pointer[string]
+	firstAckAt time.Time
+	// reconnects is the connection's count of reconnections when the watch was opened.
+	reconnects uint64
+}
+
+func newWatcher[T any](cache *Cache[T]) *watcher[T] {
+	client := cache.client
+	w := &watcher[T]{
+		cache:         cache,
+		transport:     client.transport,
+		subject:       client.subject("watch"),
+		needsSnapshot: cache.source == sourceNone,
+	}
+	if client.watchesKinds {
+		w.subject = client.subject("watch", cache.kind)
+	}
+	return w
+}
+
+func (w *watcher[T]) run(ctx context.Context) error {
+	for {
+		err := w.watch(ctx)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err = fmt.Errorf("the watch ended: %w%s", err, w.hintFor(err))
+		mayRetry := w.prepareRetry(err)
+		w.cache.update(func() { w.cache.watchErr, w.cache.liveFor = err, 0 })
+		if err.Error() != w.lastReport {
+			w.lastReport = err.Error()
+			w.cache.report(err)
+		}
+		if !mayRetry {
+			return err
+		}
+		if w.failures++; !sleep(ctx, retryDelay(w.failures, err)) {
+			return ctx.Err()
+		}
+	}
+}
+
+// hintFor names the setting that is likely to be missing if a watch's subject does not work.
+func (w *watcher[T]) hintFor(err error) string {
+	var denied *publishDeniedError
+	switch watchesKinds := w.cache.client.watchesKinds; {
+	case watchesKinds && errors.Is(err, nats.ErrNoResponders):
+		return "; the option WatchKinds needs running nodes with METAD_WATCH_KINDS=on"
+	case !watchesKinds && errors.As(err, &denied):
+		return "; a user with access to one kind needs the option WatchKinds"
+	}
+	return ""
+}
+
+// prepareRetry decides how the next watch starts. It returns false if there is to be none.
+func (w *watcher[T]) prepareRetry(err error) bool {
+	reply := asReply(err)
+	var reset *resetError
+	if !errors.As(err, &reset) && reply != nil {
+		reset = &resetError{reply.Code, reply.details().Horizon != nil}
+	}
+	switch {
+	case errors.Is(err, nats.ErrConnectionClosed):
+		return false
+	case errors.Is(err, nats.ErrTimeout), errors.Is(err, errNodeSilent), errors.Is(err, errNodeStale):
+		w.choosesNode = true
+	case reset == nil:
+		w.isDenied = w.isDenied || errors.Is(err, ErrPermissionDenied)
+	case reset.reason == "INCARNATION_CHANGED":
+		w.needsSnapshot = true
+		if w.cache.source == sourceFile {
+			w.cache.update(func() { w.cache.source = sourceForeignFile })
+		}
+	case reset.reason == "DEFAULTS_CHANGED":
+		w.needsSnapshot = true
+	case reset.reason == "POSITION_COMPACTED":
+		if w.compactions++; reset.isBehindHorizon || w.compactions >= compactedMax {
+			w.needsSnapshot = true
+		}
+	case reply != nil:
+		return reply.Retryable || w.cache.source != sourceNone
+	}
+	return true
+}
+
+// watch opens a watch on a new inbox, and consumes it until it fails.
+func (w *watcher[T]) watch(ctx context.Context) error {
+	conn := w.transport.conn
+	open := &openWatch{
+		inbox:      w.transport.newInbox(),
+		messages:   make(chan *nats.Msg, bufferMax),
+		reconnects: conn.Stats().Reconnects,
+	}
+	denied, stopListening := w.transport.listen(func(d denial) error { return w.explainDenial(d, open) })
+	defer stopListening()
+	open.denied = denied
+	sub, err := conn.ChanSubscribe(open.inbox, open.messages)
+	if err != nil {
+		return err
+	}
+	defer sub.Unsubscribe()
+
+	from := "snapshot"
+	if !w.needsSnapshot {
+		from = w.cache.content.position.String()
+	}
+	reply, err := w.open(ctx, open.inbox, from)
+	if err != nil {
+		return err
+	}
+	// If this request is lost, the node ends the watch when it finds the inbox unsubscribed.
+	defer conn.Publish(w.subject, fmt.Appendf(nil, `{"close":%q,"inbox":%q}`, watchID, open.inbox))
+	open.node = reply.Node
+	stream, err := newStream(w.cache, reply, w.needsSnapshot)
+	if err != nil {
+		return err
+	}
+	if w.needsSnapshot {
+		w.snapshots++
+	}
+	if onOpen := w.cache.config.OnOpen; onOpen != nil {
+		onOpen(reply.Node, from)
+	}
+	return w.consume(ctx, open, stream)
+}
+
+func (w *watcher[T]) open(ctx context.Context, inbox, from string) (reply openReply, err error) {
+	node := w.nextNode
+	w.nextNode = ""
+	if node == "" && w.choosesNode {
+		found, err := w.ping(ctx, nil)
+		if err != nil && asReply(err) == nil {
+			return reply, err
+		}
+		node = found.Node
+	}
+	request := Fields{
+		"watchId": watchID, "inbox": inbox, "filter": w.cache.filter, "from": from, "node": node,
+		"consistency": "linearizable", "heartbeat": true, "snapshotBatches": true, "watchDefaults": true,
+	}
+	for {
+		err = w.request(ctx, request, openTimeout, &reply)
+		if !removeRejectedFields(request, err) {
+			return reply, err
+		}
+	}
+}
+
+// removeRejectedFields removes the optional fields that a node of an earlier release has rejected,
+// and reports whether there were any.
+func removeRejectedFields(request Fields, err error) bool {
+	count := len(request)
+	if reply := asReply(err); reply != nil {
+		for _, fault := range reply.details().Faults {
+			if fault.Field == "snapshotBatches" || fault.Field == "watchDefaults" {
+				delete(request, fault.Field)
+			}
+		}
+	}
+	return len(request) < count
+}
+
+func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *stream[T]) error {
+	var confirming sync.WaitGroup
+	defer confirming.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	needsConfirmations := w.cache.config.MaxStale > 0
+	for {
+		if needsConfirmations && !w.needsSnapshot {
+			needsConfirmations = false
+			confirming.Add(1)
+			go w.requestConfirmations(ctx, open, &confirming)
+		}
+		silenceMax := stream.silenceMax
+		if w.needsSnapshot {
+			// Leaving a node repeats its snapshot, and that snapshot may be what stalls the node. Each
+			// attempt therefore waits twice as long, so that one of them completes.
+			silenceMax = doubled(silenceMax, w.snapshots, snapshotSilenceMax)
+		}
+		msg, err := w.receive(ctx, open, silenceMax)
+		if err != nil {
+			return err
+		}
+		if w.isDenied && !open.firstAckAt.IsZero() && time.Since(open.firstAckAt) > denialDelay {
+			w.isDenied = false
+		}
+		stream.mayBeLive = !w.isDenied
+		if err := stream.accept(msg.Data); err != nil {
+			return err
+		}
+		w.needsSnapshot = stream.snapshot != nil
+		if err := open.acknowledge(msg); err != nil {
+			return err
+		}
+		if stream.liveFor() > 0 {
+			w.failures, w.compactions, w.snapshots, w.lastReport = 0, 0, 0, ""
+		}
+		if stream.isStale && w.findCurrentNode(ctx, open.node) {
+			return errNodeStale
+		}
+	}
+}
+
+// receive returns the next message. If the node is silent, it chooses the next node and fails.
+func (w *watcher[T]) receive(ctx context.Context, open *openWatch, silenceMax time.Duration) (*nats.Msg, error) {
+	timer := time.NewTimer(silenceMax)
+	defer timer.Stop()
+	var msg *nats.Msg
+	select {
+	case msg = <-open.messages:
+	case err := <-open.denied:
+		return nil, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-timer.C:
+		found, _ := w.ping(ctx, nil) // If no node answers, the next watch pings again.
+		// A message that has arrived meanwhile shows that this process or the broker had stalled.
+		if len(open.messages) == 0 {
+			w.nextNode = found.Node
+			return nil, errNodeSilent
+		}
+		msg = <-open.messages
+	}
+	if w.transport.conn.Stats().Reconnects != open.reconnects {
+		return nil, errReconnected
+	}
+	return msg, nil
+}
+
+// acknowledge answers a message that has a reply subject. The node pauses without these answers.
+func (o *openWatch) acknowledge(msg *nats.Msg) error {
+	if msg.Reply == "" {
+		return nil
+	}
+	if o.firstAckAt.IsZero() {
+		o.firstAckAt = time.Now()
+		prefix := msg.Reply[:strings.LastIndexByte(msg.Reply, '.')+1]
+		o.ackPrefix.Store(&prefix)
+	}
+	return msg.Respond(nil)
+}
+
+// explainDenial returns an error if the denial stops a watch, and nil otherwise. The error omits the
+// random tokens of the subject, so that a lasting denial is reported once.
+func (w *watcher[T]) explainDenial(d denial, open *openWatch) error {
+	if prefix := open.ackPrefix.Load(); d.isPublish && prefix != nil && strings.HasPrefix(d.subject, *prefix) {
+		tokens := strings.Split(d.subject, ".")
+		if len(tokens) > 2 {
+			tokens = append(tokens[:2], ">")
+		}
+		return fmt.Errorf("%w: the broker denies the acknowledgements to %s; the user needs allow_responses",
+			ErrPermissionDenied, strings.Join(tokens, "."))
+	}
+	return w.transport.explainInboxDenial(d, open.inbox)
+}
+
+// findCurrentNode looks for a node other than the stale one that is current in the watch's partitions.
+// A stale node delays its reply, so the first reply is the best.
+func (w *watcher[T]) findCurrentNode(ctx context.Context, stale string) bool {
+	if time.Since(w.searchedAt) < searchPause {
+		return false
+	}
+	w.searchedAt = time.Now()
+	found, err := w.ping(ctx, w.cache.filter)
+	if err != nil || found.StaleMs != nil || found.Node == stale {
+		return false
+	}
+	w.nextNode = found.Node
+	return true
+}
+
+// ping returns the first reply of any node. With a filter, the reply concerns a watch with that filter.
+func (w *watcher[T]) ping(ctx context.Context, filter json.RawMessage) (reply openReply, err error) {
+	err = w.request(ctx, Fields{"ping": true, "filter": filter}, pingTimeout, &reply)
+	return reply, err
+}
+
+// requestConfirmations asks the watch's node for confirmations until ctx ends. They arrive in the
+// watch, after the changes that they cover, so the replies matter only for their errors. The requests
+// do not wait for each other; the interval and attemptTimeout limit their number.
+func (w *watcher[T]) requestConfirmations(ctx context.Context, open *openWatch, running *sync.WaitGroup) {
+	defer running.Done()
+	interval := w.cache.config.MaxStale / confirmationsPerBound
+	if interval > confirmationIntervalMax {
+		interval = confirmationIntervalMax
+	}
+	for {
+		request := Fields{"confirm": watchID, "inbox": open.inbox, "node": open.node, "token": w.cache.now().token()}
+		running.Add(1)
+		go func() {
+			defer running.Done()
+			if err := w.request(ctx, request, attemptTimeout, &struct{}{}); err != nil && ctx.Err() == nil {
+				w.recordConfirmationFailure(open.node, err)
+			}
+		}()
+		if !sleep(ctx, interval) {
+			return
+		}
+	}
+}
+
+func (w *watcher[T]) recordConfirmationFailure(node string, err error) {
+	err = fmt.Errorf("%s did not confirm the cache: %w", node, err)
+	if errors.Is(err, ErrInvalidArgument) {
+		err = fmt.Errorf("%w; MaxStale needs metad 0.6", err)
+		w.reportUnconfirmable.Do(func() { w.cache.report(err) })
+	}
+	w.cache.update(func() { w.cache.confirmErr = err })
+}
+
+// request makes one attempt on the watch's subject. A retry could open a second watch.
+func (w *watcher[T]) request(ctx context.Context, body Fields, timeout time.Duration, reply any) error {
+	data, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return w.transport.request(ctx, w.subject, data, timeout, reply)
+}
