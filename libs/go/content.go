@@ -62,7 +62,9 @@ func (c *Cache[T]) newEntry(wire *wireRecord) *entry[T] {
 	e := &entry[T]{}
 	e.err = decodeRecordInto(wire, &e.record)
 	if c.file != nil {
+		// The copy lets the garbage collector free the message, which has many other records.
 		kept := *wire
+		kept.Data = append([]byte(nil), wire.Data...)
 		e.wire = &kept
 	}
 	return e

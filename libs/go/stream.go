@@ -59,6 +59,8 @@ type stream[T any] struct {
 
 	// snapshot holds the records of an incomplete snapshot, and is nil otherwise.
 	snapshot map[string]*entry[T]
+	// batch is the memory that each batch of the snapshot reuses.
+	batch []wireRecord
 	// held are the changes of an incomplete log entry, whose position is heldPosition.
 	held         []entryChange[T]
 	heldPosition position
@@ -94,14 +96,9 @@ func newStream[T any](cache *Cache[T], reply openReply, isSnapshot bool) (*strea
 
 // accept checks that no message before this one was lost, and applies it.
 func (s *stream[T]) accept(data []byte) error {
-	var m message
-	if err := json.Unmarshal(data, &m); err != nil {
-		// A later release may add an event whose fields have other types.
-		var header struct{ Event string }
-		if json.Unmarshal(data, &header) != nil || knownEvents[header.Event] {
-			return fmt.Errorf("a message is malformed: %w", err)
-		}
-		m = message{Event: header.Event}
+	m, err := s.parse(data)
+	if err != nil {
+		return err
 	}
 	if m.Messages != nil && *m.Messages != s.received {
 		return errMessageLost
@@ -114,6 +111,24 @@ func (s *stream[T]) accept(data []byte) error {
 	}
 	s.cache.setLive(s.liveFor())
 	return nil
+}
+
+func (s *stream[T]) parse(data []byte) (message, error) {
+	if records, ok := scanBatch(s.batch[:0], data); ok {
+		s.batch = records
+		return message{Event: "snapshot-batch", Records: records}, nil
+	}
+	var m message
+	err := json.Unmarshal(data, &m)
+	if err == nil {
+		return m, nil
+	}
+	// A later release may add an event whose fields have other types.
+	var header struct{ Event string }
+	if json.Unmarshal(data, &header) != nil || knownEvents[header.Event] {
+		return m, fmt.Errorf("a message is malformed: %w", err)
+	}
+	return message{Event: header.Event}, nil
 }
 
 var knownEvents = map[string]bool{
@@ -160,7 +175,7 @@ func (s *stream[T]) endSnapshot(m *message) error {
 	// A snapshot is as old as its beginning, so the node must have been current throughout.
 	s.isCurrent = !s.wasStale
 	s.cache.replace(content[T]{s.snapshot, m.Position, s.defaults}, s.liveFor())
-	s.snapshot = nil
+	s.snapshot, s.batch = nil, nil
 	return nil
 }
 
