@@ -71,13 +71,19 @@ func TestMissingWatchIsNotAMissingRecord(t *testing.T) {
 	mentions(t, err, "no such watch")
 }
 
-func TestNodeThatCannotConfirmIsReportedOnce(t *testing.T) {
-	c := newBoundedCache(t)
-	w := newWatcher(c.Cache)
-	w.recordConfirmationFailure("n1", &Error{Code: "INVALID_ARGUMENT"})
-	w.recordConfirmationFailure("n1", &Error{Code: "INVALID_ARGUMENT"})
-	equal(t, len(c.reports), 1)
-	mentions(t, c.reports[0], "needs metad 0.6")
+func TestLastingFailureToConfirmIsReportedOnce(t *testing.T) {
+	for text, err := range map[string]error{
+		"needs metad 0.6":   &Error{Code: "INVALID_ARGUMENT"},
+		"denies publishing": &publishDeniedError{"metad.v1.watch.prod"},
+	} {
+		c := newBoundedCache(t)
+		w := newWatcher(c.Cache)
+		for _, err := range []error{noLeader, err, err} {
+			w.recordConfirmationFailure("n1", err)
+		}
+		equal(t, len(c.reports), 1)
+		mentions(t, c.reports[0], text)
+	}
 }
 
 func TestReadyWaitsForTheFirstConfirmation(t *testing.T) {

@@ -39,13 +39,13 @@ func TestLogEntryIsAppliedAtOnce(t *testing.T) {
 func TestLostMessagesAreDetected(t *testing.T) {
 	first, third := change("a", "us", 10, 11, `,"more":true`), change("a", "us", 11, 11, `,"ordinal":2`)
 	for name, messages := range map[string][]string{
-		"a change before a change":     {change("a", "us", 11, 12, "")},
-		"a change before a progress":   {progress(3, "")},
-		"the start of an entry":        {change("a", "us", 11, 11, `,"ordinal":1`)},
-		"the middle of an entry":       {first, third},
-		"the end of an entry":          {first, change("a", "us", 11, 12, "")},
-		"an end and the next start":    {first, change("a", "us", 12, 12, `,"ordinal":1`)},
-		"a change before a confirming": {progress(3, `,"confirmed":"1/1"`)},
+		"a change before a change":       {change("a", "us", 11, 12, "")},
+		"a change before a progress":     {progress(3, "")},
+		"the start of an entry":          {change("a", "us", 11, 11, `,"ordinal":1`)},
+		"the middle of an entry":         {first, third},
+		"the end of an entry":            {first, change("a", "us", 11, 12, "")},
+		"an end and the next start":      {first, change("a", "us", 12, 12, `,"ordinal":1`)},
+		"a change before a confirmation": {progress(3, `,"confirmed":"1/1"`)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newTestCache(t, CacheConfig[site]{})

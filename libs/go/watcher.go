@@ -59,8 +59,6 @@ type watcher[T any] struct {
 	// The following fields count from the last time at which the cache was live.
 	failures, compactions, snapshots int
 	lastReport                       string
-
-	reportUnconfirmable sync.Once
 }
 
 // openWatch is a watch that a node has accepted.
@@ -373,13 +371,20 @@ func (w *watcher[T]) requestConfirmations(ctx context.Context, open *openWatch, 
 	}
 }
 
+// recordConfirmationFailure keeps the error for the reads that fail. It also reports an error that
+// only an operator can correct, unless the previous request has failed in the same way.
 func (w *watcher[T]) recordConfirmationFailure(node string, err error) {
 	err = fmt.Errorf("%s did not confirm the cache: %w", node, err)
-	if errors.Is(err, ErrInvalidArgument) {
+	isUnsupported := errors.Is(err, ErrInvalidArgument)
+	if isUnsupported {
 		err = fmt.Errorf("%w; MaxStale needs metad 0.6", err)
-		w.reportUnconfirmable.Do(func() { w.cache.report(err) })
 	}
-	w.cache.update(func() { w.cache.confirmErr = err })
+	var previous error
+	w.cache.update(func() { previous, w.cache.confirmErr = w.cache.confirmErr, err })
+	isNew := previous == nil || previous.Error() != err.Error()
+	if isNew && (isUnsupported || errors.Is(err, ErrPermissionDenied)) {
+		w.cache.report(err)
+	}
 }
 
 // request makes one attempt on the watch's subject. A retry could open a second watch.
