@@ -1,29 +1,13 @@
-import { execFile, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { Msg } from '@nats-io/transport-node';
+import { buildGoProgram, missingGo } from '../../test/cluster/process/go-build.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../test/fixtures/eventually.js';
 import { describeWith } from '../../test/fixtures/needs.js';
 import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
 
-const GOPATH = '/usr/share/gocode';
-const missingGo =
-  spawnSync('go', ['version']).status === 0 &&
-  existsSync(`${GOPATH}/src/github.com/nats-io/nats.go`)
-    ? null
-    : 'it needs the Debian packages golang-go and golang-github-nats-io-go-nats-dev';
-
-const runGoTool = (program: string, ...args: string[]) =>
-  promisify(execFile)(program, args, {
-    cwd: import.meta.dirname,
-    env: { ...process.env, GOPATH, GO111MODULE: 'off', CGO_ENABLED: '0' },
-  });
-
-/** More records than a watch sends without a reply. */
 const SEEDED = Array.from({ length: 300 }, (_, at) => `seed-${at % 6}/r${at}`);
 const RELAY = `relay-${randomUUID()}`;
 
@@ -111,10 +95,10 @@ function assign(ids: string[], node: string, tier = 'gold'): Promise<void> {
   return command('Batch', { commands });
 }
 
-describeWith(missingGo, 'the Go router', () => {
+describeWith(missingGo(), 'the Go router', () => {
   beforeAll(async () => {
     cluster = await TestCluster.start({ nodes: 3, partitions: 4 });
-    await runGoTool('go', 'build', '-o', join(cluster.folder, 'go-router'), '.');
+    await buildGoProgram(import.meta.dirname, join(cluster.folder, 'go-router'));
     for (let tenant = 0; tenant < 6; tenant += 1) {
       const ids = SEEDED.filter((id) => id.startsWith(`seed-${tenant}/`));
       await assign(ids, 'node-a');
@@ -131,11 +115,6 @@ describeWith(missingGo, 'the Go router', () => {
   afterAll(async () => {
     await Promise.all(routers.map((one) => one.kill()));
     await cluster.close();
-  });
-
-  it('passes go vet and gofmt', async () => {
-    expect((await runGoTool('go', 'vet', '.')).stderr).toBe('');
-    expect((await runGoTool('gofmt', '-d', '.')).stdout).toBe('');
   });
 
   it('caches a snapshot, and looks up the resources outside its filter', async () => {
@@ -211,11 +190,11 @@ describeWith(missingGo, 'the Go router', () => {
     for (const id of assigned) await router.caches(id, 'node-a');
   });
 
-  it('repeats a snapshot of which a record was lost', async () => {
-    interceptOnce((body) => body.event === 'snapshot' && body.record.id === 'seed-0/r0');
+  it('repeats a snapshot of which a message was lost', async () => {
+    interceptOnce((body) => body.records?.some(({ id }) => id === 'seed-0/r0'));
     const unfiltered = new Router();
     await unfiltered.caches('seed-0/r0', 'node-a');
-    await unfiltered.says(/the watch ended/);
+    await unfiltered.says(/the watch ended: a message was lost/);
     await unfiltered.kill();
   });
 

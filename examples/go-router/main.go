@@ -13,7 +13,13 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"metad"
 )
+
+// resource has the one field of a resource that the router needs.
+type resource struct {
+	Node string `json:"node"`
+}
 
 func main() {
 	url := flag.String("nats", nats.DefaultURL, "URL of the broker")
@@ -28,70 +34,86 @@ func main() {
 		log.Fatal("-max-stale must be at least 100ms")
 	}
 
-	client, err := Connect(*url, *prefix, *namespace)
+	conn, err := nats.Connect(*url, nats.MaxReconnects(-1))
 	if err != nil {
 		log.Fatal(err)
 	}
-	rt := &router{client: client, timeout: *timeout, cache: Cache{MaxStale: *maxStale}}
-	go func() { log.Fatal(client.Watch(context.Background(), *selector, &rt.cache)) }()
+	client, err := metad.New(conn, *namespace, metad.SubjectPrefix(*prefix))
+	if err != nil {
+		log.Fatal(err)
+	}
+	cache, err := metad.NewCache(client, "resource", metad.CacheConfig[resource]{
+		Filter:   metad.Fields{"selector": *selector},
+		MaxStale: *maxStale,
+		OnOpen:   func(node, from string) { log.Printf("watching on %s from %s", node, from) },
+		OnError:  func(err error) { log.Print(err) },
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	go func() { log.Fatalf("the cache has stopped: %v", cache.Run(context.Background())) }()
 
 	listener, err := net.Listen("tcp", *address)
 	if err != nil {
 		log.Fatal(err)
 	}
 	log.Printf("listening on http://%s", listener.Addr())
-	log.Fatal(http.Serve(listener, rt))
+	log.Fatal(http.Serve(listener, &router{client, cache, *timeout}))
 }
 
 type router struct {
-	client  *Client
-	cache   Cache
+	client  *metad.Client
+	cache   *metad.Cache[resource]
 	timeout time.Duration
 }
 
-// route answers from the cache if it can, and asks metad otherwise.
-func (rt *router) route(ctx context.Context, tenant, resource string) (Fields, error) {
-	if node, ok := rt.cache.Get(tenant, resource); ok {
-		return Fields{"node": node, "source": "cache"}, nil
+// route answers from the cache if the cache is live and has the resource, and asks metad otherwise.
+func (rt *router) route(ctx context.Context, tenant, name string) (metad.Fields, error) {
+	if rt.cache.Status().Live {
+		if found, err := rt.cache.Get(tenant + "/" + name); err == nil {
+			return metad.Fields{"node": found.Data.Node, "source": "cache"}, nil
+		}
 	}
-	found, err := rt.client.Lookup(ctx, tenant, resource)
-	return Fields{"node": found.Data.Node, "source": "lookup"}, err
+	key := metad.Fields{"tenantId": tenant, "resourceId": name}
+	found, err := metad.Lookup[resource](ctx, rt.client, "resource", key)
+	return metad.Fields{"node": found.Data.Node, "source": "lookup"}, err
 }
 
 // move assigns a resource to a node. Unless from is empty, the resource must be on that node now.
-func (rt *router) move(ctx context.Context, tenant, resource, from, to string) (Result, error) {
-	var expect Fields
+func (rt *router) move(ctx context.Context, tenant, name, from, to string) (metad.Fields, error) {
+	var conditions metad.Fields
 	if from != "" {
-		expect = Fields{"node": from}
+		conditions = metad.Fields{"node": from}
 	}
-	data := Fields{"tenantId": tenant, "resourceId": resource, "node": to}
-	return rt.client.Command(ctx, "AssignResource", data, expect)
+	data := metad.Fields{"tenantId": tenant, "resourceId": name, "node": to}
+	result, err := rt.client.Command(ctx, "AssignResource", data, metad.Expect(conditions))
+	return metad.Fields{"outcome": result.Outcome, "version": result.Version}, err
 }
 
 func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), rt.timeout)
 	defer cancel()
-	tenant, resource, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	tenant, name, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 
 	var body any
 	var err error
 	switch r.Method {
 	case http.MethodGet:
-		body, err = rt.route(ctx, tenant, resource)
+		body, err = rt.route(ctx, tenant, name)
 	case http.MethodPut:
-		body, err = rt.move(ctx, tenant, resource, r.FormValue("from"), r.FormValue("to"))
+		body, err = rt.move(ctx, tenant, name, r.FormValue("from"), r.FormValue("to"))
 	default:
 		w.Header().Set("Allow", "GET, PUT")
 		http.Error(w, "the method must be GET or PUT", http.StatusMethodNotAllowed)
 		return
 	}
 
-	var reply *Error
+	var reply *metad.Error
 	switch {
 	case err == nil:
 		w.Header().Set("Content-Type", "application/json")
 		json.NewEncoder(w).Encode(body)
-	case errors.Is(err, ErrOutcomeUnknown):
+	case errors.Is(err, metad.ErrOutcomeUnknown):
 		http.Error(w, err.Error(), http.StatusGatewayTimeout)
 	case errors.As(err, &reply):
 		http.Error(w, err.Error(), reply.Status)
