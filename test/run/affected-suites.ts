@@ -7,9 +7,10 @@ import { dirname } from 'node:path';
  */
 export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'libs/client/': /client|coordination|examples\/|conformance\/contract|releases\/exports/,
-  'libs/contract/': /conformance|releases\/compatibility|openapi|go-router/,
+  'libs/contract/': /conformance|releases\/compatibility|openapi|go-router|go-module/,
   'libs/eventsourcing/': /test\/property|own-kinds/,
   'libs/foundation/': /conformance\/contract|simulation/,
+  'libs/go/': /go-router|go-module/,
   'libs/kinds/': /kind|filters|one-line|test\/property/,
   'libs/projection/': /projection-|tables|sql/,
   'libs/raft/': /raft-|simulation|test\/contract|kill-loop|disk|leader-moves|replica-moves/,
@@ -40,7 +41,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/telemetry/': /observability|tracing/,
   'src/testing/': /own-kinds/,
   'src/transport/': /broker|permissions|regained|renewed|topology|account-import/,
-  'src/watch/': /watch|event-feed|caches|go-router/,
+  'src/watch/': /watch|event-feed|caches|go-router|go-module/,
   'test/contract/managed-fields': /managed-fields|conformance\/contract|application-modules/,
   'test/operators/': /operators/,
   'test/system/releases/relations-upgrade': /upgrade/,
