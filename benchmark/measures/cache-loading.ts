@@ -1,7 +1,11 @@
-import { fork, type ChildProcess } from 'node:child_process';
+import { fork, spawn, type ChildProcess } from 'node:child_process';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadClient } from '@metad/client';
 import { eventually } from '../../test/cluster/process/child.js';
+import { buildGoProgram, missingGo } from '../../test/cluster/process/go-build.js';
+import { packageRoot } from '../../test/cluster/process/metad-node.js';
 import type { CacheLoad } from '../client/cache-load-process.js';
 import { totalCpuSeconds } from '../load/processor-use.js';
 import { ensureFolder, SystemUnderTest } from '../load/system-under-test.js';
@@ -24,6 +28,19 @@ const settleMs = 2_000;
 
 type Load = Readonly<Record<'time' | 'client CPU' | 'server CPU', number>>;
 
+/** A process that reports that it has connected, and then reports a `CacheLoad` after `load`. */
+interface LoadingProcess {
+  readonly child: ChildProcess;
+  nextReport(): Promise<unknown>;
+  load(): void;
+}
+
+/** A store, and the client that loads from it. */
+interface Side {
+  readonly store: PeerServers;
+  start(): LoadingProcess;
+}
+
 const placementOf = (at: number) => ({
   tenantId: `tenant-${at}`,
   cell: `cell-${at % 100}`,
@@ -37,7 +54,11 @@ export async function cacheLoading(options: VersusOptions, part: string): Promis
     throw new CannotStart(`cache-loading has no part ${part}; its parts are ${PARTS.join(', ')}`);
   }
   const parts = part === '' ? PARTS : [part];
-  if (parts.includes('one')) await assertInstalled(['etcd']);
+  if (parts.includes('one')) {
+    await assertInstalled(['etcd']);
+    const missing = missingGo();
+    if (missing !== null) throw new CannotStart(`cache-loading cannot start: ${missing}`);
+  }
   const rows: Figure[] = [];
   if (part !== 'failover') rows.push(...(await measureLoading(options, parts)));
   if (parts.includes('failover')) rows.push(...(await measureFailover(options)));
@@ -55,12 +76,12 @@ async function measureLoading(options: VersusOptions, parts: string[]): Promise<
   try {
     await metad.admin('_any', 'kind', 'apply', { written: placementKind });
     await fillMetad(metad, 0, count);
-    if (parts.includes('one')) rows.push(...(await measureBesideEtcd(options, metad, count)));
+    if (parts.includes('one')) rows.push(...(await measureOne(options, metad, count)));
     if (parts.includes('fifty')) rows.push(...(await measureFifty(metad, count)));
     if (parts.includes('million')) {
-      const [small] = await measureInTurns([metad], count, 3);
+      const [small] = await measureInTurns([nodeSide(metad)], count, 3);
       await fillMetad(metad, count, count * 10);
-      const [large] = await measureInTurns([metad], count * 10, 3);
+      const [large] = await measureInTurns([nodeSide(metad)], count * 10, 3);
       const value = rounded(large.time / small.time);
       rows.push(...rowsOf('million', large), {
         name: 'million: time / time of a tenth',
@@ -74,11 +95,14 @@ async function measureLoading(options: VersusOptions, parts: string[]): Promise<
   return rows;
 }
 
-async function measureBesideEtcd(
+/** Compares one Node cache with one Go cache, and with a Node process that reads from etcd. */
+async function measureOne(
   options: VersusOptions,
   metad: MetadServers,
   count: number,
 ): Promise<Figure[]> {
+  const binary = join(options.directory, 'go-cache-load');
+  await buildGoProgram(join(packageRoot(), 'benchmark/client/go-cache-load'), binary);
   const etcd = await startEtcd({ directory: ensureFolder(options, 'etcd') });
   try {
     const client = await connectEtcdPlacements(etcd.address.endpoints[0] ?? '');
@@ -87,10 +111,13 @@ async function measureBesideEtcd(
     }
     client.close();
     await sleep(settleMs);
-    const [ours, theirs] = await measureInTurns([metad, etcd], count, options.rounds ?? 5);
+    const sides = [nodeSide(metad), goSide(metad, binary), nodeSide(etcd)] as const;
+    const [ours, go, theirs] = await measureInTurns(sides, count, options.rounds ?? 5);
     return [
       ...rowsOf('one, metad', ours),
+      ...rowsOf('one, Go', go),
       ...rowsOf('one, etcd', theirs),
+      { name: 'one: Go / Node', unit: 'x', value: rounded(go.time / ours.time) },
       { name: 'one: metad / etcd', unit: 'x', value: rounded(ours.time / theirs.time) },
     ];
   } finally {
@@ -103,7 +130,7 @@ async function measureFifty(metad: MetadServers, count: number): Promise<Figure[
   const leaders = async (): Promise<string[]> =>
     (await eventually('leaders of all partitions', async () => metad.leaders?.())).split(' ');
   const before = await leaders();
-  const load = await measureLoad(metad, count, processesOfFifty, 50 / processesOfFifty);
+  const load = await measureLoad(nodeSide(metad, 50 / processesOfFifty), count, processesOfFifty);
   const value = (await leaders()).filter((leader, at) => leader !== before[at]).length;
   return [...rowsOf('fifty', load), { name: 'fifty: elections', unit: 'partitions', value }];
 }
@@ -156,43 +183,36 @@ async function fillMetad(metad: MetadServers, from: number, to: number): Promise
   await sleep(settleMs);
 }
 
-/** Loads from each store in turn, and returns each store's medians. */
-async function measureInTurns<const Stores extends readonly PeerServers[]>(
-  stores: Stores,
+/** Lets each side load in turn, and returns each side's medians. */
+async function measureInTurns<const Sides extends readonly Side[]>(
+  sides: Sides,
   count: number,
   rounds: number,
-): Promise<{ [At in keyof Stores]: Load }> {
-  const loads = stores.map((): Load[] => []);
+): Promise<{ [At in keyof Sides]: Load }> {
+  const loads = sides.map((): Load[] => []);
   for (let round = 0; round < rounds; round += 1) {
-    for (const [at, store] of stores.entries())
-      loads[at]?.push(await measureLoad(store, count, 1, 1));
+    for (const [at, side] of sides.entries()) loads[at]?.push(await measureLoad(side, count, 1));
   }
-  return loads.map((ofStore): Load => {
+  return loads.map((ofSide): Load => {
     const median = (name: keyof Load): number =>
-      ofStore.map((load) => load[name]).sort((a, b) => a - b)[rounds >> 1] ?? NaN;
+      ofSide.map((load) => load[name]).sort((a, b) => a - b)[rounds >> 1] ?? NaN;
     return {
       time: median('time'),
       'client CPU': median('client CPU'),
       'server CPU': median('server CPU'),
     };
-  }) as { [At in keyof Stores]: Load };
+  }) as { [At in keyof Sides]: Load };
 }
 
 /** Starts all caches at once. Throws unless each has loaded exactly `count` records. */
-async function measureLoad(
-  store: PeerServers,
-  count: number,
-  processes: number,
-  cachesEach: number,
-): Promise<Load> {
-  const program = new URL('../client/cache-load-process.js', import.meta.url);
-  const args = [store.name, store.address.endpoints[0] ?? '', String(cachesEach)];
-  const children = Array.from({ length: processes }, () => fork(program, args));
+async function measureLoad(side: Side, count: number, processes: number): Promise<Load> {
+  const { store } = side;
+  const started = Array.from({ length: processes }, () => side.start());
   try {
-    await Promise.all(children.map(nextMessage));
+    await Promise.all(started.map((one) => one.nextReport()));
     const cpuBefore = totalCpuSeconds(store.pids());
-    for (const child of children) child.send('load');
-    const loads = (await Promise.all(children.map(nextMessage))) as CacheLoad[];
+    for (const one of started) one.load();
+    const loads = (await Promise.all(started.map((one) => one.nextReport()))) as CacheLoad[];
     const serverCpuMs = (totalCpuSeconds(store.pids()) - cpuBefore) * 1_000;
     const wrong = loads.flatMap(({ sizes }) => sizes).find((size) => size !== count);
     if (wrong !== undefined)
@@ -203,13 +223,43 @@ async function measureLoad(
       'server CPU': serverCpuMs,
     };
   } finally {
-    for (const child of children) child.kill();
+    for (const { child } of started) child.kill();
   }
 }
 
-const nextMessage = (child: ChildProcess): Promise<unknown> =>
+const nodeSide = (store: PeerServers, cachesEach = 1): Side => ({
+  store,
+  start: (): LoadingProcess => {
+    const program = new URL('../client/cache-load-process.js', import.meta.url);
+    const child = fork(program, [store.name, store.address.endpoints[0] ?? '', String(cachesEach)]);
+    return {
+      child,
+      nextReport: () => unlessExited(child, (resolve) => child.once('message', resolve)),
+      load: () => void child.send('load'),
+    };
+  },
+});
+
+const goSide = (store: MetadServers, binary: string): Side => ({
+  store,
+  start: (): LoadingProcess => {
+    const child = spawn(binary, [store.natsUrl, namespace], { stdio: ['pipe', 'pipe', 'inherit'] });
+    const lines = createInterface({ input: child.stdout });
+    return {
+      child,
+      nextReport: () =>
+        unlessExited(child, (resolve) => lines.once('line', (line) => resolve(JSON.parse(line)))),
+      load: () => void child.stdin.write('load\n'),
+    };
+  },
+});
+
+const unlessExited = (
+  child: ChildProcess,
+  listen: (resolve: (report: unknown) => void) => void,
+): Promise<unknown> =>
   new Promise((resolve, reject) => {
-    child.once('message', resolve);
+    listen(resolve);
     child.once('exit', (code) => reject(new Error(`a loading process ended with status ${code}`)));
   });
 
