@@ -245,10 +245,13 @@ describeWith(missingGo() ?? missingNatsServer(), 'the Go and the Node cache', ()
     await boundChecker.untilRequired();
     // The confirmations that arrive now were requested before the writes.
     link.deliver(older);
-    for (let reads = 0; reads < 10; reads += 1) {
-      for (const namespace of NAMESPACES)
-        expect(await boundChecker.check(namespace)).toBe('ErrStale');
-    }
+    const hasGivenUp = (namespace) => go.text.includes(`${namespace}/bounded: the watch`, since);
+    const errors = new Set();
+    await eventually('the bounded caches have given up their watches', async () => {
+      for (const namespace of NAMESPACES) errors.add(await boundChecker.check(namespace));
+      return NAMESPACES.every(hasGivenUp);
+    });
+    expect([...errors]).toEqual(['ErrStale']);
     expect((await go.read('spread/plain')).records).toEqual(before.records);
     link.heal();
     await expectCachesToEqualCluster();
