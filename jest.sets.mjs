@@ -104,13 +104,15 @@ export const OUTSIDE_GATE = [
   'test/system/installed-root.spec.ts',
   'test/system/installed.spec.ts',
   // These need programs that the gate does not install.
-  'examples/go-router/',
   'test/system/backup-s3.spec.ts',
   'test/system/browser/',
   'test/system/mirror-sources.spec.ts',
   'test/system/mirror.spec.ts',
   'test/system/node-versions.spec.ts',
   'test/system/openapi-clients.spec.ts',
+  // These compile Go programs.
+  'examples/go-router/',
+  'test/system/go-module/',
   // These build an earlier release or test the support for release 0.1.
   'test/system/changing-kinds/',
   'test/system/first-release-directory.spec.ts',

@@ -63,7 +63,7 @@ const usage = `usage: npm run bench -- <what> [options]
   silence                 slow calls while a node or a zone is frozen, cut off or slow
   cut-link                slow calls while the link between two of three zones is cut
   cache-failover          time until 100 caches are current after a node is killed or frozen
-  cache-loading [part]    caches that load placements; the parts are one (beside etcd), million,
+  cache-loading [part]    caches that load placements; the parts are one (Node, Go and etcd), million,
                           fifty and failover; a single part is not saved
   idle-watches            CPU time and messages of 1,000 idle watches
   idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000

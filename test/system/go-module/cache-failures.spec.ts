@@ -132,7 +132,7 @@ async function clusterRecords(namespace: string): Promise<Records> {
   return toRecords((await Promise.all([...NAMES, 'marker'].map(lookUp))).flat());
 }
 
-async function expectCachesToEqualCluster({ hasNode = true } = {}): Promise<void> {
+async function expectCachesToEqualCluster(): Promise<void> {
   for (const namespace of NAMESPACES) {
     const records = await clusterRecords(namespace);
     expect(Object.keys(records)).toHaveLength(9);
@@ -140,7 +140,7 @@ async function expectCachesToEqualCluster({ hasNode = true } = {}): Promise<void
       expect(await go.read(`${namespace}/plain`)).toEqual({ records, live: true });
       expect(await go.read(`${namespace}/bounded`)).toEqual({ records, live: true });
       expect((await go.read(`${namespace}/notified`)).records).toEqual(records);
-      if (hasNode) expect(toRecords(nodeCaches.get(namespace).all())).toEqual(records);
+      expect(toRecords(nodeCaches.get(namespace).all())).toEqual(records);
       return true;
     }).catch((cause) => {
       throw new Error(`${cause.message}\n${go.text.slice(-4_000)}`, { cause });
@@ -337,10 +337,10 @@ describeWith(missingGo() ?? missingNatsServer(), 'the Go and the Node cache', ()
       expect((await clusterRecords('spread'))['marker'].data).toHaveProperty(name, 'usual');
     };
     await addDefault('tier');
-    await expectCachesToEqualCluster({ hasNode: false });
+    await expectCachesToEqualCluster();
     await go.kill();
     await addDefault('zone');
     go = startGo();
-    await expectCachesToEqualCluster({ hasNode: false });
+    await expectCachesToEqualCluster();
   });
 });
