@@ -22,10 +22,15 @@ const OPERATIONS: readonly CallerOperation[] = [
 const releaseOfOldClient = '0.6';
 const clientCount = 4;
 const normalCallers = 200;
-const excessCallers = [2_000, 20_000];
+/** The largest excess has two phases, because its onset and its steady state differ. */
+const EXCESS = [
+  ['2000 callers', 2_000],
+  ['20000 callers, onset', 20_000],
+  ['20000 callers', 20_000],
+] as const;
 /** The number of records that a snapshot contains. */
 const tenantCount = 200;
-const SECONDS = { warmUp: 12, normal: 5, excess: 20, recovery: 5 };
+const SECONDS = { warmUp: 12, normal: 5, excess: 10, recovery: 5 };
 
 interface Phase extends CallerCounts {
   readonly perSecond: number;
@@ -77,7 +82,7 @@ export async function measureOverload(
     const before = await run(normalCallers, SECONDS.normal, SECONDS.warmUp);
     const termsBefore = await sumOfTerms(servers);
     const excess: Phase[] = [];
-    for (const callers of excessCallers) excess.push(await run(callers, SECONDS.excess));
+    for (const [, callers] of EXCESS) excess.push(await run(callers, SECONDS.excess));
     const after = await run(normalCallers, SECONDS.normal, SECONDS.recovery);
     const ratio = (name: string, { perSecond }: Phase): Figure => ({
       name,
@@ -87,7 +92,7 @@ export async function measureOverload(
     const lostLocks = [before, ...excess, after].reduce((sum, one) => sum + one.lostLocks, 0);
     return [
       { name: `${normalCallers} callers`, unit: 'per second', value: Math.round(before.perSecond) },
-      ...excess.map((phase, at) => ratio(`${excessCallers[at]} callers`, phase)),
+      ...EXCESS.map(([name], at) => ratio(name, excess[at] as Phase)),
       ratio('afterwards', after),
       { name: 'lost locks', unit: 'locks', value: lostLocks },
       { name: 'elections', unit: 'terms', value: (await sumOfTerms(servers)) - termsBefore },

@@ -27,7 +27,11 @@ export class RetryPacer {
   private period = { startedAt: -Infinity, completed: 0 };
   private completedPerMs = 0;
 
-  constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
+  /** `cost` is the work of a request relative to a command. It lowers the minimal pace of the returns. */
+  constructor(
+    private readonly clock: Pick<Clock, 'monotonic'>,
+    private readonly cost = 1,
+  ) {}
 
   countCompletion(): void {
     this.period.completed += 1;
@@ -50,7 +54,7 @@ export class RetryPacer {
     if (now > this.scheduledUntil + periodMs) this.refusingSince = now;
     const { perCompletion, perMsMin } =
       now - this.refusingSince < burstMsMax ? RETURNS.burst : RETURNS.overload;
-    const gapMs = 1 / Math.max(perMsMin, perCompletion * this.measureRate());
+    const gapMs = 1 / Math.max(perMsMin / this.cost, perCompletion * this.measureRate());
     const turn = Math.max(now + retryAfterMsMin, this.scheduledUntil + gapMs);
     this.scheduledUntil = Math.min(turn, now + scheduleMsMax);
     if (turn === this.scheduledUntil) return Math.round(turn - now);

@@ -8,6 +8,8 @@ import { RetryPacer } from '../limits/retry-pacer.js';
 /** An overloaded namespace may have as many lists in progress as the node finishes in this time. */
 const finishMs = 1_000;
 const inProgressMin = 32;
+/** A list takes a node about as much time as this many commands. */
+const commandsPerList = 4;
 /** An overload ends this long after its last refusal. */
 const overloadMs = 10_000;
 
@@ -25,7 +27,7 @@ export class ListAdmission {
   private readonly retryPacer: RetryPacer;
 
   constructor(@Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>) {
-    this.retryPacer = new RetryPacer(clock);
+    this.retryPacer = new RetryPacer(clock, commandsPerList);
   }
 
   /** Runs a list, or throws OVERLOADED. */
