@@ -159,6 +159,7 @@ export type WatchResetReason =
   | 'MESSAGE_TOO_LARGE'
   | 'PARTITION_UNAVAILABLE'
   | 'POSITION_COMPACTED'
+  | 'DEFAULTS_CHANGED'
   | 'INCARNATION_CHANGED';
 
 const encode = (body: object): Uint8Array => Buffer.from(JSON.stringify(body));

@@ -28,6 +28,7 @@ export interface OpenWatch {
   readonly inbox: string;
   readonly heartbeat: boolean;
   readonly snapshotBatches: boolean;
+  readonly watchDefaults: boolean;
 }
 
 interface CloseWatch {
@@ -44,6 +45,7 @@ const openSchema = z.strictObject({
   inbox: z.string(),
   heartbeat: z.boolean().default(false),
   snapshotBatches: z.boolean().default(false),
+  watchDefaults: z.boolean().default(false),
   // The transport passes a request with this field only to the node that it names.
   node: name.optional(),
 });
@@ -67,10 +69,8 @@ export function parseOpenWatchRequest(
   inboxes: ReplySubjectPolicy,
   parseFilter: (filter: unknown) => WatchFilter,
 ): OpenWatch {
-  const { watchId, inbox, filter, from, consistency, heartbeat, snapshotBatches } = parseWithSchema(
-    openSchema,
-    value,
-  );
+  const { watchId, inbox, filter, from, consistency, heartbeat, snapshotBatches, watchDefaults } =
+    parseWithSchema(openSchema, value);
   if (!inboxes.isClientInbox(inbox, namespace)) {
     throw invalidFieldError('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
@@ -79,6 +79,7 @@ export function parseOpenWatchRequest(
     inbox,
     heartbeat,
     snapshotBatches,
+    watchDefaults,
     filter: parseFilter(filter),
     from: parseWatchStart(from, incarnation),
     consistency: parseWatchConsistency(consistency),

@@ -4,9 +4,11 @@ import { resolveRequestNamespace } from '@metad/contract/requests';
 import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import {
+  defaultsHashOf,
   limitWatchRequestToKind,
   omitEmptyWatchFields,
   partitionsForFilter,
+  requireKindForDefaults,
   type WatchConsistency,
   type WatchFilter,
 } from '@metad/kinds/queries';
@@ -75,6 +77,7 @@ export class WatchService implements OnModuleInit {
     );
     this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
     this.heartbeats = new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats());
+    kinds.known.onChange(({ registry }) => sessions.resetIfDefaultsChanged(registry));
   }
 
   onModuleInit(): void {
@@ -119,20 +122,24 @@ export class WatchService implements OnModuleInit {
     return { closed: closing.close };
   }
 
-  /** Opens a watch that delivers its messages to the caller's sink. Throws MetadError. */
+  /**
+   * Opens a watch that delivers its messages to the caller's sink. With `watchDefaults`, the watch is
+   * reset when the defaults of its kind change. Throws MetadError.
+   */
   open(
     namespace: string,
     filter: unknown,
     from: string,
     sink: WatchSink,
     consistency?: WatchConsistency,
+    watchDefaults = false,
   ): Promise<Watcher> {
     return this.kinds.withRefresh(async () => {
       requireValidName('namespace', namespace);
       const start = parseWatchStart(from, this.partitions.incarnation());
       const parsed = this.adapter.watchFilter(namespace, filter, this.kinds.known);
       await this.prepare(parsed, start, consistency);
-      return this.sessions.open(parsed, start, sink);
+      return this.openSession(parsed, start, sink, watchDefaults);
     });
   }
 
@@ -173,6 +180,19 @@ export class WatchService implements OnModuleInit {
     await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter);
   }
 
+  private openSession(
+    filter: WatchFilter,
+    from: WatchStartPosition,
+    sink: WatchSink,
+    watchDefaults: boolean,
+  ): Watcher {
+    if (watchDefaults) requireKindForDefaults(filter);
+    const watcher = this.sessions.open(filter, from, sink);
+    if (watchDefaults)
+      watcher.defaultsHash = defaultsHashOf(filter.kind, this.kinds.known.now.registry);
+    return watcher;
+  }
+
   private async openInbox(
     namespace: string,
     scope: string,
@@ -183,10 +203,10 @@ export class WatchService implements OnModuleInit {
     const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>
       this.adapter.watchFilter(namespace, filter, this.kinds.known),
     );
-    const { watchId, filter, from, consistency, heartbeat } = request;
+    const { watchId, filter, from, consistency, heartbeat, watchDefaults } = request;
     await this.prepare(filter, from, consistency);
     const watcher = this.inboxDelivery.open(scope, request, (sink) =>
-      this.sessions.open(filter, from, sink),
+      this.openSession(filter, from, sink, watchDefaults),
     );
     // A consumer that has left a failed node learns from `progress` that it is current again.
     if (heartbeat && typeof from !== 'string') watcher.progressAt = -Infinity;
@@ -206,6 +226,7 @@ export class WatchService implements OnModuleInit {
       ...(staleMs !== null && { staleMs }),
       ...(declaration && { declaration }),
       ...(applied && { kindGeneration: applied.generation }),
+      ...(watcher.defaultsHash !== null && { defaultsHash: watcher.defaultsHash }),
     };
   }
 

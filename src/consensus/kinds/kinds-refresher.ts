@@ -38,7 +38,7 @@ export class KindsRefresher {
 
   constructor(
     @Inject(ConsensusService) private readonly consensus: Pick<ConsensusService, 'linearize'>,
-    @Inject(KnownKinds) readonly known: Pick<KnownKinds, 'now'>,
+    @Inject(KnownKinds) readonly known: Pick<KnownKinds, 'now' | 'onChange'>,
   ) {}
 
   /**

@@ -3,7 +3,8 @@ import type { Clock, PartitionId } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
 import { CatchUpReader } from './catch-up-reader.js';
-import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
+import { defaultsHashOf, partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
+import type { KindRegistry } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
@@ -226,6 +227,18 @@ export class WatchSessions {
    */
   stop(): void {
     for (const watcher of [...this.watchers]) this.reset(watcher, 'NODE_STOPPING');
+  }
+
+  /**
+   * Resets the watches with `watchDefaults` whose kind has other defaults in `kinds`. The watch of a
+   * removed kind stays open, because it could not be opened again.
+   */
+  resetIfDefaultsChanged(kinds: KindRegistry): void {
+    for (const watcher of [...this.watchers]) {
+      if (watcher.defaultsHash === null) continue;
+      const hash = defaultsHashOf(watcher.filter.kind, kinds);
+      if (hash !== null && hash !== watcher.defaultsHash) this.reset(watcher, 'DEFAULTS_CHANGED');
+    }
   }
 
   private begin(watcher: Watcher, from: WatchStartPosition): void {

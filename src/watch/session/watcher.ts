@@ -54,6 +54,8 @@ export class Watcher {
   progressEntries = 0;
   /** True if the consumer has been sent `staleMs`, and no progress message without it since. */
   isReportedStale = false;
+  /** The hash of the kind's defaults when the watch was opened. Null without `watchDefaults`. */
+  defaultsHash: string | null = null;
   /** Number of messages sent to this watcher. */
   messages = 0;
 

@@ -35,6 +35,7 @@ export {
   WatchFilter,
 } from './watch-filter.js';
 export type { WatchConsistency } from './watch-filter.js';
+export { defaultsHashOf, requireKindForDefaults } from './defaults-hash.js';
 export { databaseTimeToIsoString, toRecordMetadataColumn } from './record-columns.js';
 export type {
   BindSqlParameter,
