@@ -16,6 +16,7 @@ import {
 import { delay, type Clock } from '@metad/foundation';
 import {
   decideKindCommand,
+  declaredBucketsOf,
   featureLevelError,
   kindChangeStepOf,
   kindNotChangedError,
@@ -36,6 +37,7 @@ import {
 import { CLOCK, COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
+import { requireBucketsToFit } from '../consensus/kinds/bucket-dependencies.js';
 import { KindChangeCoordinator } from '../consensus/kinds/kind-change-coordinator.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -198,6 +200,7 @@ export class KindAdministration {
       before,
     );
     const after = decideKindCommand(assumed, command, featureLevel);
+    requireBucketsToFit(declaredBucketsOf(this.directory.cluster()).items, assumed, after);
     const kind = String(written['kind']);
     const table = kind.replaceAll('-', '_');
     if (this.application.projections.some(({ name }) => name === table)) {

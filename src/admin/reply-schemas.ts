@@ -141,6 +141,40 @@ const clusterReplicas = z.object({
   items: z.array(partitionReplicas),
 });
 
+const bucket = z
+  .object({
+    name: text,
+    namespace: text,
+    kind: text,
+    where: anyObject.optional(),
+    fields: z.array(text).optional(),
+    key: text.optional(),
+    replicas: count.optional(),
+    node: text.describe('The node that writes the bucket'),
+    state: z.enum(['filling', 'live', 'failing', 'held']),
+    reason: text.nullable(),
+    keys: count.nullable(),
+    confirmedAt: time
+      .nullable()
+      .describe('The bucket has every write acknowledged before this time'),
+    unconfirmedMs: count,
+  })
+  .meta({ title: 'Admin_Bucket' });
+const bucketComparison = z
+  .object({
+    name: text,
+    equal: z.boolean(),
+    matching: count,
+    missing: count,
+    changed: count,
+    unexpected: count,
+    skipped: count.describe('Keys whose records changed during the comparison'),
+    differences: z
+      .array(z.object({ key: text, difference: z.enum(['missing', 'changed', 'unexpected']) }))
+      .describe('The first few keys that differ'),
+  })
+  .meta({ title: 'Admin_BucketComparison' });
+
 const started = z.object({ jobId: text });
 const paused = z.object({ name: text, changed: z.boolean() });
 
@@ -198,6 +232,20 @@ export const ADMIN_REPLY_SCHEMAS: {
     silent: z.array(text),
   }),
   'kind.remove': anyObject,
+  'bucket.set': z.object({
+    name: text,
+    outcome: z.enum(['created', 'changed', 'unchanged']),
+    dryRun: z
+      .object({
+        comparison: bucketComparison,
+        conflict: text.nullable().describe('The reason why the request needs `takeOver`'),
+      })
+      .optional(),
+  }),
+  'bucket.list': itemsOf(bucket),
+  'bucket.verify': bucketComparison,
+  'bucket.rebuild': bucket,
+  'bucket.remove': z.object({ name: text }),
   'quota.list': anyObject,
   'quota.set': anyObject,
   'record.set': anyObject,
@@ -207,6 +255,7 @@ export const ADMIN_REPLY_SCHEMAS: {
     found: z.boolean().nullable().optional(),
     items: z.array(z.object({ partition: count, ...historyRows })),
     trimmed: z.array(trimmedHistory),
+    buckets: z.array(text).optional().describe('KV buckets that the erasure does not change'),
     targets: retentionTargets,
   }),
   'retention.set': retentionPolicy,

@@ -113,4 +113,6 @@ export const LEVEL_OF = {
   capacityTargets: 7,
   /** The command id of a rewrite by a kind change tells it from an edit. */
   markedRewrites: 7,
+  /** Partition 0 stores the declarations of KV buckets. */
+  buckets: 7,
 } as const;

@@ -75,6 +75,14 @@ export { PartitionMap } from './partitioning/partition-map.js';
 export { getPartitionKey, getPrefixPartitionKey } from './partitioning/routing-key.js';
 export type { RoutingKeyHash } from './partitioning/routing-key.js';
 export type {
+  BucketComparison,
+  BucketReply,
+  BucketSetReply,
+  BucketSetRequest,
+  BucketSettings,
+  BucketWriterReport,
+} from './admin/bucket-replies.js';
+export type {
   PartitionReplicasReply,
   ClusterReplicasReply,
   HistoryCopies,

@@ -84,6 +84,8 @@ export {
   otherKindsWithRemainders,
   type NamespaceLayout,
 } from './records/constraint-violations.js';
+export { declaredBucketsOf } from './system/bucket-rules.js';
+export type { BucketDeclaration } from './system/bucket-rules.js';
 export { decideKindCommand } from './system/kind-rules.js';
 export { decideSystemCommand, newestBackupTime } from './system/system-rules.js';
 export { WILDCARD_NAMESPACE, effectiveQuotas } from './system/quota-rules.js';

@@ -9,6 +9,7 @@ import {
 } from '@metad/foundation';
 import {
   decideKindCommand,
+  declaredBucketsOf,
   kindChangeStepOf,
   type KindDeclarationCommand,
 } from '@metad/state-machine';
@@ -28,6 +29,7 @@ import { PeerAdminClient } from '../membership/peer-admin-client.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
+import { requireBucketsToFit } from './bucket-dependencies.js';
 import { ClusterHeadroom } from './cluster-headroom.js';
 import {
   KindChangeJobRunner,
@@ -102,11 +104,19 @@ export class KindChangeCoordinator implements BackgroundTask {
       const { featureLevel } = this.directory.cluster();
       const after = decideKindCommand(now, command, featureLevel);
       if (after.generation === now.generation) return now.generation;
-      if (command.type !== 'SettleKind')
+      const { revision, items: buckets } = declaredBucketsOf(this.directory.cluster());
+      if (command.type !== 'SettleKind') {
+        requireBucketsToFit(buckets, now, after);
         this.warnings.delete('kind' in command ? command.kind : String(command.written['kind']));
+      }
       const step = diffDynamicKinds(now, after);
       const stamp = createLogEntryHeaderFields(this.clock, featureLevel);
-      const change = { type: 'ChangeKinds', from: now.generation, step } as const;
+      const change = {
+        type: 'ChangeKinds',
+        from: now.generation,
+        step,
+        ...(revision > 0 && { bucketsRevision: revision }),
+      } as const;
       if ((await this.consensus.proposeSystem(stamp, change)).accepted) return after.generation;
       // A concurrent change was committed first, so validate this change again against the new
       // state.

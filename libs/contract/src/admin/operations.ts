@@ -1,4 +1,10 @@
 import type {
+  BucketComparison,
+  BucketReply,
+  BucketSetReply,
+  BucketSetRequest,
+} from './bucket-replies.js';
+import type {
   ClusterReplicasReply,
   HistoryCopies,
   FeatureLevelRaiseResult,
@@ -43,6 +49,10 @@ interface RebuildRequest extends Named {
   readonly throttle?: number | null;
   readonly activate?: boolean;
   readonly allNodes?: boolean;
+}
+
+interface BucketName {
+  readonly name: string;
 }
 
 interface JobId {
@@ -126,6 +136,11 @@ export interface AdminOperations {
   }>;
   'kind.cancel': Operation<{ readonly kind: string }, KindCancelOutcome>;
   'kind.remove': Operation<{ readonly kind: string; readonly withRecords?: boolean }>;
+  'bucket.set': Operation<BucketSetRequest, BucketSetReply>;
+  'bucket.list': Operation<NoArguments, Items<BucketReply>>;
+  'bucket.verify': Operation<BucketName, BucketComparison>;
+  'bucket.rebuild': Operation<BucketName, BucketReply>;
+  'bucket.remove': Operation<BucketName, BucketName>;
   'quota.list': Operation<NoArguments>;
   'quota.set': Operation<{
     readonly namespace: string;

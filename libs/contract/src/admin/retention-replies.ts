@@ -81,6 +81,8 @@ export interface EraseReply {
   readonly trimmed: readonly TrimmedHistory[];
   /** The argument for `retention.check`. Empty in a dry run. */
   readonly targets: readonly RetentionTarget[];
+  /** The KV buckets of the target, which an erasure does not change. Absent if there are none. */
+  readonly buckets?: readonly string[] | undefined;
 }
 
 /** Whether the members have carried out a trim or an erasure. */

@@ -17,6 +17,7 @@ export {
   hashQueryForPageCursor,
 } from './page-cursor.js';
 export type { CursorKey } from './page-cursor.js';
+export { findMatchingKinds, requireMatchingKinds } from './search/record-search.js';
 export { resolveListOrder } from './search/sorting.js';
 export type { ListOrder } from './search/sorting.js';
 export { dynamicKindTableDefinition, tableDefinitionForKind } from './table.js';

@@ -66,6 +66,7 @@ export function beginClusterIncarnation(
     kinds: kinds ?? state.kinds,
     ...(state.quotas && { quotas: state.quotas }),
     ...(state.retention && { retention: state.retention }),
+    ...(state.buckets && { buckets: state.buckets }),
     ...(placement && { placement: initialPlacement(began, placement.factor) }),
     ...(placementGeneration !== undefined && { placementGeneration }),
     ...initialBusinessRulesFingerprints(command.rules),

@@ -1,6 +1,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import { applyDynamicKindsDiff } from '@metad/kinds/rules';
 import { initialBusinessRulesFingerprints } from './active-rules.js';
+import { declaredBucketsOf, removeBucket, setBucket } from './bucket-rules.js';
 import {
   acceptSystemCommand,
   rejectSystemCommand,
@@ -63,6 +64,10 @@ function applyRule(state: SystemState | null, command: SystemCommand): SystemCom
       return setQuota(state, command);
     case 'SetRetention':
       return setRetention(state, command);
+    case 'SetBucket':
+      return setBucket(state, command);
+    case 'RemoveBucket':
+      return removeBucket(state, command);
     case 'SetReplicationFactor':
       return setReplicationFactor(state, command);
     case 'MoveReplicas':
@@ -77,15 +82,17 @@ function applyRule(state: SystemState | null, command: SystemCommand): SystemCom
 }
 
 /**
- * Applies a change to the dynamic kinds only if they have not changed since it was prepared. If two
- * changes are submitted concurrently, the second one is rejected.
+ * Applies a change to the dynamic kinds only if neither they nor the buckets have changed since it was
+ * prepared. If two changes are submitted concurrently, the second one is rejected.
  */
 function changeKinds(
   state: SystemState,
   command: SystemCommandOfType<'ChangeKinds'>,
 ): SystemCommandDecision {
-  const { from, step } = command;
+  const { from, step, bucketsRevision = 0 } = command;
   const { generation } = state.kinds;
+  if (bucketsRevision !== declaredBucketsOf(state).revision)
+    return rejectSystemCommand('kinds-move-on', 'the buckets were changed concurrently; try again');
   if (generation === from)
     return acceptSystemCommand({ ...state, kinds: applyDynamicKindsDiff(state.kinds, step) });
   return rejectSystemCommand(

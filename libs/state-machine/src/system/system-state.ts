@@ -1,9 +1,10 @@
 import type { DynamicKindsDiff, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode } from '@metad/raft';
-import type { Layout } from '@metad/contract';
+import type { BucketSettings, Layout } from '@metad/contract';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
 import type { RetentionPolicy, RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import type { ClusterBusinessRulesFingerprints, BusinessRulesFingerprint } from './active-rules.js';
+import type { DeclaredBuckets } from './bucket-rules.js';
 import type { ClusterBootstrapConfig } from './initial-placement.js';
 import type { ClusterPlacement, ReplicaMove, ReplicationFactor } from './placement-state.js';
 import type { QuotaOverrides } from './quota-rules.js';
@@ -72,6 +73,8 @@ export interface SystemState {
   readonly quotas?: QuotaOverrides;
   /** The retention policy of the user partitions. Absent until an operator sets one. */
   readonly retention?: RevisedRetentionPolicy;
+  /** The KV buckets that the cluster writes. Absent until an operator declares one. */
+  readonly buckets?: DeclaredBuckets;
   /**
    * The kinds (record types) that were declared at run time. Changes are copied from here into the
    * log of each user partition.
@@ -116,6 +119,8 @@ export type SystemCommand =
        */
       readonly from: number;
       readonly step: DynamicKindsDiff;
+      /** The revision of the buckets against which the change was validated. Absent for 0. */
+      readonly bucketsRevision?: number;
     }
   | {
       readonly type: 'InitCluster';
@@ -180,6 +185,14 @@ export type SystemCommand =
       readonly quota: Partial<NamespaceQuota> | null;
     }
   | ({ readonly type: 'SetRetention' } & RetentionPolicy)
+  | {
+      /** Declares a KV bucket. The leader has already validated the declaration. */
+      readonly type: 'SetBucket';
+      readonly bucket: BucketSettings;
+      /** The generation of the kinds against which the declaration was validated. */
+      readonly kindsGeneration: number;
+    }
+  | { readonly type: 'RemoveBucket'; readonly name: string }
   /** Sets how many replicas each user partition should have. `MoveReplicas` then moves them. */
   | { readonly type: 'SetReplicationFactor'; readonly factor: ReplicationFactor }
   /** Gives partitions new targets. A move that was planned for an outdated state is skipped. */
