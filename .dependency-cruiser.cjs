@@ -14,7 +14,7 @@ const SOURCE_LAYERS = [
   ['cli'],
   ['compat'],
   ['node', 'application', 'audit', 'dashboard'],
-  ['http'],
+  ['http', 'bucket'],
   ['watch'],
   ['query', 'admin'],
   ['command', 'projection'],
@@ -75,6 +75,17 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/cli/' },
       to: { path: '^src/dashboard/' },
+    },
+    {
+      name: 'jetstream-is-loaded-on-first-use',
+      comment: 'A node without buckets must not load the JetStream library.',
+      severity: 'error',
+      from: { path: '^(src|libs)/', pathNot: ['^src/bucket/jetstream/', SPEC] },
+      to: {
+        path: ['^src/bucket/jetstream/', 'node_modules/@nats-io/jetstream/'],
+        dynamic: false,
+        dependencyTypesNot: ['type-only'],
+      },
     },
     {
       name: 'no-cycles',

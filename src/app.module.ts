@@ -2,6 +2,7 @@ import { Inject, Module, type DynamicModule, type OnModuleInit } from '@nestjs/c
 import { AdminModule } from './admin/admin.module.js';
 import { ApplicationModule } from './application/application.module.js';
 import { AuditModule } from './audit/audit.module.js';
+import { BucketModule } from './bucket/bucket.module.js';
 import { CommandModule } from './command/command.module.js';
 import { LifecycleHooks } from './common/lifecycle-hooks.js';
 import { ProtocolCompatibilityModule } from './compat/protocol/protocol-compatibility.module.js';
@@ -58,6 +59,7 @@ export class AppModule implements OnModuleInit {
         QueryModule,
         WatchModule,
         AdminModule,
+        BucketModule,
         AuditModule,
         DashboardModule,
         LifecycleModule,

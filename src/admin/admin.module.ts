@@ -92,6 +92,6 @@ import { TransactionOperations } from './transaction.operations.js';
     ErasureService,
     ErasureTargetSearch,
   ],
-  exports: [AdminRequestHandler, PlacementStatusService],
+  exports: [AdminRequestHandler, PlacementStatusService, SystemLeaderRouter],
 })
 export class AdminModule {}

@@ -42,6 +42,10 @@ const memoryMin = 320 * 1024 * 1024;
 const memoryRule = 'must be a size of at least 320MiB, such as 2GiB';
 const optional = z.string().optional();
 const brokers = 'must be a comma-separated list of NATS URLs, such as nats://127.0.0.1:4222';
+const brokerUrls = z
+  .string()
+  .transform(splitBrokerUrls)
+  .refine((urls) => urls.every(isBrokerUrl), brokers);
 const secretFiles = Object.fromEntries(
   SECRET_FILE_VARIABLES.map((variable) => [variable, optional]),
 ) as Record<SecretFileVariable, typeof optional>;
@@ -72,16 +76,16 @@ export const environmentSchema = z.object({
     .enum(['all', '3', '5'], { error: 'must be all, 3 or 5' })
     .transform((text) => (text === 'all' ? text : (Number(text) as 3 | 5)))
     .default('all'),
-  NATS_URL: z
-    .string()
-    .transform(splitBrokerUrls)
-    .refine((urls) => urls.every(isBrokerUrl), brokers),
+  NATS_URL: brokerUrls,
   NATS_CREDS: optional,
   NATS_NKEY: optional,
   NATS_TLS_CA: optional,
   NATS_TLS_CERT: optional,
   NATS_TLS_KEY: optional,
   NATS_TLS_HANDSHAKE_FIRST: onOrOff.default('off'),
+  METAD_BUCKET_NATS_URL: brokerUrls.optional(),
+  METAD_BUCKET_NATS_CREDS: optional,
+  METAD_BUCKET_DOMAIN: token.optional(),
   DATABASE_URL: z
     .string()
     .regex(/^postgres(ql)?:\/\//, 'must begin with postgres:// or postgresql://')
@@ -346,27 +350,8 @@ function toConfiguration(env: Environment) {
     /** The replication factor of a new cluster. An existing cluster stores its own factor. */
     replicas: env.METAD_REPLICAS,
     tables: tableSharing(env),
-    nats: {
-      servers: env.NATS_URL,
-      /**
-       * A function that rereads NATS_URL_FILE, so that rotated credentials take effect. Null if
-       * NATS_URL_FILE is not set.
-       */
-      latest: env.NATS_URL_FILE === undefined ? null : createSecretReader(env.NATS_URL_FILE),
-      /**
-       * An additional NATS subject prefix, besides `_INBOX`, under which clients may receive
-       * replies. The prefix may end with the placeholder `{namespace}`. Null if none is configured.
-       */
-      inboxPrefix: env.METAD_INBOX_PREFIX ?? null,
-      credsFile: env.NATS_CREDS ?? null,
-      nkeyFile: env.NATS_NKEY ?? null,
-      tls: {
-        ca: env.NATS_TLS_CA ?? null,
-        cert: env.NATS_TLS_CERT ?? null,
-        key: env.NATS_TLS_KEY ?? null,
-        handshakeFirst: env.NATS_TLS_HANDSHAKE_FIRST === 'on',
-      },
-    },
+    nats: natsSettings(env),
+    buckets: { nats: bucketNatsSettings(env), domain: env.METAD_BUCKET_DOMAIN ?? null },
     database: databaseOf(env, schema),
     /** The form of answers. `flat` serves programs written against release 0.1. */
     form: env.METAD_FORM,
@@ -416,6 +401,42 @@ function toConfiguration(env: Environment) {
       inFlightPerNodeMax: env.METAD_NODE_IN_FLIGHT_MAX,
     },
   };
+}
+
+function natsSettings(env: Environment) {
+  return {
+    servers: env.NATS_URL,
+    /**
+     * A function that rereads NATS_URL_FILE, so that rotated credentials take effect. Null if
+     * NATS_URL_FILE is not set.
+     */
+    latest: env.NATS_URL_FILE === undefined ? null : createSecretReader(env.NATS_URL_FILE),
+    /**
+     * An additional NATS subject prefix, besides `_INBOX`, under which clients may receive
+     * replies. The prefix may end with the placeholder `{namespace}`. Null if none is configured.
+     */
+    inboxPrefix: env.METAD_INBOX_PREFIX ?? null,
+    credsFile: env.NATS_CREDS ?? null,
+    nkeyFile: env.NATS_NKEY ?? null,
+    tls: {
+      ca: env.NATS_TLS_CA ?? null,
+      cert: env.NATS_TLS_CERT ?? null,
+      key: env.NATS_TLS_KEY ?? null,
+      handshakeFirst: env.NATS_TLS_HANDSHAKE_FIRST === 'on',
+    },
+  };
+}
+
+/** The connection of the buckets has the node's settings, unless it has its own URL or credentials. */
+function bucketNatsSettings(env: Environment): ReturnType<typeof natsSettings> {
+  const { METAD_BUCKET_NATS_URL: url, METAD_BUCKET_NATS_CREDS: creds } = env;
+  if (url === undefined && creds === undefined) return natsSettings(env);
+  return natsSettings({
+    ...env,
+    ...(url && { NATS_URL: url, NATS_URL_FILE: env.METAD_BUCKET_NATS_URL_FILE }),
+    NATS_CREDS: creds,
+    NATS_NKEY: undefined,
+  });
 }
 
 function databaseOf({ DATABASE_URL: url, DATABASE_URL_FILE: file }: Environment, schema: string) {

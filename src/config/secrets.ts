@@ -4,6 +4,7 @@ import { FILE_BYTES_MAX, readFileBytes, readTextFile } from '../files/text-file.
 /** The sensitive settings. A `secret` is never shown, and a `url` is shown without its password. */
 export const SECRET_SETTINGS = {
   NATS_URL: 'url',
+  METAD_BUCKET_NATS_URL: 'url',
   DATABASE_URL: 'url',
   METAD_NODE_SECRET: 'secret',
 } as const;

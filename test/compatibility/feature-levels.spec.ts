@@ -30,6 +30,7 @@ const GOLDEN_FILE_OF = {
   capacityUses: 'capacity-uses',
   capacityTargets: 'capacity-uses',
   markedRewrites: 'capacity-uses',
+  buckets: 'buckets',
 };
 
 const featuresUpTo = (last: number) =>

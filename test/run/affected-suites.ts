@@ -21,6 +21,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/audit/': /audit|proved-identity|undo|tenant-moves/,
   'src/auth/': /secured|sign-in|two-tenants/,
   'src/backup/': /backup|restore|recover\.|placed-history|migrate|operators/,
+  'src/bucket/': /bucket/,
   'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health/,
   'src/command/':
     /once-only|transactions|leader-moves|busy-cluster|coordination|conformance\/contract/,

@@ -111,7 +111,8 @@ async function whyUnreachable(options: NodeConnectionOptions): Promise<string | 
   }
 }
 
-function connectionOptions(
+/** Returns the options of a node's connection, which waits for the broker and reconnects without limit. */
+export function connectionOptions(
   settings: NatsSettings,
   name: string,
   logger: Pick<Logger, 'warn'>,

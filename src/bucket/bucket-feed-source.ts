@@ -1,0 +1,61 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { unknownNameError, type BucketSettings } from '@metad/contract';
+import type { Clock, PartitionId } from '@metad/foundation';
+import { partitionsForFilter } from '@metad/kinds/queries';
+import { CLOCK } from '../common/tokens.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
+import { WatchService, type Watcher } from '../watch/index.js';
+import { SnapshotBarrier } from '../watch/snapshot-barrier.js';
+import { BucketFeed } from './bucket-feed.js';
+import { BucketMapping } from './bucket-mapping.js';
+
+const linearizeMs = 2_000;
+
+/** Opens the watches from which buckets are written and verified. */
+@Injectable()
+export class BucketFeedSource {
+  constructor(
+    @Inject(WatchService)
+    private readonly watches: Pick<WatchService, 'open' | 'close' | 'positionOf'>,
+    @Inject(SnapshotBarrier) private readonly barrier: Pick<SnapshotBarrier, 'wait'>,
+    @Inject(ConsensusService) private readonly consensus: Pick<ConsensusService, 'linearize'>,
+    @Inject(PartitionDirectory) private readonly directory: Pick<PartitionDirectory, 'map'>,
+    private readonly kinds: KnownKinds,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  /**
+   * Opens a feed with a linearizable snapshot. The feed ends when the kind's defaults change, because
+   * that alters records without events. Throws MetadError.
+   */
+  async open(bucket: BucketSettings): Promise<BucketFeed> {
+    const { watches, clock } = this;
+    const { namespace, kind, where } = bucket;
+    await this.consensus.linearize(SYSTEM_PARTITION, linearizeMs);
+    const declaration = this.kinds.registry.kind(kind)?.declaration;
+    if (declaration === undefined) throw unknownNameError('UNKNOWN_KIND', kind, []);
+    const feed = new BucketFeed(new BucketMapping(bucket, declaration), {
+      watches,
+      clock,
+      readIndexes: (watcher) => this.readIndexes(watcher),
+    });
+    const filter = { ...where, kind };
+    feed.attach(await watches.open(namespace, filter, 'snapshot', feed, 'linearizable', true));
+    return feed;
+  }
+
+  /**
+   * Also catches up with partition 0. A node that has lost its leadership, or has missed a change of
+   * the kind or the bucket, thus ends its feed before it can confirm anything.
+   */
+  private async readIndexes({ filter }: Watcher): Promise<ReadonlyMap<PartitionId, number>> {
+    const [indexes] = await Promise.all([
+      this.barrier.wait(partitionsForFilter(filter, this.directory.map()), filter),
+      this.consensus.linearize(SYSTEM_PARTITION, linearizeMs),
+    ]);
+    return indexes;
+  }
+}

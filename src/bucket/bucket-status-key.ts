@@ -1,0 +1,86 @@
+import { z } from 'zod';
+import { BucketError } from './bucket-error.js';
+import type { BucketPorts, BucketStream } from './bucket-ports.js';
+import { prepareStream } from './prepare-stream.js';
+
+/** The bucket that holds the status of each other bucket, under that bucket's name. */
+export const STATUS_BUCKET = 'metad_status';
+/** The `confirmedAt` of a bucket that its owner has not confirmed yet. */
+const NEVER = new Date(0).toISOString();
+const claimAttemptsMax = 5;
+
+const statusSchema = z.object({
+  incarnation: z.string().max(64),
+  /** Changes with every pass. Readers then watch afresh, because they may have missed a repair. */
+  epoch: z.string(),
+  /** At this revision, the bucket has every write that was acknowledged before `confirmedAt`. */
+  revision: z.int().min(0),
+  confirmedAt: z.iso.datetime(),
+});
+
+export type BucketStatus = z.infer<typeof statusSchema>;
+
+/** Stands for a value that metad cannot have written, and that therefore has another owner. */
+const UNREADABLE: BucketStatus = { incarnation: '?', epoch: '', revision: 0, confirmedAt: NEVER };
+
+/** The key of one bucket in the status bucket. It also says which incarnation owns the bucket. */
+export class BucketStatusKey {
+  /** The revision of the key when this object last read or wrote it. */
+  revision = 0;
+
+  private constructor(
+    private readonly stream: BucketStream,
+    private readonly bucket: string,
+    private readonly ports: Pick<BucketPorts, 'incarnation' | 'clock'>,
+  ) {}
+
+  static async open(bucket: string, ports: BucketPorts): Promise<BucketStatusKey> {
+    return new BucketStatusKey(await ports.openStream(STATUS_BUCKET), bucket, ports);
+  }
+
+  /** Returns null if the bucket has no status. */
+  async read(): Promise<BucketStatus | null> {
+    const entry = (await this.stream.inspect()) && (await this.stream.get(this.bucket));
+    this.revision = entry?.revision ?? 0;
+    if (entry === null || entry.value === null) return null;
+    try {
+      return statusSchema.parse(JSON.parse(entry.value));
+    } catch {
+      return UNREADABLE;
+    }
+  }
+
+  /** Throws if anyone else has written the key since this object last read or wrote it. */
+  async write(status: Omit<BucketStatus, 'incarnation'>): Promise<void> {
+    const value = JSON.stringify({ incarnation: this.ports.incarnation, ...status });
+    this.revision = await this.stream.put(this.bucket, value, this.revision);
+  }
+
+  /** Describes the owner of a status, or returns null if it is this incarnation or nobody. */
+  describeOtherOwner(status: BucketStatus | null): string | null {
+    if (status === null || status.incarnation === this.ports.incarnation) return null;
+    if (status === UNREADABLE) return `its key in ${STATUS_BUCKET} was not written by metad`;
+    return `it belongs to another cluster, or to this one before a restore (incarnation ${status.incarnation})`;
+  }
+
+  /**
+   * Makes this incarnation the owner, and returns the status that it found. Throws `held` if the
+   * bucket has another owner, unless `takesOver` is set.
+   */
+  async claim(replicas: number, takesOver: boolean): Promise<BucketStatus | null> {
+    for (let attempt = 1; ; attempt += 1) {
+      const status = await this.read();
+      const owner = this.describeOtherOwner(status);
+      if (owner !== null && !takesOver) throw new BucketError('held', owner);
+      if (owner === null && status !== null) return status;
+      try {
+        await prepareStream(this.stream, replicas, this.ports.clock);
+        await this.write({ epoch: '', revision: status?.revision ?? 0, confirmedAt: NEVER });
+        return status;
+      } catch (error) {
+        const isConflict = error instanceof BucketError && error.reason === 'conflict';
+        if (!isConflict || attempt === claimAttemptsMax) throw error;
+      }
+    }
+  }
+}

@@ -1,0 +1,29 @@
+import { Module } from '@nestjs/common';
+import { AdminModule } from '../admin/admin.module.js';
+import { WatchModule } from '../watch/index.js';
+import { SnapshotBarrier } from '../watch/snapshot-barrier.js';
+import { BucketAdministration } from './bucket-administration.js';
+import { BucketConnector } from './bucket-connector.js';
+import { BucketFeedSource } from './bucket-feed-source.js';
+import { BucketSupervisor } from './bucket-supervisor.js';
+import { BucketOperations } from './bucket.operations.js';
+
+/**
+ * Keeps JetStream KV buckets equal to the records of a kind. Partition 0 stores the declarations, and
+ * its leader runs the writers. `BucketPass` explains why the result is correct.
+ *
+ * Commands never wait for a bucket. A cluster without buckets runs no timer for them, opens no
+ * connection and does not load the JetStream library.
+ */
+@Module({
+  imports: [AdminModule, WatchModule],
+  providers: [
+    BucketAdministration,
+    BucketConnector,
+    BucketFeedSource,
+    BucketOperations,
+    BucketSupervisor,
+    SnapshotBarrier,
+  ],
+})
+export class BucketModule {}

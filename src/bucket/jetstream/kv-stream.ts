@@ -1,0 +1,242 @@
+import { randomUUID } from 'node:crypto';
+import {
+  AckPolicy,
+  DeliverPolicy,
+  type ConsumerInfo,
+  type JetStreamClient,
+  type JetStreamManager,
+  type JsMsg,
+  type StreamInfo,
+} from '@nats-io/jetstream';
+import { headers, nanos, type MsgHdrs, type NatsConnection } from '@nats-io/transport-node';
+import { BucketError } from '../bucket-error.js';
+import type { BucketStream, StreamEntry, StreamState } from '../bucket-ports.js';
+import {
+  isFirstWriteFailure,
+  isStreamMissing,
+  isWrongSequence,
+  requestTimeoutMs,
+  toBucketError,
+  toWriteError,
+} from './jetstream-errors.js';
+import {
+  findUnsuitableSettings,
+  keyPrefixOf,
+  newStreamSettings,
+  streamNameOf,
+} from './stream-settings.js';
+
+const OPERATION_HEADER = 'KV-Operation';
+/** The broker removes a consumer that has been idle for this long, as after a crash of its node. */
+const consumerIdleMs = 60_000;
+/**
+ * The number of messages in a fetch is chosen so that values of the largest size so far fill `bytes`.
+ * The library's own limit on bytes cannot be used: its fetch does not end after a batch of small messages.
+ */
+const FETCH = { firstMessages: 16, messagesMax: 1_024, bytes: 1024 * 1024 };
+/** A restarted replica of an earlier version repeats the purge of one key as a purge of all keys. */
+const SAFE_PURGE_VERSION = '2.9.21';
+
+export interface JetStreamApi {
+  readonly connection: NatsConnection;
+  readonly client: JetStreamClient;
+  readonly manager: JetStreamManager;
+  readonly domain: string | null;
+}
+
+interface StoredMessage {
+  readonly subject: string;
+  readonly seq: number;
+  readonly time: Date;
+  string(): string;
+}
+
+/** The stream behind a KV bucket, in the format that the stock KV clients read. */
+export class KvStream implements BucketStream {
+  private readonly name: string;
+  private readonly keyPrefix: string;
+  private readonly apiPrefix: string;
+
+  constructor(
+    private readonly api: JetStreamApi,
+    private readonly bucket: string,
+  ) {
+    this.name = streamNameOf(bucket);
+    this.keyPrefix = keyPrefixOf(bucket);
+    this.apiPrefix = api.domain === null ? '$JS.API' : `$JS.${api.domain}.API`;
+  }
+
+  async inspect(): Promise<StreamState | null> {
+    try {
+      return this.stateOf(await this.api.manager.streams.info(this.name));
+    } catch (error) {
+      return isStreamMissing(error) ? null : this.fail(error);
+    }
+  }
+
+  async create(replicas: number): Promise<StreamState> {
+    const settings = newStreamSettings(this.bucket, replicas);
+    return this.stateOf(await this.api.manager.streams.add(settings).catch(this.fail));
+  }
+
+  async startAt(sequence: number): Promise<void> {
+    await this.api.manager.streams.purge(this.name, { seq: sequence }).catch(this.fail);
+  }
+
+  async *read({ messages, lastSequence }: StreamState): AsyncGenerator<StreamEntry> {
+    if (messages === 0) return;
+    const consumer = await this.addConsumer(DeliverPolicy.All);
+    let end = lastSequence;
+    let isEndFinal = false;
+    try {
+      // The number of pending messages cannot end the loop: the consumer may be served by a replica
+      // that lags, and nats-server 2.9 miscounts while keys are overwritten.
+      for await (const message of this.fetchAll(consumer)) {
+        yield this.entryOf(message, message.headers);
+        if (message.seq >= end && !isEndFinal) {
+          // A key that was overwritten before the consumer reached it now lies beyond the end.
+          end = (await this.inspect())?.lastSequence ?? 0;
+          isEndFinal = true;
+        }
+        if (message.seq >= end) return;
+        if (message.info.pending === 0 && (await this.endsWithPurged(end))) return;
+      }
+      if (await this.endsWithPurged(end)) return;
+      throw new BucketError('timeout', `JetStream has stopped delivering ${this.name}`);
+    } catch (error) {
+      this.fail(error);
+    } finally {
+      this.deleteConsumer(consumer);
+    }
+  }
+
+  async get(key: string): Promise<StreamEntry | null> {
+    const request = { last_by_subj: this.keyPrefix + key };
+    const message = await this.api.manager.streams.getMessage(this.name, request).catch(this.fail);
+    return message && this.entryOf(message, message.header);
+  }
+
+  async put(key: string, value: string | null, expectedRevision: number): Promise<number> {
+    try {
+      try {
+        return await this.publish(key, value, expectedRevision);
+      } catch (error) {
+        if (!isFirstWriteFailure(error)) throw error;
+        return await this.publish(key, value, expectedRevision);
+      }
+    } catch (error) {
+      throw toWriteError(error, this.name, key);
+    }
+  }
+
+  canPurgeKeys({ replicas }: StreamState): boolean {
+    const version = this.api.connection.info?.version ?? '';
+    return (
+      replicas === 1 || version.localeCompare(SAFE_PURGE_VERSION, 'en', { numeric: true }) >= 0
+    );
+  }
+
+  async purge(key: string, revision: number): Promise<boolean> {
+    const request = { filter: this.keyPrefix + key, seq: revision + 1 };
+    const { purged } = await this.api.manager.streams.purge(this.name, request).catch(this.fail);
+    return purged > 0;
+  }
+
+  async checkWriteAccess(): Promise<void> {
+    // No key has this revision, so a stream that the write reaches rejects it.
+    await this.publish('metad-access-check', null, Number.MAX_SAFE_INTEGER).catch(
+      (error: unknown) => isWrongSequence(error) || this.fail(error),
+    );
+  }
+
+  async checkReadAccess(): Promise<void> {
+    const info = await this.addConsumer(DeliverPolicy.New);
+    try {
+      // The library's `fetch` would report a denied subject only as a timeout.
+      const subject = `${this.apiPrefix}.CONSUMER.MSG.NEXT.${this.name}.${info.name}`;
+      const options = { timeout: requestTimeoutMs, noMux: true };
+      await this.api.connection.request(subject, '{"batch":1,"no_wait":true}', options);
+    } catch (error) {
+      this.fail(error);
+    } finally {
+      this.deleteConsumer(info);
+    }
+  }
+
+  private async publish(key: string, value: string | null, revision: number): Promise<number> {
+    const { client, domain } = this.api;
+    // The subjects of keys do not cross leaf nodes, so another domain is reached through its API.
+    const subject = `${domain === null ? '' : `${this.apiPrefix}.`}${this.keyPrefix}${key}`;
+    const options = { expect: { lastSubjectSequence: revision }, headers: headers() };
+    if (value === null) options.headers.set(OPERATION_HEADER, 'DEL');
+    return (await client.publish(subject, value ?? '', options)).seq;
+  }
+
+  /** Yields a consumer's messages until a fetch brings none. Throws if one was lost. */
+  private async *fetchAll(info: ConsumerInfo): AsyncGenerator<JsMsg> {
+    const consumer = this.api.client.consumers.getConsumerFromInfo(info);
+    let [delivered, largestBytes] = [0, 1];
+    for (let before = -1; delivered > before;) {
+      before = delivered;
+      const fitting = Math.min(FETCH.messagesMax, Math.ceil(FETCH.bytes / largestBytes));
+      const count = delivered === 0 ? FETCH.firstMessages : fitting;
+      const batch = await consumer.fetch({ max_messages: count, expires: requestTimeoutMs });
+      for await (const message of batch) {
+        if (message.info.deliverySequence !== ++delivered)
+          throw new BucketError('timeout', `messages were lost while ${this.name} was read`);
+        largestBytes = Math.max(largestBytes, message.data.length);
+        yield message;
+      }
+    }
+  }
+
+  /** Returns true if `sequence` is the stream's last, and its message no longer exists. */
+  private async endsWithPurged(sequence: number): Promise<boolean> {
+    if ((await this.api.manager.streams.getMessage(this.name, { seq: sequence })) !== null)
+      return false;
+    return (await this.inspect())?.lastSequence === sequence;
+  }
+
+  private addConsumer(start: DeliverPolicy): Promise<ConsumerInfo> {
+    const settings = {
+      name: `metad-${randomUUID()}`,
+      deliver_policy: start,
+      ack_policy: AckPolicy.None,
+      inactive_threshold: nanos(consumerIdleMs),
+      mem_storage: true,
+      num_replicas: 1,
+    };
+    return this.api.manager.consumers.add(this.name, settings).catch(this.fail);
+  }
+
+  /** A failure does not matter, because the broker removes an idle consumer by itself. */
+  private deleteConsumer({ name }: ConsumerInfo): void {
+    this.api.manager.consumers.delete(this.name, name).catch(() => undefined);
+  }
+
+  private entryOf(message: StoredMessage, header: MsgHdrs | undefined): StreamEntry {
+    return {
+      key: message.subject.slice(this.keyPrefix.length),
+      revision: message.seq,
+      value: header?.has(OPERATION_HEADER) ? null : message.string(),
+      storedAt: message.time.getTime(),
+    };
+  }
+
+  private stateOf({ config, created, state }: StreamInfo): StreamState {
+    const unsuitable = findUnsuitableSettings(this.bucket, config);
+    if (unsuitable.length > 0) {
+      const advice = 'metad never reconfigures a stream, so change or delete it';
+      throw new BucketError(
+        'error',
+        `the stream ${this.name} has ${unsuitable.join(', ')}; ${advice}`,
+      );
+    }
+    const { last_seq: lastSequence, messages } = state;
+    return { created, lastSequence, messages, replicas: config.num_replicas };
+  }
+
+  private readonly fail = (error: unknown): never => {
+    throw toBucketError(error, this.name);
+  };
+}
