@@ -79,6 +79,16 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   NATS_TLS_HANDSHAKE_FIRST: {
     meaning: '`on` starts TLS before the greeting, for a broker with `handshake_first`.',
   },
+  METAD_BUCKET_NATS_URL: {
+    meaning:
+      'URL of the broker that holds the [KV buckets](buckets.md#connection-and-permissions). With it, the buckets do not use `NATS_CREDS` or `NATS_NKEY`.',
+    otherwise: '`NATS_URL`',
+  },
+  METAD_BUCKET_NATS_CREDS: {
+    meaning: 'Path of a credentials file for the KV buckets, such as that of another account.',
+    otherwise: "the node's login",
+  },
+  METAD_BUCKET_DOMAIN: { meaning: 'JetStream domain of the KV buckets.' },
   DATABASE_URL: {
     meaning:
       'PostgreSQL URL, `postgres://…`, with [one or more hosts](postgresql.md#connection-url). Without it the node has no SQL projections and serves no lists; lookups by key still work.',

@@ -3,6 +3,7 @@ import { verificationMetrics } from '../../src/projection/jobs/verification-metr
 import { retentionMetrics } from '../../src/admin/disk-usage/retention-metrics.js';
 import { eventDeliveryMetrics } from '../../src/application/event-delivery-metrics.js';
 import { auditMetrics } from '../../src/audit/audit-metrics.js';
+import { bucketMetrics } from '../../src/bucket/bucket-metrics.js';
 import {
   droppedConnectionMetrics,
   rejectedRequestMetrics,
@@ -60,6 +61,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(stateMachineMetrics(part, part, part, part));
   metrics.expose(new NamespaceLimiters({ of: unread }, systemClock).metrics);
   metrics.expose(watchMetrics(unread, new Map()));
+  metrics.expose(bucketMetrics(unread));
   metrics.expose(waitMetrics(unread));
   metrics.expose(replayMetrics(new Map()));
   metrics.expose(projectionMetrics(unread));

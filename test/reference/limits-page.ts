@@ -47,6 +47,51 @@ const INVALID = error('INVALID_ARGUMENT');
 const limitTable = (rows: readonly Row[]): string =>
   table(['Limit', 'Value', 'When exceeded'], rows);
 
+function bucketRows(): Row[] {
+  const constant = (file: string, name: string): number =>
+    sourceConstant(`src/bucket/${file}.ts`, name);
+  return [
+    [
+      'Buckets of a cluster',
+      count(sourceConstant('libs/state-machine/src/system/bucket-rules.ts', 'bucketsMax')),
+      error('RULE_VIOLATED'),
+    ],
+    ['`fields` of a bucket', count(constant('request-schemas', 'fieldsMax')), INVALID],
+    ['Characters of `key`', count(constant('request-schemas', 'keyTemplateCharsMax')), INVALID],
+    ['Characters of `where` as JSON', count(constant('request-schemas', 'whereCharsMax')), INVALID],
+    [
+      'Keys of a bucket, including delete markers',
+      count(constant('bucket-ports', 'keysMax')),
+      'The bucket is `failing`',
+    ],
+    [
+      'Rejected values that wait for another attempt',
+      count(constant('bucket-pass', 'rejectedValuesMax')),
+      'The writer starts a new pass',
+    ],
+    [
+      'Lost revisions that the writer regains',
+      count(constant('bucket-pass', 'regainedSequencesMax')),
+      'Only readers that follow `epoch` receive the repair',
+    ],
+    [
+      'Wait for an answer from JetStream',
+      seconds(constant('jetstream/jetstream-errors', 'requestTimeoutMs')),
+      'The writer starts a new pass',
+    ],
+    [
+      'Delay before a new pass',
+      `${constant('bucket-ports', 'retryMsMin')} ms, doubling up to ${seconds(constant('bucket-ports', 'retryMsMax'))}`,
+      'The passes continue at that interval',
+    ],
+    [
+      'Verifications and dry runs on one node',
+      `One at a time, for up to ${seconds(constant('bucket-administration', 'comparisonMsMax'))}`,
+      error('OVERLOADED'),
+    ],
+  ];
+}
+
 function lockRows(): Row[] {
   const constant = (file: string, name: string): number =>
     sourceConstant(`libs/client/src/coordination/${file}.ts`, name);
@@ -976,6 +1021,10 @@ ${limitTable(kindRows())}
 ## Queries and watches
 
 ${limitTable(readRows())}
+
+## KV buckets
+
+${limitTable(bucketRows())}
 
 ## Locks and elections in the Node client
 

@@ -11,6 +11,7 @@ const SECTIONS: readonly [prefix: RegExp, title: string][] = [
   [/^metad_(log|disk|retention)_/, 'Log and disk'],
   [/^metad_(transport|broker)_/, 'Transport'],
   [/^metad_projection_/, 'Projections'],
+  [/^metad_bucket_/, 'KV buckets'],
   [/^metad_(http|audit)_/, 'Access'],
   [/^metad_/, 'State, watches, leases, node'],
 ];

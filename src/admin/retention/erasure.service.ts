@@ -3,6 +3,7 @@ import { invalidFieldError, MetadError, unknownNameError, type EraseReply } from
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
+import { declaredBucketsOf } from '@metad/state-machine';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
@@ -77,7 +78,11 @@ export class ErasureService {
       [...results.values()].map(({ existingRecords }) => existingRecords),
       partitions.filter((partition) => results.get(partition)?.existingRecords === 0),
     );
+    const buckets = declaredBucketsOf(this.directory.cluster())
+      .items.filter((one) => one.namespace === namespace && one.kind === (kind ?? one.kind))
+      .map(({ name }) => name);
     return {
+      ...(buckets.length > 0 && { buckets }),
       dryRun,
       unknownKind,
       found: search === 'unknown' ? null : search === 'found',

@@ -27,6 +27,7 @@ const cluster = () => import('./cluster/cluster.js');
 const audit = () => import('./cluster/audit.js');
 const admin = () => import('./cluster/admin.js');
 const members = () => import('./cluster/members.js');
+const buckets = () => import('./cluster/buckets.js');
 const quotas = () => import('./cluster/quotas.js');
 const projections = () => import('./cluster/projections.js');
 const check = () => import('./cluster/check.js');
@@ -221,6 +222,29 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         'let a node whose disk was lost rejoin with an empty data directory',
         from(members, 'replaceMember'),
       ],
+    ],
+  ],
+  [
+    'bucket',
+    'keep a JetStream KV bucket equal to the records of a kind',
+    [
+      [
+        'set <name>',
+        'declare a bucket or replace its declaration, and wait until it is filled; exits with code 7 if it is then not live',
+        from(buckets, 'setBucket'),
+      ],
+      ['list', 'list the buckets with their state', from(buckets, 'listBuckets')],
+      [
+        'verify <name>',
+        'compare a bucket with its records, without writing; exits with code 7 if they differ',
+        from(buckets, 'verifyBucket'),
+      ],
+      [
+        'rebuild <name>',
+        'write every key of a bucket again, in place',
+        from(buckets, 'rebuildBucket'),
+      ],
+      ['remove <name>', 'stop writing a bucket, and leave its keys', from(buckets, 'removeBucket')],
     ],
   ],
   [
@@ -459,7 +483,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     [
       [
         'health',
-        'check that all nodes are up, every partition has a leader and healthy replicas, no projection or verification has failed, and no transaction, job or erasure is stuck; warn of slow nodes',
+        'check that all nodes are up, every partition has a leader and healthy replicas, no projection or verification has failed, and no transaction, job, erasure or bucket is stuck; warn of slow nodes',
         from(check, 'checkHealth'),
       ],
       [

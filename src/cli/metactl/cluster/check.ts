@@ -12,6 +12,7 @@ import { CheckFailedError } from '../../errors.js';
 import { integerFlag, timeSpanFlag } from '../flags.js';
 import { formatDuration } from '../output/progress-bar.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { checkBuckets } from './buckets.js';
 import { findCutLinks, findDistantLeaders } from './link-problems.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
 import {
@@ -121,9 +122,11 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
   const listJobs = (node: string): Promise<JobList> =>
     session.admin(node, 'job', 'list').catch(() => ({}));
   const withDatabase = overview.reports.filter(({ facts }) => facts.withdrawal === null);
-  const [tables, jobs] = await Promise.all([
+  const leader = overview.partitions.find(({ partition }) => partition === 0)?.leader ?? '';
+  const [tables, jobs, buckets] = await Promise.all([
     fetchTableReports(session, nodes),
     Promise.all(withDatabase.map(({ node }) => listJobs(node))),
+    checkBuckets(session, nodes.find((node) => node === leader) ?? null),
   ]);
   const faults = [
     ...findHealthProblems(overview),
@@ -131,11 +134,13 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
     ...findTransactionProblems(buildOpenTransactionViews(overview.reports, overview.partitions)),
     ...findProjectionFailures(tables),
     ...findJobProblems(jobs, nodes),
+    ...buckets.faults,
   ];
   printCheckResult(session, 'health', faults, [
     ...findHealthWarnings(overview.reports),
     ...findDistantLeaders(overview.reports, overview.partitions),
     ...findViewWaits(tables),
+    ...buckets.warnings,
   ]);
 });
 

@@ -61,7 +61,7 @@ export const eraseHistory = subcommandWithRequestTimeout(
         const others = now ? `, and remove ${describeTrimmedHistory(trimmed)}` : '';
         return `Permanently erase ${subject} (${describeHistoryRows(items)})${others}?`;
       },
-      conclusion({ items, found }, isChecked) {
+      conclusion({ items, found, buckets = [] }, isChecked) {
         if (items.length === 0) return 'Nothing was erased.';
         if (found === false) {
           return 'The erasure is recorded. Check the spelling, unless the history was already trimmed or erased.';
@@ -73,7 +73,11 @@ export const eraseHistory = subcommandWithRequestTimeout(
         const files =
           "The values stay in the nodes' files until the horizon passes the erasure; see metactl retention show.";
         const elsewhere = "Backups, the audit log and PostgreSQL's own files are not changed.";
-        return [outcome, ...(now ? [] : [files]), elsewhere].join('\n');
+        const inBuckets = buckets.map(
+          (bucket) =>
+            `The bucket ${bucket} shows deleted keys for 24 hours or more, and old values stay in JetStream's files.`,
+        );
+        return [outcome, ...(now ? [] : [files]), elsewhere, ...inBuckets].join('\n');
       },
     });
   },

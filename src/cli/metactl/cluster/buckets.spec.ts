@@ -1,0 +1,26 @@
+import { describe, expect, it } from '@jest/globals';
+import { MetadError } from '@metad/contract';
+import { checkBuckets } from './buckets.js';
+
+const check = (admin: () => Promise<object>) => checkBuckets({ admin }, 'n1');
+
+describe('the health check of buckets', () => {
+  it('fails after 30 seconds without a confirmation', async () => {
+    const items = [
+      { name: 'a', state: 'failing', reason: 'a timeout', unconfirmedMs: 30_000 },
+      { name: 'b', state: 'held', reason: 'it was restored', unconfirmedMs: 31_000 },
+    ];
+    expect(await check(async () => ({ items }))).toEqual({
+      faults: [expect.stringMatching(/^bucket b has not been confirmed .* held: it was restored$/)],
+      warnings: [],
+    });
+  });
+
+  it('warns if the request fails, unless the node is of an earlier release', async () => {
+    const failWith = (code) => check(() => Promise.reject(new MetadError(code, 'the cause')));
+    expect(await failWith('UNKNOWN_COMMAND')).toEqual({ faults: [], warnings: [] });
+    expect((await failWith('NO_LEADER')).warnings).toEqual([
+      'the buckets were not checked: the cause',
+    ]);
+  });
+});
