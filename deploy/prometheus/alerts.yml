@@ -225,6 +225,13 @@ groups:
         annotations:
           summary: 'A record of the kind {{ $labels.kind }} in {{ $labels.cluster }} has waited for {{ $value | humanizeDuration }}'
           runbook: docs/operations/runbook.md#metadrecordstuck
+      - alert: MetadBucketBehind
+        expr: metad_bucket_confirmed_age_seconds > 30
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: 'The bucket {{ $labels.bucket }} has not been confirmed for {{ $value | humanizeDuration }}'
+          runbook: docs/operations/runbook.md#metadbucketbehind
       - alert: MetadNodeLeftDrained
         expr: metad_node_state{state="drained"} == 1
         for: 1h

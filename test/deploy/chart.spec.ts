@@ -96,6 +96,15 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     rmSync(folder, { recursive: true });
   });
 
+  it('gives the buckets their own broker, domain and credentials', () => {
+    const values = ['url=tls://kv:4222', 'domain=hub', 'ownCredentials=true'];
+    const manifests = manifestsIn(template(...values.map((value) => `buckets.${value}`)));
+    const { nats, domain } = settingsIn(manifests).buckets;
+    expect([nats.servers, domain]).toEqual([['tls://kv:4222'], 'hub']);
+    const pod = oneOf(manifests, 'StatefulSet').spec.template.spec;
+    expect(sourceOf(pod, nats.credsFile)).toMatchObject({ secret: 'metad', key: 'buckets.creds' });
+  });
+
   it('reports no failure from helm lint --strict', () => {
     const run = spawnSync(helm, ['lint', '--strict', chart], { encoding: 'utf8' });
     expect(run.stdout).toMatch(/ 0 chart\(s\) failed/);

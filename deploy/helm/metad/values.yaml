@@ -44,6 +44,14 @@ podAnnotations: {}
 nats:
   url: tls://nats-0.nats:4222,tls://nats-1.nats:4222,tls://nats-2.nats:4222
 
+# The broker, JetStream domain and account of the KV buckets, if they differ from those of the nodes;
+# see docs/reference/buckets.md.
+buckets:
+  url: ''
+  domain: ''
+  # If true, the nodes log in with buckets.creds from the Secret `secrets.node` instead of nats.creds.
+  ownCredentials: false
+
 # Create these Secrets before installing the chart; see deploy/kubernetes/README.md.
 secrets:
   # Contains node-secret, nats.creds, tokens.yml and, unless `tables` is none, database-url.

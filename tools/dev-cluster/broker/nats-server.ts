@@ -10,6 +10,8 @@ export interface NatsServerOptions extends Pick<
   'program' | 'logFile' | 'onNotice'
 > {
   readonly port: number;
+  /** The folder in which JetStream keeps its own folder, `jetstream`. */
+  readonly storeDir: string;
 }
 
 /** Debian installs nats-server in /usr/sbin, which is not on an ordinary user's PATH. */
@@ -26,17 +28,18 @@ export function findNatsServer(env: NodeJS.ProcessEnv = process.env): string | n
   throw new Error(`NATS_SERVER is ${named}, but "${named} --version" fails`);
 }
 
-/** Starts a nats-server that listens on 127.0.0.1 only, without authentication. */
+/** Starts a nats-server with JetStream that listens on 127.0.0.1 only, without authentication. */
 export async function startNatsServer({
   program,
   port,
+  storeDir,
   logFile,
   onNotice,
 }: NatsServerOptions): Promise<RunningServer> {
   const server = await ServerProcess.start({
     name: 'nats-server',
     program,
-    args: ['--addr', '127.0.0.1', '--port', String(port)],
+    args: ['--addr', '127.0.0.1', '--port', String(port), '--jetstream', '--store_dir', storeDir],
     logFile,
     readyText: 'Server is ready',
     onNotice,

@@ -65,7 +65,7 @@ async function bringUpBroker(
   const port = await nextFreePort(natsPort);
   if (program !== null) {
     const logFile = join(dataDir, 'nats-server.log');
-    const server = await startNatsServer({ program, port, logFile, onNotice });
+    const server = await startNatsServer({ program, port, storeDir: dataDir, logFile, onNotice });
     onNotice(`nats-server at ${server.url}`);
     return server;
   }

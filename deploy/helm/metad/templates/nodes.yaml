@@ -109,6 +109,9 @@ spec:
             items:
               - { key: nats.creds, path: nats.creds }
               - { key: tokens.yml, path: tokens.yml }
+              {{- if (.Values.buckets | default dict).ownCredentials }}
+              - { key: buckets.creds, path: buckets.creds }
+              {{- end }}
         {{- with .Values.secrets.tls }}
         - name: tls
           secret:

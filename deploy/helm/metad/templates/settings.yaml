@@ -51,6 +51,16 @@ NODE_EXTRA_CA_CERTS: /etc/metad-extra-ca/ca.crt
 {{- end }}
 NATS_URL: {{ quote .Values.nats.url }}
 NATS_CREDS: /etc/metad/nats.creds
+{{- $buckets := .Values.buckets | default dict }}
+{{- with $buckets.url }}
+METAD_BUCKET_NATS_URL: {{ quote . }}
+{{- end }}
+{{- with $buckets.domain }}
+METAD_BUCKET_DOMAIN: {{ quote . }}
+{{- end }}
+{{- if or $buckets.url $buckets.ownCredentials }}
+METAD_BUCKET_NATS_CREDS: /etc/metad/{{ if $buckets.ownCredentials }}buckets{{ else }}nats{{ end }}.creds
+{{- end }}
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap
