@@ -9,7 +9,7 @@ import { PartLeader } from '../../libs/state-machine/src/transactions/driver/par
 import { TransactionParticipant } from '../../libs/state-machine/src/transactions/transaction-participant.js';
 import { isWhole, rowsOf } from './transactions/checkpoint-database.js';
 import { KINDS, REFERENCE_KINDS } from './transactions/model.js';
-import { patch } from './transactions/planted-bugs.js';
+import { patch } from '../fixtures/patch.js';
 import { runSchedule } from './transactions/run-schedule.js';
 import { SimulatedCluster } from './transactions/simulated-cluster.js';
 import { SimulatedTables } from './transactions/simulated-tables.js';

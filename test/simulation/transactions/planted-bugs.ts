@@ -1,5 +1,4 @@
 // Bugs that the simulation must find. They are patched in, so production code has no hooks for them.
-import { jest } from '@jest/globals';
 import {
   decodeStateMachineEntry,
   encodeJsonLogEntry,
@@ -14,20 +13,9 @@ import { TransactionCoordinator } from '../../../libs/state-machine/src/transact
 import { TransactionTable } from '../../../libs/state-machine/src/transactions/transaction-table.js';
 import { TransactionsReader } from '../../../libs/state-machine/src/transactions/transactions-reader.js';
 import { RestoredKindsResolver } from '../../../src/backup/restore/restored-kinds-resolver.js';
+import { patch } from '../../fixtures/patch.js';
 import { SimulatedPartition } from './simulated-partition.js';
 import { SimulatedRestore } from './simulated-restore.js';
-
-/** Replaces a method, even a private one, until `jest.restoreAllMocks`. */
-export function patch(
-  { prototype }: { prototype: any },
-  method: string,
-  replacement: (self: any, original: (...args: any[]) => any, ...args: any[]) => unknown,
-) {
-  const original = prototype[method];
-  jest.spyOn(prototype, method).mockImplementation(function (this: unknown, ...args) {
-    return replacement(this, original.bind(this), ...args);
-  });
-}
 
 const dropNeeds =
   (type: 'resolve' | 'forget', ofDecisions = false) =>
