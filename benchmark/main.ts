@@ -12,6 +12,7 @@ import { reconciler } from './control-plane/reconciler.js';
 import { instructions } from './instructions/instructions.js';
 import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
+import { bucket } from './measures/bucket.js';
 import { cacheFailover } from './measures/cache-failover.js';
 import { cacheLoading } from './measures/cache-loading.js';
 import { consensus } from './measures/consensus.js';
@@ -65,6 +66,7 @@ const usage = `usage: npm run bench -- <what> [options]
   cache-failover          time until 100 caches are current after a node is killed or frozen
   cache-loading [part]    caches that load placements; the parts are one (beside etcd), million,
                           fifty and failover; a single part is not saved
+  bucket                  commands while a KV bucket of 100,000 keys is filled, and the delay of changes
   idle-watches            CPU time and messages of 1,000 idle watches
   idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000
   tables                  command throughput with no tables, shared tables and per-node tables
@@ -129,6 +131,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'cache-failover': cacheFailover,
   'cache-loading': (options, part) =>
     part ? nothing(cacheLoading(options, part).then(printFigures)) : cacheLoading(options, part),
+  bucket,
   'idle-watches': idleWatches,
   'idle-bounded-caches': idleBoundedCaches,
   'look-ups': lookUps,

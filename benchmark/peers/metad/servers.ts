@@ -27,6 +27,8 @@ export interface MetadOptions extends PeerOptions {
   readonly projections: boolean;
   /** Whether each node writes its own schema or all share one. Defaults to `shared`. */
   readonly tables?: 'own' | 'shared';
+  /** If true, the broker has JetStream. */
+  readonly jetstream?: boolean;
   /** The record kind that the load writes. Defaults to `item`. */
   readonly kind?: BenchKind;
   /** If true, the load's kind keeps no history, and the lean client asks for brief replies. */
@@ -70,7 +72,8 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const names = Array.from({ length: options.members ?? 3 }, (_, at) => `n${at + 1}`);
   const shift = (options.place ?? 0) * portsEach;
   const clientPort = brokerPort + shift;
-  const broker = await NatsServer.start({ name: 'nats', directory, clientPort });
+  const { jetstream = false } = options;
+  const broker = await NatsServer.start({ name: 'nats', directory, clientPort, jetstream });
   const database = options.projections ? await startDatabase(directory, shift) : null;
   const gathered = options.isGathered === true ? '*' : 'none';
   const environment = {
