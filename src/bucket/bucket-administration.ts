@@ -83,7 +83,7 @@ export class BucketAdministration {
     this.validate(bucket);
     const conflict = await this.findConflict(bucket);
     if (conflict !== null && !takeOver) {
-      const advice = 'stop its other writer and pass --take-over; --dry-run counts the changes';
+      const advice = 'pass --take-over to replace its keys, and --dry-run to count the changes';
       const message = `cannot write the bucket ${name}: ${conflict}; ${advice}`;
       throw new MetadError('RULE_VIOLATED', message, { rule: 'bucket-take-over' });
     }

@@ -124,7 +124,9 @@ describeWith(missingNatsServer(), 'the operations on buckets', () => {
     const key = { tenantId: 'acme', resourceId: 'db' };
     await cluster.client.command('AssignResource', { ...key, node: 'a' });
     await metactl('bucket set resources --kind resource -n prod');
-    await cluster.client.command('ClaimOwnership', { ...key, owner: 'me', ttlMs: 600_000 });
+    // The second claim only prolongs the lease.
+    for (let claims = 0; claims < 2; claims += 1)
+      await cluster.client.command('ClaimOwnership', { ...key, owner: 'me', ttlMs: 600_000 });
     await metactl('bucket verify resources');
     const value = (await brokers.values('resources'))['acme.db'];
     expect(value).toMatchObject({ kind: 'resource', id: 'acme/db', owner: 'me', data: key });

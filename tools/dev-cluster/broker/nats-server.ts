@@ -1,3 +1,5 @@
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { canRunProgram } from '../process/can-run-program.js';
 import {
   ServerProcess,
@@ -36,6 +38,8 @@ export async function startNatsServer({
   logFile,
   onNotice,
 }: NatsServerOptions): Promise<RunningServer> {
+  // Buckets hold records, and nats-server would let the user's group read its folder.
+  await mkdir(join(storeDir, 'jetstream'), { recursive: true, mode: 0o700 });
   const server = await ServerProcess.start({
     name: 'nats-server',
     program,
