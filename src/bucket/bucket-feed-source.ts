@@ -1,13 +1,17 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { unknownNameError, type BucketSettings } from '@metad/contract';
+import {
+  formatMultiPartitionPosition,
+  unknownNameError,
+  type BucketSettings,
+} from '@metad/contract';
 import type { Clock, PartitionId } from '@metad/foundation';
-import { partitionsForFilter } from '@metad/kinds/queries';
+import { parseWatchFilter, partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { CLOCK } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
-import { WatchService, type Watcher } from '../watch/index.js';
+import { WatchService, type WatchSink } from '../watch/index.js';
 import { SnapshotBarrier } from '../watch/snapshot-barrier.js';
 import { BucketFeed } from './bucket-feed.js';
 import { BucketMapping } from './bucket-mapping.js';
@@ -22,7 +26,10 @@ export class BucketFeedSource {
     private readonly watches: Pick<WatchService, 'open' | 'close' | 'positionOf'>,
     @Inject(SnapshotBarrier) private readonly barrier: Pick<SnapshotBarrier, 'wait'>,
     @Inject(ConsensusService) private readonly consensus: Pick<ConsensusService, 'linearize'>,
-    @Inject(PartitionDirectory) private readonly directory: Pick<PartitionDirectory, 'map'>,
+    @Inject(PartitionDirectory) private readonly directory: Pick<
+      PartitionDirectory,
+      'map' | 'cluster'
+    >,
     private readonly kinds: KnownKinds,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
@@ -37,21 +44,33 @@ export class BucketFeedSource {
     await this.consensus.linearize(SYSTEM_PARTITION, linearizeMs);
     const declaration = this.kinds.registry.kind(kind)?.declaration;
     if (declaration === undefined) throw unknownNameError('UNKNOWN_KIND', kind, []);
+    const conditions = { ...where, kind };
+    const filter = parseWatchFilter(namespace, conditions, this.kinds);
     const feed = new BucketFeed(new BucketMapping(bucket, declaration), {
       watches,
       clock,
-      readIndexes: (watcher) => this.readIndexes(watcher),
+      readIndexes: () => this.readIndexes(filter),
     });
-    const filter = { ...where, kind };
-    feed.attach(await watches.open(namespace, filter, 'snapshot', feed, 'linearizable', true));
-    return feed;
+    // No snapshot is older than the indexes that a read barrier has returned.
+    const indexes = await this.readIndexes(filter);
+    const start = formatMultiPartitionPosition(this.directory.cluster().incarnation, indexes);
+    const openFrom = (from: string) => (sink: WatchSink) =>
+      watches.open(namespace, conditions, from, sink, undefined, true);
+    try {
+      await feed.attach('changes', openFrom(start));
+      await feed.attach('snapshot', openFrom('snapshot'));
+      return feed;
+    } catch (error) {
+      feed.end();
+      throw error;
+    }
   }
 
   /**
    * Also catches up with partition 0. A node that has lost its leadership, or has missed a change of
    * the kind or the bucket, thus ends its feed before it can confirm anything.
    */
-  private async readIndexes({ filter }: Watcher): Promise<ReadonlyMap<PartitionId, number>> {
+  private async readIndexes(filter: WatchFilter): Promise<ReadonlyMap<PartitionId, number>> {
     const [indexes] = await Promise.all([
       this.barrier.wait(partitionsForFilter(filter, this.directory.map()), filter),
       this.consensus.linearize(SYSTEM_PARTITION, linearizeMs),

@@ -4,6 +4,7 @@ import { toNestedRecord } from '@metad/kinds';
 import type { Watcher, WatchService, WatchSink } from '../watch/index.js';
 import { BucketError } from './bucket-error.js';
 import type { BucketMapping } from './bucket-mapping.js';
+import { SnapshotMerger } from './snapshot-merger.js';
 
 /** A batch has at most this many keys. */
 export const batchKeysMax = 256;
@@ -18,40 +19,59 @@ export type Confirmation =
 export interface FeedBatch {
   /** The newest value of each changed key, or null if the key must be deleted. */
   readonly values: Map<string, string | null>;
-  /** True for the last batch of the snapshot. Later batches contain changes. */
+  /** True for the last batch with records of the snapshot. Any batch can contain changes. */
   endsSnapshot: boolean;
   confirmation: Confirmation | null;
 }
 
-type WatchMessage =
-  | { readonly event: 'snapshot'; readonly record: RecordBody }
-  | {
-      readonly event: 'change';
-      readonly record: RecordBody | null;
-      readonly before?: RecordBody;
-      readonly left?: true;
-    }
-  | { readonly event: 'reset'; readonly reason: string }
-  | { readonly event: 'snapshot-end' | 'progress' };
+interface SnapshotMessage {
+  readonly event: 'snapshot';
+  readonly position: string;
+  readonly record: RecordBody;
+}
 
-type QueueItem = { readonly message: Uint8Array; readonly mark: number | null } | Confirmation;
+interface ChangeMessage {
+  readonly event: 'change';
+  readonly position: string;
+  readonly record: RecordBody | null;
+  readonly before?: RecordBody;
+  readonly left?: true;
+}
+
+type WatchMessage =
+  | SnapshotMessage
+  | ChangeMessage
+  | { readonly event: 'reset'; readonly reason: string }
+  | { readonly event: 'snapshot-end' | 'progress'; readonly position: string };
+
+type WatchName = 'changes' | 'snapshot';
+
+type QueueItem =
+  | { readonly watch: WatchName; readonly message: Uint8Array; readonly mark: number | null }
+  | Confirmation;
 
 export interface FeedPorts {
   readonly watches: Pick<WatchService, 'close' | 'positionOf'>;
   readonly clock: Clock;
   /** Returns, by partition, an index that covers every write acknowledged before the call. */
-  readonly readIndexes: (watcher: Watcher) => Promise<ReadonlyMap<PartitionId, number>>;
+  readonly readIndexes: () => Promise<ReadonlyMap<PartitionId, number>>;
 }
 
 /**
- * Presents a watch inside the node as batches of keys and values.
+ * Presents two watches inside the node as batches of keys and values.
  *
- * A message is acknowledged only when its batch is taken. The watch's flow control therefore limits
+ * One watch delivers the changes from the start, and the other only a snapshot. A single watch would
+ * hold its changes back until the snapshot has been written, and would then have to replay the log.
+ *
+ * A message is acknowledged only when its batch is taken. The watches' flow control therefore limits
  * the queue, and a writer that waits for JetStream falls behind in the log like any slow watcher.
  */
-export class BucketFeed implements WatchSink {
-  private watcher: Watcher | null = null;
+export class BucketFeed {
+  private readonly watchers = new Map<WatchName, Watcher>();
   private readonly queue: QueueItem[] = [];
+  /** Null once the changes have passed the snapshot. */
+  private merger: SnapshotMerger | null = new SnapshotMerger();
+  private hasSnapshotEnded = false;
   private endedBy: BucketError | null = null;
   private wake: () => void = () => undefined;
   private cancelConfirmation: () => void = () => undefined;
@@ -61,30 +81,23 @@ export class BucketFeed implements WatchSink {
     private readonly ports: FeedPorts,
   ) {}
 
-  /** Connects the feed to the watch that was opened with it as the sink. */
-  attach(watcher: Watcher): void {
-    this.watcher = watcher;
+  /** Opens a watch. The changes come first, and must not start after the snapshot's position. */
+  async attach(watch: WatchName, open: (sink: WatchSink) => Promise<Watcher>): Promise<void> {
+    const watcher = await open({
+      send: (message, mark) => this.enqueue({ watch, message, mark }),
+      close: () => this.onClosed(watch),
+    });
+    if (this.endedBy === null) this.watchers.set(watch, watcher);
+    else this.ports.watches.close(watcher);
   }
 
-  send(message: Uint8Array, mark: number | null): void {
-    this.enqueue({ message, mark });
-  }
-
-  /** Called by the watch after its last message. */
-  close(): void {
-    const last = this.queue.at(-1);
-    const message = last && 'message' in last ? parse(last.message) : null;
-    const reason = message?.event === 'reset' ? message.reason : 'CLOSED';
-    this.end(new BucketError('reset', `the watch of the records has ended (${reason})`));
-  }
-
-  /** Closes the watch. `take` and `next` then throw the first error that was passed here. */
+  /** Closes the watches. `take` and `next` then throw the first error that was passed here. */
   end(error = new BucketError('reset', 'the watch of the records was closed')): void {
     if (this.endedBy !== null) return;
     this.endedBy = error;
     this.queue.length = 0;
     this.cancelConfirmation();
-    if (this.watcher !== null) this.ports.watches.close(this.watcher);
+    for (const watcher of this.watchers.values()) this.ports.watches.close(watcher);
     this.wake();
   }
 
@@ -103,17 +116,23 @@ export class BucketFeed implements WatchSink {
     if (this.endedBy !== null) throw this.endedBy;
     const batch: FeedBatch = { values: new Map(), endsSnapshot: false, confirmation: null };
     let taken = 0;
-    let newestMark: number | null = null;
+    const marks = new Map<WatchName, number>();
     for (const item of this.queue) {
       taken += 1;
       if ('message' in item) {
-        this.addMessage(batch, parse(item.message));
-        newestMark = item.mark ?? newestMark;
-      } else batch.confirmation = item;
+        const message = parse(item.message);
+        if (item.watch === 'snapshot') this.addSnapshotMessage(batch, message);
+        else if (message.event === 'change') this.addChange(batch, message);
+        if (item.mark !== null) marks.set(item.watch, item.mark);
+      } else {
+        batch.confirmation = item;
+        if ('confirmedAt' in item) this.merger = null;
+      }
       if (batch.endsSnapshot || batch.confirmation || batch.values.size === batchKeysMax) break;
     }
     this.queue.splice(0, taken);
-    if (newestMark !== null) this.watcher?.answered(newestMark);
+    if (batch.endsSnapshot) this.ports.watches.close(this.watchers.get('snapshot') as Watcher);
+    for (const [watch, mark] of marks) this.watchers.get(watch)?.answered(mark);
     return batch;
   }
 
@@ -130,9 +149,9 @@ export class BucketFeed implements WatchSink {
 
   private async confirm(): Promise<Confirmation> {
     const { clock, watches, readIndexes } = this.ports;
-    const watcher = this.watcher as Watcher;
+    const watcher = this.watchers.get('changes') as Watcher;
     const confirmedAt = Math.floor(clock.now());
-    const wanted = [...(await readIndexes(watcher))];
+    const wanted = [...(await readIndexes())];
     const endsAt = clock.monotonic() + catchUpMsMax;
     while (clock.monotonic() < endsAt) {
       const position = watches.positionOf(watcher);
@@ -151,15 +170,36 @@ export class BucketFeed implements WatchSink {
     this.wake();
   }
 
-  private addMessage(batch: FeedBatch, message: WatchMessage): void {
-    if (message.event === 'snapshot-end') batch.endsSnapshot = true;
-    if (message.event !== 'snapshot' && message.event !== 'change') return;
+  /** Called by a watch after its last message. */
+  private onClosed(watch: WatchName): void {
+    if (watch === 'snapshot' && this.hasSnapshotEnded) return;
+    const last = this.queue.at(-1);
+    const message = last && 'message' in last ? parse(last.message) : null;
+    const reason = message?.event === 'reset' ? message.reason : 'CLOSED';
+    this.end(new BucketError('reset', `the watch of the records has ended (${reason})`));
+  }
+
+  private addSnapshotMessage(batch: FeedBatch, message: WatchMessage): void {
+    if (message.event !== 'snapshot' && message.event !== 'snapshot-end') return;
+    this.merger?.noteSnapshot(message.position);
+    if (message.event !== 'snapshot') {
+      batch.endsSnapshot = this.hasSnapshotEnded = true;
+      return;
+    }
+    const record = toNestedRecord(message.record);
+    const key = this.mapping.keyOf(record.id);
+    if (this.merger?.usesSnapshotValue(key)) batch.values.set(key, this.mapping.valueOf(record));
+  }
+
+  private addChange(batch: FeedBatch, message: ChangeMessage): void {
     // The id comes from a record, because the flat form shortens the id of a change.
-    const known = message.event === 'change' ? (message.record ?? message.before) : message.record;
+    const known = message.record ?? message.before;
     if (known === undefined) return;
     const record = toNestedRecord(known);
-    const isGone = message.event === 'change' && (message.record === null || message.left === true);
-    batch.values.set(this.mapping.keyOf(record.id), isGone ? null : this.mapping.valueOf(record));
+    const key = this.mapping.keyOf(record.id);
+    if (this.merger?.usesChange(key, message.position) === false) return;
+    const isGone = message.record === null || message.left === true;
+    batch.values.set(key, isGone ? null : this.mapping.valueOf(record));
   }
 }
 

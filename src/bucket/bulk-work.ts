@@ -6,7 +6,7 @@ import type { BucketPorts, WriterSettings } from './bucket-ports.js';
 const smallIndexKeys = 10_000;
 /**
  * While the node applies commands, each step is followed by a rest of this many times its duration.
- * Longer rests would protect commands better, but a bucket receives no changes during a pass.
+ * Longer rests would protect commands better, but a bucket is not confirmed during a pass.
  */
 const restFactor = 1.5;
 const restMsMax = 200;

@@ -48,7 +48,10 @@ export class FakeSites {
       barrier,
     );
     const consensus = { linearize: async () => asLogIndex(0) };
-    const directory = { map: () => log as never };
+    const directory = {
+      map: () => log as never,
+      cluster: () => ({ incarnation: log.incarnation() }) as never,
+    };
     this.feeds = new BucketFeedSource(watches, barrier, consensus, directory, kinds, systemClock);
   }
 

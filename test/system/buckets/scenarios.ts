@@ -3,6 +3,7 @@
 import { expect } from '@jest/globals';
 import { Kvm } from '@nats-io/kv';
 import { BucketFeed } from '../../../src/bucket/bucket-feed.js';
+import { BucketFeedSource } from '../../../src/bucket/bucket-feed-source.js';
 import { BucketIndex } from '../../../src/bucket/bucket-index.js';
 import { BucketMapping } from '../../../src/bucket/bucket-mapping.js';
 import { BucketPass } from '../../../src/bucket/bucket-pass.js';
@@ -85,7 +86,16 @@ export const SCENARIOS: readonly Scenario[] = [
     },
     bugs: {
       '1: the snapshot is not linearizable': () =>
-        patch(WatchService, 'open', (_, open, ...args) => open(...args.with(4, undefined))),
+        patch(BucketFeedSource, 'open', async (self, open, bucket) => {
+          const { barrier } = self;
+          const log = self.directory.map();
+          self.barrier = {
+            wait: (partitions) => new Map(partitions.map((id) => [id, log.head(id)])),
+          };
+          const feed = await open(bucket);
+          self.barrier = barrier;
+          return feed;
+        }),
     },
   },
   {
@@ -190,7 +200,7 @@ export const SCENARIOS: readonly Scenario[] = [
     },
     bugs: {
       '6: a record that leaves the filter keeps its key': () =>
-        patch(BucketFeed, 'addMessage', (_, add, batch, { left: _left, ...message }) =>
+        patch(BucketFeed, 'addChange', (_, add, batch, { left: _left, ...message }) =>
           add(batch, message),
         ),
     },
@@ -330,9 +340,9 @@ export const SCENARIOS: readonly Scenario[] = [
     },
     bugs: {
       '12: a stalled JetStream grows the heap': () =>
-        patch(BucketFeed, 'send', (self, send, message, mark) => {
-          send(message, null);
-          if (mark !== null) self.watcher.answered(mark);
+        patch(BucketFeed, 'enqueue', (self, enqueue, item) => {
+          enqueue(item);
+          if (item.mark) self.watchers.get(item.watch)?.answered(item.mark);
         }),
     },
   },

@@ -210,6 +210,21 @@ describeWith(missingNatsServer(), 'a writer on one broker', () => {
     expect(rig.writer.report().keys).toBeNull();
   });
 
+  it('writes changes while it fills the bucket, and moves no key back', async () => {
+    rig.place(sitesUpTo(2_000, 'old'));
+    const writing = rig.hold('put');
+    rig.start();
+    await writing.reached();
+    rig.place({ 'o/s1999': 'new', 'o/s1998': null });
+    writing.release();
+    await rig.confirmed();
+    const keys = rig.writes.map(({ key }) => key);
+    expect(keys.indexOf('o.s1999')).toBeLessThan(1_000);
+    expect(keys).not.toContain('o.s1998');
+    const changed = rig.writes.filter(({ key }) => key === 'o.s1999');
+    expect([changed, keys.length]).toEqual([[{ key: 'o.s1999', value: { cell: 'new' } }], 1_999]);
+  });
+
   it('closes its watch when it stops', async () => {
     await fill(rig, { 'o/a': 'x' });
     expect(rig.sites.openWatches).toBe(1);
