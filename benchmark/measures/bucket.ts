@@ -192,6 +192,10 @@ async function measureDelay(
   const measured = times.slice(warmup);
   return [
     ...quantiles(
+      'of the reply itself',
+      measured.map(({ due, replied }) => replied - due),
+    ),
+    ...quantiles(
       'from sending the command',
       measured.map(({ due, received }) => received - due),
     ),
