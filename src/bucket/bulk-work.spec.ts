@@ -22,7 +22,7 @@ async function restsAfter(...steps: [ms: number, entries: number][]): Promise<nu
 
 describe('work on all keys of a bucket', () => {
   it('rests after each step while the node applies commands, up to a limit', async () => {
-    expect(await restsAfter([20, 100], [10, 100], [1_000, 1_000])).toEqual([20, 10, 200]);
+    expect(await restsAfter([20, 100], [10, 100], [1_000, 1_000])).toEqual([40, 20, 200]);
   });
 
   it('does not rest on an idle node', async () => {

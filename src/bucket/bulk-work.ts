@@ -8,7 +8,7 @@ const smallIndexKeys = 10_000;
  * While the node applies commands, each step is followed by a rest of this many times its duration.
  * Longer rests would protect commands better, but a bucket is not confirmed during a pass.
  */
-const restFactor = 1;
+const restFactor = 2;
 const restMsMax = 200;
 
 /** Keeps work on all keys of a bucket from taking the node's CPU time or its memory. */
