@@ -257,13 +257,14 @@ func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *strea
 			w.isDenied = false
 		}
 		stream.mayBeLive = !w.isDenied
+		// The acknowledgement comes first, so that the node encodes further messages meanwhile.
+		if err := open.acknowledge(msg); err != nil {
+			return err
+		}
 		if err := stream.accept(msg.Data); err != nil {
 			return err
 		}
 		w.needsSnapshot = stream.snapshot != nil
-		if err := open.acknowledge(msg); err != nil {
-			return err
-		}
 		if stream.liveFor() > 0 {
 			w.failures, w.compactions, w.snapshots, w.lastReport = 0, 0, 0, ""
 		}
