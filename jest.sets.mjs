@@ -110,8 +110,9 @@ export const OUTSIDE_GATE = [
   'test/system/mirror.spec.ts',
   'test/system/node-versions.spec.ts',
   'test/system/openapi-clients.spec.ts',
-  // These compile Go programs.
+  // These compile Go programs, or test KV buckets for a minute each.
   'examples/go-router/',
+  'test/system/buckets/',
   'test/system/go-module/',
   // These build an earlier release or test the support for release 0.1.
   'test/system/changing-kinds/',

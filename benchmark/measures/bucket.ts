@@ -43,10 +43,8 @@ const placementOf = (at: number, epoch: number) => ({
 export async function bucket(options: VersusOptions): Promise<FigureReport> {
   await assertPackagesInstalled(['nats-server']);
   const keys = options.quick ? 10_000 : 100_000;
-  // With leaders that stay where they are, every new term is an election.
-  const environment = { METAD_LEADERS: 'apart' };
   const side = await SystemUnderTest.start('bucket', options.directory, (directory) =>
-    startMetad({ ...options, projections: false, jetstream: true, environment, directory }),
+    startMetad({ ...options, projections: false, jetstream: true, directory }),
   );
   const { servers } = side;
   const client = await MetadClient.connect({

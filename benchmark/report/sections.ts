@@ -572,14 +572,31 @@ export const SECTIONS: readonly Section[] = [
     figures: [['its rows are in the tables', 'Time until new rows appear, median', 'ms']],
   },
   {
+    what: 'bucket',
+    title: 'KV buckets',
+    method:
+      'Three nodes without tables fill a bucket of 100,000 keys on one nats-server, while a client keeps ' +
+      '256 puts outstanding. A stock watcher then receives 1,000 changes per second.',
+    figures: [
+      ['fill: time', 'Time to fill the bucket', 's'],
+      ['fill: writes without a bucket', 'Writes without a bucket', 'per second'],
+      ['fill: writes meanwhile', 'Writes during the fill', 'per second'],
+      ['fill: elections', 'Elections during the fill', ''],
+      ["delay from the command's reply: p50", 'From the reply to the watcher, median', 'ms'],
+      ["delay from the command's reply: p99", 'From the reply to the watcher, p99', 'ms'],
+      ['delay of the reply itself: p99', 'Latency of the command, p99', 'ms'],
+    ],
+  },
+  {
     what: 'cache-loading',
     title: 'Loading caches',
     method:
-      "A new process loads placements into a cache. etcd's client reads one `Range` and parses it into " +
+      "A new Node or Go process loads placements into a cache. etcd's client reads one `Range` and parses it into " +
       'a `Map`. In the failover, 100 caches watch while a client offers 5,000 writes per second and a ' +
       'node is killed. The result is the time until the slowest cache has a later write.',
     figures: [
-      ['one, metad: time', '100,000 placements, metad', 'ms'],
+      ['one, metad: time', '100,000 placements, metad in Node', 'ms'],
+      ['one, Go: time', '100,000 placements, metad in Go', 'ms'],
       ['one, etcd: time', '100,000 placements, etcd', 'ms'],
       ['million: time', '1,000,000 placements, metad', 'ms'],
       ['fifty: time', 'Fifty caches of 100,000 at once', 'ms'],

@@ -11,8 +11,7 @@ import { ConsensusService } from '../consensus/consensus.service.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
-import { WatchService, type WatchSink } from '../watch/index.js';
-import { SnapshotBarrier } from '../watch/snapshot-barrier.js';
+import { SnapshotBarrier, WatchService, type WatchSink } from '../watch/index.js';
 import { BucketFeed } from './bucket-feed.js';
 import { BucketMapping } from './bucket-mapping.js';
 

@@ -1,7 +1,6 @@
 import { Module } from '@nestjs/common';
 import { AdminModule } from '../admin/admin.module.js';
 import { WatchModule } from '../watch/index.js';
-import { SnapshotBarrier } from '../watch/snapshot-barrier.js';
 import { BucketAdministration } from './bucket-administration.js';
 import { BucketConnector } from './bucket-connector.js';
 import { BucketFeedSource } from './bucket-feed-source.js';
@@ -23,7 +22,6 @@ import { BucketOperations } from './bucket.operations.js';
     BucketFeedSource,
     BucketOperations,
     BucketSupervisor,
-    SnapshotBarrier,
   ],
 })
 export class BucketModule {}

@@ -1,3 +1,4 @@
+export { SnapshotBarrier } from './snapshot-barrier.js';
 export { WatchModule } from './watch.module.js';
 export { WatchService } from './watch.service.js';
 export type { WatchSink } from './watch-ports.js';

@@ -38,6 +38,6 @@ import { RefusalDelayer } from './refusal-delayer.js';
     WatchSessions,
     WatchConcurrencyLimits,
   ],
-  exports: [WatchService],
+  exports: [SnapshotBarrier, WatchService],
 })
 export class WatchModule {}
