@@ -51,9 +51,10 @@ export async function connectTarget(
   return {
     command: async (namespace, command, request) => {
       const client = (clientsByCommand.get(command) ?? (await clientFor(command))).in(namespace);
+      const { data, ...envelope } = request;
       for (let brief = isBrief; ; brief = false) {
         try {
-          return await client.command(command, request.data, { timeoutMs, brief, ...request });
+          return await client.command(command, data, { timeoutMs, brief, ...envelope });
         } catch (error) {
           if (!(error instanceof MetadError)) throw error;
           // A request that is too large may fit without the field `brief`.
