@@ -20,7 +20,7 @@ export type PassReason =
   /** JetStream or the cluster cannot be used, or a stream has unsuitable settings. */
   | 'error';
 
-/** Ends a pass. */
+/** An error that ends the writer's current pass over a bucket. */
 export class BucketError extends Error {
   override readonly name = 'BucketError';
 

@@ -19,7 +19,7 @@ export type Confirmation =
 export interface FeedBatch {
   /** The newest value of each changed key, or null if the key must be deleted. */
   readonly values: Map<string, string | null>;
-  /** True for the last batch with records of the snapshot. Any batch can contain changes. */
+  /** True if this batch completes the snapshot. Changes arrive both before and after that batch. */
   endsSnapshot: boolean;
   confirmation: Confirmation | null;
 }
@@ -69,7 +69,7 @@ export interface FeedPorts {
 export class BucketFeed {
   private readonly watchers = new Map<WatchName, Watcher>();
   private readonly queue: QueueItem[] = [];
-  /** Null once the changes have passed the snapshot. */
+  /** Merges the snapshot with the changes. Null once the watch of changes is ahead of the snapshot. */
   private merger: SnapshotMerger | null = new SnapshotMerger();
   private hasSnapshotEnded = false;
   private endedBy: BucketError | null = null;

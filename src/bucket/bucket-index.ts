@@ -1,9 +1,9 @@
 interface IndexEntry {
-  /** 0 if the stream has lost the key. */
+  /** The revision of the key's entry in the stream, or 0 if the stream has lost that entry. */
   readonly revision: number;
   /** The hash of the value, or null for a delete marker. */
   readonly hash: number | null;
-  /** True until the feed of this pass has named the key. */
+  /** True until a record or a change has this key. A leftover key is deleted after the snapshot. */
   isLeftover: boolean;
 }
 

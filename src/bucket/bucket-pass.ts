@@ -9,9 +9,9 @@ import { BucketStatusKey } from './bucket-status-key.js';
 import { BulkWork } from './bulk-work.js';
 import { prepareStream } from './prepare-stream.js';
 
-/** A sequence that has fallen further is not regained, because that would take too many writes. */
+/** If the stream has lost at most this many sequences, keys are rewritten until it is past them. */
 const regainedSequencesMax = 100_000;
-/** A pass ends if JetStream has rejected more values than this. */
+/** The writer retries at most this many rejected values. One more fails its pass over the bucket. */
 const rejectedValuesMax = 256;
 /** The number of delete markers that are purged between two rounds. */
 const purgesMax = 16;

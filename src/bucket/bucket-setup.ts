@@ -1,4 +1,4 @@
-/** What `bucket set` checks and creates in JetStream before the declaration is stored. */
+/** Checks and prepares JetStream for `bucket set`, before partition 0 stores the declaration. */
 import type { BucketSettings } from '@metad/contract';
 import type { BucketDeclaration } from '@metad/state-machine';
 import { BucketError } from './bucket-error.js';

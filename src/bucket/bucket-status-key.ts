@@ -23,7 +23,7 @@ export type BucketStatus = z.infer<typeof statusSchema>;
 /** Stands for a value that metad cannot have written, and that therefore has another owner. */
 const UNREADABLE: BucketStatus = { incarnation: '?', epoch: '', revision: 0, confirmedAt: NEVER };
 
-/** The key of one bucket in the status bucket. It also says which incarnation owns the bucket. */
+/** Reads and writes one bucket's entry in `metad_status`, which names the owning incarnation. */
 export class BucketStatusKey {
   /** The revision of the key when this object last read or wrote it. */
   revision = 0;

@@ -10,7 +10,7 @@ import { compareBucket } from './compare-bucket.js';
 type Status = Pick<BucketWriterReport, 'state' | 'reason'>;
 
 const TAKE_OVER_ADVICE = 'to write it from this cluster, run metactl bucket set with --take-over';
-/** After one of these, the next pass probably succeeds. */
+/** The reasons for a failed pass after which the next pass probably succeeds. */
 const REPAIRABLE: readonly PassReason[] = ['conflict', 'mismatch', 'reset', 'verification'];
 
 /**

@@ -32,7 +32,8 @@ export class BucketOperations {
   @MutatingAdminOperation('bucket.set', setBucketSchema)
   async set(body: SetBucketBody): Promise<BucketSetReply> {
     await this.leader.caughtUp();
-    // Below the feature level of buckets, the leader may run a release that does not know the operation.
+    // Check the feature level before forwarding, because a leader of an earlier release would reject
+    // the operation as unknown.
     this.administration.requireFeatureLevel();
     if (body.dryRun) return this.administration.preview(body);
     return this.onLeader('declare', body, () => this.declare(body));
@@ -41,7 +42,7 @@ export class BucketOperations {
   @ReadOnlyAdminOperation('bucket.list', EMPTY_BODY_SCHEMA, { isPrivate: true })
   async list(): Promise<{ items: BucketReply[] }> {
     await this.leader.caughtUp();
-    // Without buckets, the leader may run a release that does not know the operation.
+    // If no bucket is declared, do not ask the leader, whose release may lack this operation.
     if (this.administration.declarations.length === 0) return { items: [] };
     return this.onLeader('report', {}, () => this.report());
   }

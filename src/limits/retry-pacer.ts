@@ -27,7 +27,7 @@ export class RetryPacer {
   private period = { startedAt: -Infinity, completed: 0 };
   private completedPerMs = 0;
 
-  /** `cost` is the work of a request relative to a command. It lowers the minimal pace of the returns. */
+  /** `cost` is the work of a request relative to a command. Costlier requests are retried later. */
   constructor(
     private readonly clock: Pick<Clock, 'monotonic'>,
     private readonly cost = 1,

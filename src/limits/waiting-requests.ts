@@ -32,7 +32,7 @@ export interface Waiter {
  * then takes only what it can start soon.
  */
 export class WaitingRequests {
-  /** These requests go before the others. */
+  /** Retries of begun commands, and commands that delay a renewal. They start before the others. */
   private readonly urgent = new Set<Waiter>();
   private readonly others = new Set<Waiter>();
   private readonly byCommandId = new Map<string, Waiter>();
@@ -59,7 +59,7 @@ export class WaitingRequests {
     return true;
   }
 
-  /** Counts a request of the sender that has started. */
+  /** Counts the start of a request. The rate of starts decides how long the queue may be. */
   countStart(): void {
     this.startsSinceReview += 1;
   }

@@ -5,7 +5,7 @@ import { CLOCK } from '../common/tokens.js';
 import { backlogError } from '../limits/backlog-errors.js';
 import { RetryPacer } from '../limits/retry-pacer.js';
 
-/** An overloaded namespace may have as many lists in progress as the node finishes in this time. */
+/** Under overload, a namespace's lists in progress are limited to the work of this period. */
 const finishMs = 1_000;
 const inProgressMin = 32;
 /** A list takes a node about as much time as this many commands. */

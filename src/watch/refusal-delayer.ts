@@ -4,11 +4,11 @@ import { delay, type Clock } from '@metad/foundation';
 import { CLOCK } from '../common/tokens.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 
-/** A refusal asks for at least this delay only while many others are refused too. */
+/** A refusal is delayed only if its `retryAfterMs` is this high, which shows a flood of requests. */
 const retryAfterMsMin = 2_000;
-/** A client waits five seconds for the reply to a request that opens a watch. */
+/** The longest delay of a refusal. It is below the five seconds that a client waits for the reply. */
 const delayMsMax = 3_500;
-/** Further refusals are sent at once. */
+/** At most this many refusals are delayed at a time. Further refusals are sent at once. */
 const delayedMax = 16_384;
 
 /**

@@ -6,7 +6,7 @@ import type { BucketStream } from '../bucket-ports.js';
 import { requestTimeoutMs } from './jetstream-errors.js';
 import { KvStream, type JetStreamApi } from './kv-stream.js';
 
-/** The `server_name` of the broker that the launcher uses if nats-server is not installed. */
+/** The `server_name` of the launcher's embedded broker, which has no JetStream. */
 const EMBEDDED_BROKER = 'metad-embedded';
 
 /** A connection that only buckets use, so that their writes never queue ahead of Raft's messages. */

@@ -34,7 +34,7 @@ const consumerIdleMs = 60_000;
  * The library's own limit on bytes cannot be used: its fetch does not end after a batch of small messages.
  */
 const FETCH = { firstMessages: 16, messagesMax: 1_024, bytes: 1024 * 1024 };
-/** A restarted replica of an earlier version repeats the purge of one key as a purge of all keys. */
+/** Before this version of nats-server, a restarted replica can repeat a key's purge for all keys. */
 const SAFE_PURGE_VERSION = '2.9.21';
 
 export interface JetStreamApi {

@@ -60,7 +60,11 @@ function testWriter(): void {
     rig.place({ 'o/c': 'z' });
     expect(await rig.compare(false)).toMatchObject({
       equal: false,
-      ...{ matching: 1, missing: 1, changed: 1, unexpected: 1, skipped: 0 },
+      matching: 1,
+      missing: 1,
+      changed: 1,
+      unexpected: 1,
+      skipped: 0,
       differences: expect.arrayContaining([{ key: 'stray', difference: 'unexpected' }]),
     });
     expect(rig.writes).toEqual([]);

@@ -5,7 +5,7 @@ import type { Clock } from '@metad/foundation';
 const sizeMin = 64;
 /** A client with this many requests in flight opens a window of `size` without waiting for a refusal. */
 const BURST = { inFlightMin: 1_024, size: 512 };
-/** A refused attempt keeps its room for this long, or fast refusals would let every waiting call be refused. */
+/** A refused attempt counts as in flight for this much longer, which limits the rate of refusals. */
 const refusedPauseMs = 250;
 /** A window grows by one for this many attempts that were not refused, and shrinks by one for each that was. */
 const attemptsPerStep = 8;

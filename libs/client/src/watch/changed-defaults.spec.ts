@@ -25,7 +25,7 @@ async function startCache() {
   const writer = await metad.client('prod');
   const place = (name) => writer.command('PutPlacement', { name, cell: 'eu-1' });
   await place('acme');
-  const { connection, ...wire } = metad.wire as any;
+  const { connection, ...wire } = metad.wire;
   const client = await MetadClient.over(connection, { ...wire, namespace: 'prod' });
   cleanups.push(
     () => client.close(),

@@ -267,7 +267,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.acknowledgementMonitor.recordSent();
   }
 
-  /** The node may now hold changes back, so the watch is stale until it reports that it has caught up. */
+  /** Without acknowledgements the node stops sending, so the watch is stale until it has caught up. */
   private onAnswerDenied(): void {
     this.acknowledgementMonitor.recordDenial();
     this.stalenessTracker.currentAt ??= this.heardAt;
