@@ -23,17 +23,15 @@ const HEARTBEAT = Buffer.from('{"event":"heartbeat"}');
 
 type DeliveryRequest = Pick<OpenWatch, 'watchId' | 'inbox' | 'heartbeat' | 'snapshotBatches'>;
 
-interface InboxWatch extends Omit<DeliveryRequest, 'snapshotBatches'> {
-  /**
-   * The end of the subject on which the watch was opened: `<namespace>` or `<namespace>.<kind>`.
-   * Only a request on that subject reaches the watch, because the broker grants each separately.
-   */
-  readonly scope: string;
+interface InboxWatch extends Pick<DeliveryRequest, 'inbox' | 'heartbeat'> {
   watcher: Watcher | null;
 }
 
-const nameOf = (watch: Pick<InboxWatch, 'scope' | 'watchId' | 'inbox'>): string =>
-  `${watch.scope} ${watch.watchId} ${watch.inbox}`;
+/**
+ * `scope` is the end of the subject on which the watch was opened: `<namespace>` or `<namespace>.<kind>`.
+ * Only a request on that subject reaches the watch, because the broker grants each separately.
+ */
+const nameOf = (scope: string, watchId: string): string => `${scope} ${watchId}`;
 
 /**
  * Delivers watch messages to clients' NATS inboxes. A message that needs an acknowledgement has a
@@ -48,7 +46,8 @@ const nameOf = (watch: Pick<InboxWatch, 'scope' | 'watchId' | 'inbox'>): string 
 export class InboxDelivery {
   private readonly answers = `${createNodeInboxPrefix()}.`;
   private readonly byToken = new Map<string, InboxWatch>();
-  private readonly byName = new Map<string, Watcher>();
+  /** The watches by name and inbox. Clients choose the ids, so several watches can have one name. */
+  private readonly byName = new Map<string, Map<string, Watcher>>();
   private readonly subscriptions: Subscription[] = [];
 
   constructor(
@@ -90,12 +89,16 @@ export class InboxDelivery {
     // A watch with the same id and inbox replaces the earlier one.
     this.closeHere(scope, watchId, inbox);
     const token = randomBytes(16).toString('hex');
-    const watch: InboxWatch = { scope, watchId, inbox, heartbeat, watcher: null };
+    const name = nameOf(scope, watchId);
+    const watch: InboxWatch = { inbox, heartbeat, watcher: null };
     this.byToken.set(token, watch);
     try {
-      const watcher = begin(this.sinkOf(token, inbox, snapshotBatches));
+      const watcher = begin(this.sinkOf(token, name, inbox, snapshotBatches));
       watch.watcher = watcher;
-      if (!watcher.ended) this.byName.set(nameOf(watch), watcher);
+      if (!watcher.ended) {
+        const byInbox = this.byName.get(name) ?? new Map<string, Watcher>();
+        this.byName.set(name, byInbox.set(inbox, watcher));
+      }
       return watcher;
     } catch (error) {
       this.byToken.delete(token);
@@ -104,7 +107,7 @@ export class InboxDelivery {
   }
 
   find(scope: string, watchId: string, inbox: string): Watcher | null {
-    return this.byName.get(nameOf({ scope, watchId, inbox })) ?? null;
+    return this.byName.get(nameOf(scope, watchId))?.get(inbox) ?? null;
   }
 
   close(scope: string, watchId: string, inbox?: string): void {
@@ -132,7 +135,7 @@ export class InboxDelivery {
     }
   }
 
-  private sinkOf(token: string, inbox: string, snapshotBatches: boolean): WatchSink {
+  private sinkOf(token: string, name: string, inbox: string, snapshotBatches: boolean): WatchSink {
     const answers = `${this.answers}${token}.`;
     // After a message that is too large, nothing but the reset may follow, or the client would skip
     // that message.
@@ -155,9 +158,10 @@ export class InboxDelivery {
         else this.connection.publish(inbox, message, { reply: `${answers}${mark}` });
       },
       close: () => {
-        const watch = this.byToken.get(token);
-        if (watch !== undefined) this.byName.delete(nameOf(watch));
-        this.byToken.delete(token);
+        if (!this.byToken.delete(token)) return;
+        const byInbox = this.byName.get(name);
+        byInbox?.delete(inbox);
+        if (byInbox?.size === 0) this.byName.delete(name);
       },
     };
   }
@@ -184,12 +188,10 @@ export class InboxDelivery {
   }
 
   private closeHere(scope: string, watchId: string, inbox: string | undefined): boolean {
-    const watchers: Watcher[] = [];
-    for (const watch of this.byToken.values()) {
-      if (watch.watchId !== watchId || watch.scope !== scope) continue;
-      if (watch.watcher && (inbox === undefined || watch.inbox === inbox))
-        watchers.push(watch.watcher);
-    }
+    const byInbox = this.byName.get(nameOf(scope, watchId));
+    if (byInbox === undefined) return false;
+    const watchers =
+      inbox === undefined ? [...byInbox.values()] : [byInbox.get(inbox) ?? []].flat();
     for (const watcher of watchers) {
       // If several watches match, the reset lets the consumers that did not ask for it resume.
       if (watchers.length > 1) this.sessions.reset(watcher, 'CLOSED');
