@@ -1,5 +1,5 @@
 /**
- * Waits until `work` settles or `ms` milliseconds pass. Shutdown uses this for steps that may hang.
+ * Waits until `work` settles or `ms` milliseconds pass.
  * If `work` rejects in time, the error is rethrown; a later rejection is ignored.
  */
 export async function waitForPromiseOrTimeout(ms: number, work: Promise<unknown>): Promise<void> {

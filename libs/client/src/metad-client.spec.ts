@@ -577,6 +577,19 @@ describe('a client that is being refused', () => {
     await client.close();
   });
 
+  it('sends only a part of a burst of new watches before any is answered', async () => {
+    let requests = 0;
+    broker.answer('metad.v1.watch.*', (body) => {
+      if ('watchId' in body) requests += 1;
+      return null;
+    });
+    const client = await clientWith();
+    for (let nth = 0; nth < 5_000; nth += 1) client.watch({ kind: 'tenant' }, { from: 'snapshot' });
+    await clock.advance(100);
+    expect(requests).toBe(1_024 + 512);
+    await client.close();
+  });
+
   it('completes every call in order', async () => {
     const heard = scripted(backlog, applied());
     const client = await clientWith();

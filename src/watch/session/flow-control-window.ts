@@ -32,9 +32,13 @@ export class FlowControlWindow {
     private readonly limits: FlowControlLimits = defaultFlowControlLimits,
   ) {}
 
+  get unacknowledgedMessages(): number {
+    return this.sentMessages - this.takenMessages;
+  }
+
   get isOpen(): boolean {
     return (
-      this.sentMessages - this.takenMessages < this.limits.messagesMax &&
+      this.unacknowledgedMessages < this.limits.messagesMax &&
       this.sentBytes - this.takenBytes < this.limits.bytesMax
     );
   }

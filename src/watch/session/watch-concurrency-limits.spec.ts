@@ -1,6 +1,6 @@
-import { beforeEach, describe, expect, it } from '@jest/globals';
+import { beforeEach, describe, expect, it, afterEach, jest } from '@jest/globals';
 import { FakeWatchLog } from '../testing/fake-watch-log.js';
-import { WatchTestNode } from '../testing/watched-node.js';
+import { WatchTestNode, type TestWatchConsumer } from '../testing/watched-node.js';
 import type { Watcher } from './watcher.js';
 
 let log: FakeWatchLog;
@@ -30,6 +30,33 @@ describe('a namespace', () => {
     expect(finished()).toBe(1);
     await node.settle();
     expect(finished()).toBe(5);
+  });
+
+  describe('whose consumer has not acknowledged a snapshot of 100 records', () => {
+    let node: WatchTestNode;
+    let unread: TestWatchConsumer;
+    let next: TestWatchConsumer;
+    beforeEach(async () => {
+      jest.useFakeTimers({ doNotFake: ['setImmediate', 'queueMicrotask', 'nextTick'] });
+      node = new WatchTestNode(log, {}, { lists: 1 });
+      for (let nth = 0; nth < 100; nth += 1) log.append(1, { key: `k${nth}`, value: {} });
+      unread = node.watch('snapshot', {}, 'prod', false);
+      next = node.watch('snapshot');
+      await node.settle();
+    });
+    afterEach(() => void jest.useRealTimers());
+
+    it.each([
+      ['its acknowledgement', () => unread.watcher.answered(unread.marks.at(-1))],
+      ['the end of that watch', () => node.sessions.close(unread.watcher)],
+      ['a millisecond per message', () => jest.advanceTimersByTime(101)],
+    ])('gets its next snapshot after %s', async (_, act) => {
+      expect(unread.received.at(-1).event).toBe('snapshot-end');
+      expect(next.received).toEqual([]);
+      act();
+      await node.settle();
+      expect(next.received.at(-1).event).toBe('snapshot-end');
+    });
   });
 
   it('receives a limited number of snapshots concurrently, and the others afterwards', async () => {

@@ -17,6 +17,7 @@ import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
 import { sendWatchSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
 import { defaultFlowControlLimits } from './flow-control-window.js';
+import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 
 export const defaultWatchSessionLimits = {
   /**
@@ -39,6 +40,9 @@ export const defaultWatchSessionLimits = {
 };
 
 export type WatchSessionLimits = Readonly<typeof defaultWatchSessionLimits>;
+
+/** A snapshot that has been sent keeps its slot for at most this long per unacknowledged message. */
+const readMsPerMessageMax = 1;
 
 const RESUMABLE_REASONS: ReadonlySet<WatchResetReason> = new Set([
   'SLOW_CONSUMER',
@@ -265,7 +269,7 @@ export class WatchSessions {
   }
 
   private async beginWithSnapshot(watcher: Watcher): Promise<void> {
-    const { hub, partitions, records, messages, concurrencyLimits: shares } = this;
+    const { hub, partitions, records, messages } = this;
     try {
       await sendWatchSnapshot(watcher, partitions, records, messages, (partition) =>
         this.catchUp.keepMissed(watcher, partition),
@@ -276,10 +280,21 @@ export class WatchSessions {
     } catch (error) {
       this.fail(watcher, error);
     } finally {
-      // A small snapshot never yields the event loop. If the next one began at once, a long queue of them
-      // would keep the node from Raft's messages and from renewals for seconds.
-      setImmediate(() => shares.snapshots.release(watcher.namespace));
+      await this.releaseSnapshotSlot(watcher);
     }
+  }
+
+  /**
+   * Lets the next snapshot begin once the consumer has read this one. A small snapshot fits into its
+   * flow-control window, so hundreds of them would otherwise pile up in a client's connection, ahead of
+   * the replies to its renewals. The wait is limited, because a consumer may read its watch much later.
+   */
+  private async releaseSnapshotSlot(watcher: Watcher): Promise<void> {
+    const waitMs = watcher.unacknowledgedMessages * readMsPerMessageMax;
+    await waitForPromiseOrTimeout(waitMs, watcher.untilAcknowledged());
+    // A small snapshot never yields the event loop. If the next one began at once, a long queue of them
+    // would keep the node from Raft's messages and from renewals for seconds.
+    setImmediate(() => this.concurrencyLimits.snapshots.release(watcher.namespace));
   }
 
   private fail(watcher: Watcher, error: unknown): void {

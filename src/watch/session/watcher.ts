@@ -40,6 +40,7 @@ export class Watcher {
   private readonly previous = new Map<PartitionId, number>();
   private readonly window: FlowControlWindow;
   private wake: (() => void) | null = null;
+  private awaited: { readonly mark: number; readonly resolve: () => void } | null = null;
   private hasEnded = false;
   /** True while a catch-up is running for this watcher. */
   catchingUp = false;
@@ -94,6 +95,10 @@ export class Watcher {
    */
   get isLiveEverywhere(): boolean {
     return this.behind.size === 0 && this.ahead.size === 0;
+  }
+
+  get unacknowledgedMessages(): number {
+    return this.window.unacknowledgedMessages;
   }
 
   silenceMs(): number {
@@ -159,6 +164,15 @@ export class Watcher {
   answered(mark: number): void {
     this.window.answered(mark);
     if (this.window.isOpen) this.resume();
+    if (this.awaited !== null && mark >= this.awaited.mark) this.awaited.resolve();
+  }
+
+  /** Resolves when the consumer has acknowledged the messages sent so far, or the watch has ended. */
+  untilAcknowledged(): Promise<void> {
+    if (this.hasEnded || this.unacknowledgedMessages === 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.awaited = { mark: this.messages, resolve };
+    });
   }
 
   /** Resolves when the flow-control window has room again or the watch has ended. */
@@ -176,6 +190,7 @@ export class Watcher {
     this.behind.clear();
     this.ahead.clear();
     this.sink.close();
+    this.awaited?.resolve();
     this.resume();
   }
 

@@ -96,6 +96,8 @@ export class SendWindow {
  */
 export class SendWindows {
   private readonly bySubject = new Map<string, SendWindow>();
+  /** The number of attempts that `runInTurn` has started and that have not ended. */
+  private running = 0;
 
   constructor(private readonly clock: Clock) {}
 
@@ -105,7 +107,7 @@ export class SendWindows {
     return count;
   }
 
-  /** `inFlight` is the number of all the client's requests that wait for a reply. */
+  /** `inFlight` is the number of the client's requests, on all subjects, that wait for a reply. */
   find(subject: string, inFlight: number): SendWindow | undefined {
     if (inFlight >= BURST.inFlightMin) this.open(subject, BURST.size);
     if (this.bySubject.size === 0) return undefined;
@@ -114,17 +116,19 @@ export class SendWindows {
   }
 
   /** Runs one attempt of a request that has no time limit, as soon as its window has room. */
-  async runInTurn(subject: string, inFlight: number, attempt: () => Promise<void>): Promise<void> {
-    const window = this.find(subject, inFlight);
+  async runInTurn(subject: string, attempt: () => Promise<void>): Promise<void> {
+    const window = this.find(subject, this.running);
     if (window !== undefined) await window.enter(null, undefined);
     const enteredAt = this.clock.monotonic();
     let isRefused = false;
+    this.running += 1;
     try {
       await attempt();
     } catch (error) {
       isRefused = error instanceof MetadError && isRefusalOfExcess(error);
       throw error;
     } finally {
+      this.running -= 1;
       if (window !== undefined) window.leave(isRefused, this.clock.monotonic() - enteredAt);
       else if (isRefused) this.open(subject);
     }

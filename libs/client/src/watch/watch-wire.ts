@@ -35,7 +35,7 @@ export function createWatchTransport(
     subscribe: (onMessage, onAnswerDenied) => subscribe(core, namespace, onMessage, onAnswerDenied),
     answer: (reply) => publish(core, reply, ''),
     open: (request) => open(core, namespace, subject, request),
-    runInTurn: (attempt) => core.watchWindows.runInTurn(subject, core.requester.size, attempt),
+    runInTurn: (attempt) => core.watchWindows.runInTurn(subject, attempt),
     warnOfDenial,
     ping: (filter) => ping(core, namespace, subject, filter, warnOfDenial),
     // A node ignores a request without a reply subject, although nobody waits for this reply.
