@@ -160,6 +160,24 @@ describe('a transaction that meets a failure', () => {
     expect(node(1).machine.transactions.commitRecords()).toEqual([]);
   });
 
+  it.each([
+    ['is busy with other parts', 1, 1_250],
+    ['has been replaced by one that is busy', 2, 250],
+  ])('asks about a part whose coordinator %s', async (_, term, leftAloneMs) => {
+    const { finish, clock, node } = createTransactingNodes();
+    const prepare = (index: number, term: number) => {
+      const home = { partition: 1, index, term };
+      const part = { ...secondPart, home, commands: [put(`b${index}-2`)] };
+      return finish(node(2).driver.partLeader.prepare(asPartitionId(2), part as never));
+    };
+    const { part } = await prepare(1, 1);
+    const isOpen = () => node(2).machine.transactions.openPart(part.index) !== null;
+    const startedAt = clock.now();
+    for (let index = 2; isOpen(); index += 1) await prepare(index, term);
+    expect(clock.now() - startedAt).toBeGreaterThan(leftAloneMs);
+    expect(clock.now() - startedAt).toBeLessThan(leftAloneMs + 300);
+  });
+
   it('releases its other parts if its coordinator is deposed before the decision', async () => {
     const { start, finish, clock, openParts, node } = createTransactingNodes();
     const pending = start(both);

@@ -1,6 +1,11 @@
-import type { PartitionId } from '@metad/foundation';
+import type { PartitionId, Term } from '@metad/foundation';
 import { encodeJsonLogEntry } from '../../command-codec.js';
-import { abortPart, commitPart, highestNeeds } from '../transaction-entries.js';
+import {
+  abortPart,
+  commitPart,
+  highestNeeds,
+  type EntryReference,
+} from '../transaction-entries.js';
 import type { CommitRecord, OpenPart } from '../transactions-view.js';
 import type { PartLeader } from './part-leader.js';
 import { partName, type TransactionCoordinator } from './transaction-coordinator.js';
@@ -9,14 +14,22 @@ import type { TransactionPorts } from './transaction-ports.js';
 
 /** Maximum number of commit records that one `forget` entry removes. */
 const forgottenPerEntryMax = 8_192;
+/**
+ * A part is left alone for this many sweeps while its coordinator keeps opening other parts. Such a
+ * coordinator is busy and not lost, and asking it about every part would slow it down further.
+ */
+const sweepsForBusyCoordinator = 5;
+
+/** Names the leader that coordinates a part outside the home. */
+const coordinatorOf = ({ partition, term }: EntryReference): string => `${partition}.${term}`;
 
 /**
  * Finishes the transactions that have lost their coordinator, and removes commit records. A part
  * outside the home is resolved only as the home says, and never because time has passed.
  */
 export class TransactionSweeper {
-  /** The parts that an earlier sweep has found open. */
-  private readonly seen = new WeakSet<OpenPart>();
+  /** The number of earlier sweeps that have found each part open. */
+  private readonly sweepCounts = new WeakMap<OpenPart, number>();
   /** The names of the tasks that are still running. */
   private readonly running = new Set<string>();
 
@@ -39,10 +52,8 @@ export class TransactionSweeper {
           .finally(() => this.running.delete(name)),
       );
     };
-    for (const part of machine.transactions.openParts()) {
-      const isOld = this.seen.has(part) || part.term < machine.appliedTerm();
-      this.seen.add(part);
-      if (!isOld || this.coordinator.awaitedPartition(partition, part.index) !== null) continue;
+    for (const part of this.findOldParts(machine.transactions.openParts(), machine.appliedTerm())) {
+      if (this.coordinator.awaitedPartition(partition, part.index) !== null) continue;
       start(partName(partition, part.index), () => this.resolve(partition, part));
     }
     const finished: CommitRecord[] = [];
@@ -58,6 +69,20 @@ export class TransactionSweeper {
       );
     }
     return tasks;
+  }
+
+  /** Counts a sweep for each part, and returns the parts that may have lost their coordinator. */
+  private findOldParts(parts: readonly OpenPart[], term: Term): OpenPart[] {
+    const busy = new Set<string>();
+    for (const part of parts) {
+      if (part.home !== null && !this.sweepCounts.has(part)) busy.add(coordinatorOf(part.home));
+    }
+    return parts.filter((part) => {
+      const sweeps = this.sweepCounts.get(part) ?? 0;
+      this.sweepCounts.set(part, sweeps + 1);
+      const isBusy = part.home !== null && busy.has(coordinatorOf(part.home));
+      return sweeps >= (isBusy ? sweepsForBusyCoordinator : 1) || part.term < term;
+    });
   }
 
   private async resolve(partition: PartitionId, { index, home }: OpenPart): Promise<void> {
