@@ -30,7 +30,8 @@ const EXCESS = [
 ] as const;
 /** The number of records that a snapshot contains. */
 const tenantCount = 200;
-const SECONDS = { warmUp: 12, normal: 5, excess: 10, recovery: 5 };
+/** The rate of transactions rises for 20 s while the nodes compile their code, so a shorter warm-up would flatter the ratios. */
+const SECONDS = { warmUp: 20, normal: 5, excess: 10, recovery: 5 };
 
 interface Phase extends CallerCounts {
   readonly perSecond: number;

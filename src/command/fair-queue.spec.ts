@@ -179,8 +179,8 @@ describe('more commands than the node can finish', () => {
     await serve(5, () => send('flood', 150));
     expect(errors[0]).toMatchObject({ code: 'OVERLOADED', limit: 'backlog', retryAfterMs: 250 });
     const waiting = 15_000 - started('flood').length - errors.length;
-    expect(waiting).toBeGreaterThan(800);
-    expect(waiting).toBeLessThan(1_200);
+    expect(waiting).toBeGreaterThan(400);
+    expect(waiting).toBeLessThan(600);
 
     errors.length = 0;
     await serve(15, () => send('flood', 50));

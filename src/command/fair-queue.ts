@@ -17,6 +17,11 @@ const demandRatio = 2;
 const activeMs = 1_000;
 /** Interval at which the limits are recomputed. */
 const reviewMs = 100;
+/**
+ * How long a command waits under overload. It then takes about a second to finish, and both times together
+ * must stay well below the 2.5 seconds after which Node clients repeat a command.
+ */
+const standingWaitMs = 500;
 /** Each recomputation multiplies a namespace's peak load by this, so that old bursts fade. */
 const peakDecay = 0.9;
 /** The log entries of a transaction over two partitions. One over more partitions counts the same. */
@@ -198,7 +203,7 @@ export class FairQueue {
     const commands = {
       running: 0,
       inProgress: 0,
-      waiting: new WaitingRequests(now),
+      waiting: new WaitingRequests(standingWaitMs, now),
       begunIds: new Set<string>(),
       peak: 0,
       idleReviews: 0,

@@ -1,25 +1,26 @@
 import { expect, it } from '@jest/globals';
 import { RetryPacer } from './retry-pacer.js';
 
-/** Simulates callers that obey the delay, beside 1,000 completions per second. */
-function refuse(callers: number, seconds = 60) {
+/** Simulates callers that obey the delay, beside 1,000 completions per second by default. */
+function refuse(callers: number, seconds = 60, completionsPerStep = 10) {
   let now = 0;
   const pacer = new RetryPacer({ monotonic: () => now });
   const returnsAt = new Array(callers).fill(0);
-  let refusalsAtEnd = 0;
+  const refusalsBySecond = new Array(seconds).fill(0);
   for (; now < seconds * 1_000; now += 10) {
-    for (let nth = 0; nth < 10; nth += 1) pacer.countCompletion();
+    for (let nth = 0; nth < completionsPerStep; nth += 1) pacer.countCompletion();
     for (let caller = 0; caller < callers; caller += 1) {
       if (returnsAt[caller] > now) continue;
       returnsAt[caller] = now + pacer.countRefusal();
-      if (now >= 40_000) refusalsAtEnd += 1;
+      refusalsBySecond[Math.floor(now / 1_000)] += 1;
     }
   }
   const delayAfter = (ms: number) => {
     now += ms;
     return pacer.countRefusal();
   };
-  return { perSecond: refusalsAtEnd / 20, delayAfter };
+  const perSecond = refusalsBySecond.slice(40).reduce((sum, count) => sum + count, 0) / 20;
+  return { perSecond, refusalsBySecond, delayAfter };
 }
 
 it('keeps the shortest delay while few callers are refused', () => {
@@ -28,6 +29,10 @@ it('keeps the shortest delay while few callers are refused', () => {
 
 it('lets a burst return within the time that its work takes', () => {
   expect(refuse(5_000, 4).delayAfter(0)).toBeLessThan(5_000);
+});
+
+it('lets a burst of costly requests return little faster than they complete', () => {
+  expect(refuse(500, 5, 3).refusalsBySecond[4]).toBeLessThan(400);
 });
 
 it('lets fewer callers return than requests complete, once the refusals last', () => {

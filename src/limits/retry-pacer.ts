@@ -9,11 +9,18 @@ const periodMs = 1_000;
 const burstMsMax = 5_000;
 /** How fast refused callers return, per completed request and at least per millisecond. */
 const RETURNS = {
-  // A burst must end as early as its work allows, also on a node that has been idle.
-  burst: { perCompletion: 1.5, perMsMin: 1 },
+  // The node may have been idle, so its rate says little about what it can do.
+  onset: { perCompletion: 1.2, perMsMin: 1 },
+  // A burst must end as early as its work allows. Callers that return faster are only refused again.
+  burst: { perCompletion: 1.2, perMsMin: 0.25 },
   // Most of these callers are refused again, which must not take much of the node's time.
   overload: { perCompletion: 0.3, perMsMin: 0.05 },
 };
+
+function phaseAfter(refusingMs: number): keyof typeof RETURNS {
+  if (refusingMs < periodMs) return 'onset';
+  return refusingMs < burstMsMax ? 'burst' : 'overload';
+}
 
 /**
  * Chooses the `retryAfterMs` of refusals. A refusal is cheap but not free, so with a fixed delay, the
@@ -52,8 +59,7 @@ export class RetryPacer {
   countRefusal(): number {
     const now = this.clock.monotonic();
     if (now > this.scheduledUntil + periodMs) this.refusingSince = now;
-    const { perCompletion, perMsMin } =
-      now - this.refusingSince < burstMsMax ? RETURNS.burst : RETURNS.overload;
+    const { perCompletion, perMsMin } = RETURNS[phaseAfter(now - this.refusingSince)];
     const gapMs = 1 / Math.max(perMsMin / this.cost, perCompletion * this.measureRate());
     const turn = Math.max(now + retryAfterMsMin, this.scheduledUntil + gapMs);
     this.scheduledUntil = Math.min(turn, now + scheduleMsMax);

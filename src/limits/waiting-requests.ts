@@ -4,8 +4,8 @@ import { MetadError } from '@metad/contract';
 const waitMsMax = 10_000;
 /** A queue that has not been empty for this long holds more than a burst. */
 const burstMsMax = 5_000;
-/** Under overload, a queue is kept as short as the number of requests that start in this time. */
-const standingWaitMs = 1_000;
+/** The rate of starts is averaged over this time. */
+const rateWindowMs = 1_000;
 /** An overload ends this long after the last refusal, when the refused callers have come back. */
 const overloadMs = 15_000;
 /** If a command is sent again after this time, its caller no longer expects a reply to the first. */
@@ -41,7 +41,11 @@ export class WaitingRequests {
   private startsPerMs = 0;
   private startsSinceReview = 0;
 
-  constructor(private reviewedAt: number) {}
+  /** Under overload, the queue holds only as many requests as start within `standingWaitMs`. */
+  constructor(
+    private readonly standingWaitMs: number,
+    private reviewedAt: number,
+  ) {}
 
   get size(): number {
     return this.urgent.size + this.others.size;
@@ -53,7 +57,7 @@ export class WaitingRequests {
 
   /** Returns true if a further request must be refused, because it would wait too long. */
   refuses(now: number): boolean {
-    if (this.size <= this.startsPerMs * standingWaitMs) return false;
+    if (this.size <= this.startsPerMs * this.standingWaitMs) return false;
     if (!this.isOverloaded(now) && now - this.occupiedSince < burstMsMax) return false;
     this.overloadedUntil = now + overloadMs;
     return true;
@@ -86,7 +90,7 @@ export class WaitingRequests {
   /** Measures the rate of starts, and fails the requests that have waited for too long. */
   review(now: number, overdueError: () => MetadError): void {
     const elapsedMs = Math.max(1, now - this.reviewedAt);
-    const weight = Math.min(1, elapsedMs / standingWaitMs);
+    const weight = Math.min(1, elapsedMs / rateWindowMs);
     this.startsPerMs += (this.startsSinceReview / elapsedMs - this.startsPerMs) * weight;
     this.startsSinceReview = 0;
     this.reviewedAt = now;
@@ -94,7 +98,7 @@ export class WaitingRequests {
   }
 
   /** Fails the requests that have waited for `waitedMs`, by default the limit under overload. */
-  failLongWaiting(now: number, error: () => MetadError, waitedMs = standingWaitMs): void {
+  failLongWaiting(now: number, error: () => MetadError, waitedMs = this.standingWaitMs): void {
     for (const waiters of [this.urgent, this.others]) {
       for (const waiter of waiters) {
         if (now - waiter.since < waitedMs) break;

@@ -9,6 +9,8 @@ const startsPerTurnMax = 256;
 /** The limit for the bodies of all waiting queries. A small body counts as `queryBytesMin`. */
 const waitingBytesMax = 64 * 1024 * 1024;
 const queryBytesMin = 512;
+/** How long a query waits under overload. */
+const standingWaitMs = 1_000;
 const reviewMs = 100;
 
 export interface QueuedQuery {
@@ -83,7 +85,7 @@ export class QueryQueue<Query extends QueuedQuery> {
     let queue = this.queues.get(client);
     if (queue === undefined) {
       if (this.queues.size === 0) this.clock.after(reviewMs, this.review);
-      this.queues.set(client, (queue = new WaitingRequests(now)));
+      this.queues.set(client, (queue = new WaitingRequests(standingWaitMs, now)));
     }
     return queue;
   }
