@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type * as ClientModule from '@metad/client';
+import { FEATURE_LEVELS } from '@metad/state-machine';
 import type { MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { LoadPace } from '../fixtures/load-pace.js';
@@ -18,8 +19,8 @@ import { RelationsUpgrade } from './releases/relations-upgrade.js';
 import { TransactionUpgrade } from './releases/transaction-upgrade.js';
 
 // Upgrades three nodes of each release one by one, with one downgrade in between, while the release's
-// client and the current one write. The current code runs with an extra feature level injected, so
-// that there is always a level to raise. From release 0.5 on, the nodes also share their SQL tables.
+// client and the current one write. If the current code has no feature level beyond the release's, one
+// is injected, so that there is a level to raise. From release 0.5 on, the nodes share their SQL tables.
 
 const members = ['n1', 'n2', 'n3'];
 /** The pause between commands limits how many records are read back at the end. */
@@ -27,22 +28,25 @@ const pauseMs = 20;
 /** Concurrent reads share messages and Raft round trips, so they cost less CPU time. */
 const readers = 32;
 const planter = new URL('../../dist/test/cluster/plants/mutate.js', import.meta.url).href;
-const laterRelease = {
+const withNextLevel = {
   NODE_OPTIONS: `--import ${planter}`,
   METAD_PLANT: 'next-level',
 };
+
+const highestLevel = FEATURE_LEVELS.length;
 
 type Release = 'earlier' | 'later';
 
 const pace = new LoadPace();
 let cluster: TestCluster;
 let earlier: string;
+let laterEnvironment: Record<string, string>;
 let hosting: RelationsUpgrade | null = null;
 let releasedClient: ClientModule.MetadClient;
 const launch = (name: string, release: Release) =>
   release === 'earlier'
     ? cluster.launch(name, { program: earlier })
-    : cluster.launch(name, { env: laterRelease });
+    : cluster.launch(name, { env: laterEnvironment });
 
 /** Restarts the nodes one at a time, as an operator does. */
 async function roll(release: Release, ...names: string[]): Promise<void> {
@@ -68,7 +72,9 @@ const metactl = (...args: string[]): Promise<MetactlRun> => cluster.metactl(args
 
 function testUpgradeFrom(commit: string, featureLevel: number): void {
   const hasTables = featureLevel >= 5;
+  const raisedLevel = Math.max(highestLevel, featureLevel + 1);
   beforeEach(async () => {
+    laterEnvironment = raisedLevel > highestLevel ? withNextLevel : {};
     cluster = await TestCluster.open({ nodes: members, ...(hasTables && { database: true }) });
     const build = await buildRelease(commit);
     earlier = build.node;
@@ -120,7 +126,7 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
     const raised = await metactl('cluster', 'level', '--raise', '--backup', backup);
     expect(raised).toMatchObject({
       code: 0,
-      out: expect.stringMatching(/was raised from \d+ to \d+/),
+      out: expect.stringContaining(`was raised from ${featureLevel} to ${raisedLevel}`),
     });
     // The warning precedes the backup, and therefore the change.
     expect(/deny Transaction too.*backed up/s.test(raised.err)).toBe(!hasTransactions);
