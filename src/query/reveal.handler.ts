@@ -7,12 +7,12 @@ import {
 } from '@metad/contract/requests';
 import { queryNames } from '@metad/kinds';
 import { requireKindWithSecrets, revealRecordData } from '@metad/kinds/rules';
-import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { FieldKeyStore } from '../secrets/field-key-store.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
+import { LeaderQueryRouter } from './leader-query-router.js';
 import { RevealQuery } from './queries.js';
 import { QueryService } from './query-service.js';
 
@@ -27,7 +27,7 @@ const LABEL = 'reveal';
 export class RevealHandler implements IQueryHandler<RevealQuery> {
   constructor(
     private readonly service: QueryService,
-    private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly leaders: LeaderQueryRouter,
     private readonly kinds: KindsRefresher,
     private readonly keys: FieldKeyStore,
     private readonly metrics: MetricsRegistry,
@@ -54,8 +54,11 @@ export class RevealHandler implements IQueryHandler<RevealQuery> {
     const { namespace: inBody, query: queryInBody, ...envelope } = body;
     const namespace = resolveRequestNamespace(inAddress, inBody);
     resolveRequestName('query', get, queryInBody);
-    const answer = await this.leaderWaitQueue.withRetries(() =>
-      this.service.execute(namespace, get, envelope),
+    const answer = await this.leaders.run(
+      () => this.service.execute(namespace, get, envelope),
+      { namespace, query: get },
+      true,
+      Buffer.from(JSON.stringify(envelope)),
     );
     const reply = (
       answer instanceof PreEncodedJsonReply ? answer.toJSON() : answer
