@@ -187,6 +187,7 @@ export const OUTSIDE_GATE = [
   'test/system/member-away.spec.ts',
   'test/system/operations-guides.spec.ts',
   'test/system/outages.spec.ts',
+  'test/system/overload.spec.ts',
   'test/system/placed-tables.spec.ts',
   'test/system/projection-any-kind.spec.ts',
   'test/system/projection-database-settings.spec.ts',

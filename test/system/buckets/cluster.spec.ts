@@ -220,6 +220,26 @@ describeWith(missingNatsServer() ?? missingGo(), 'buckets of a cluster', () => {
     expect(cellsOf(await recordsOf('prod'))).toEqual(before);
   });
 
+  it('equal the records after the writing node is replaced by a new member', async () => {
+    const node = await writerNode();
+    const members = async () =>
+      (await cluster.admin<any>('_any', 'member.list')).items.map((member) => member.node);
+    await whileWriting(async () => {
+      await cluster.admin('_any', 'member.add', { node: 'n5' });
+      await cluster.launch('n5').ready();
+      await eventually(`${node} is removed`, async () => {
+        await cluster.admin('_any', 'member.remove', { node });
+        return !(await members()).includes(node);
+      });
+      await cluster.kill(node);
+      expect(await writerNode()).not.toBe(node);
+    });
+    await expectCopiesToEqualRecords();
+    expect(await cluster.admin('n5', 'bucket.verify', { name: 'sites' })).toMatchObject({
+      equal: true,
+    });
+  });
+
   it('are held after a restore with another layout, until they are taken over', async () => {
     const [backup, METAD_DATA_DIR] = ['backup', 'restored'].map((name) =>
       join(cluster.folder, name),
@@ -228,7 +248,7 @@ describeWith(missingNatsServer() ?? missingGo(), 'buckets of a cluster', () => {
     await put('prod', { org: 'acme', name: 'after-the-backup' }, 'lost');
     for (let count = 0; count < 4; count += 1) await change();
     await expectCopiesToEqualRecords();
-    await cluster.kill(...cluster.nodes);
+    await cluster.kill(...cluster.nodes, 'n5');
     const before = await brokers.entries('sites');
 
     const env = { METAD_NODE: 'n1', METAD_DATA_DIR, METAD_GATHERED_NAMESPACES: 'prod' };

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync, appendFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -10,6 +10,7 @@ import { TestNode } from '../../fixtures/cluster/test-node.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { TenantBroker } from '../../fixtures/secured/tenant-broker.js';
+import { runMetactl } from '../../fixtures/cli/metactl.js';
 
 // Who may reveal: the tokens of HTTP, and the roles of deploy/nats/metad.conf on a real nats-server.
 // The tests build on each other, and restart one node on the same data.
@@ -164,6 +165,33 @@ describeWith(missingNatsServer(), 'reveal', () => {
     expect((await post('mailer', 'reveal/acme/customer', lookup)).reply.item).toEqual(revealed);
     expect((await ask(await broker.connect('mailer'), SUBJECT)).item).toEqual(revealed);
     expect((await post('writer', 'reveal/acme/customer', lookup)).status).toBe(403);
+  });
+
+  it('lets an operator rotate the key with the permissions that the manual lists', async () => {
+    const metactlWith = async (publish, subscribe, verb) => {
+      await node.stop();
+      await broker.stop();
+      const edit = (text) =>
+        text
+          .replace('"metad.v1.admin.>", "$SRV.>" ]', (own) => `${publish}, ${own}`)
+          .replace('subscribe: { allow: [ "_INBOX._all.>"', (own) => {
+            return `allow_responses: true\n${[own, ...subscribe].join(', ')}`;
+          });
+      broker = await TenantBroker.start(folder, { edit });
+      await restart();
+      return runMetactl(broker.env.NATS_URL.replace('//', '//ops:ops-password@'), ['secret', verb]);
+    };
+    const scan = '"metad.v1.watch._all"';
+    const service = '"metad.v1.cmd.acme.*", "metad.v1.query.acme.*", "metad.v1.watch.acme"';
+    const newKey = generateFieldKey();
+    appendFileSync(join(folder, 'keys'), `\n${newKey.line}`);
+
+    const rotated = await metactlWith(`${scan}, ${service}`, ['"_INBOX.acme.>"'], 'rotate');
+    expect(rotated).toMatchObject({ code: 0 });
+    const { item } = (await post('reader', 'queries/acme/GetCustomer', lookup)).reply;
+    expect(item.data.email).toContain(newKey.id);
+    const status = await metactlWith(scan, [], 'status');
+    expect(status).toMatchObject({ code: 0, out: expect.stringContaining(newKey.id) });
   });
 
   it("needs no new permission of the nodes' role on a node without a key file", async () => {
