@@ -121,7 +121,7 @@ options
                           ${BASELINE_LOADS.join(', ')}
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              rounds in versus (5), coordination and placement (3), trimming (2),
+  --rounds N              rounds in versus (5), coordination, placement and overload (3), trimming (2),
                           in capacity and transactions (5), partitions (8) and baseline (40),
                           kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;

@@ -9,7 +9,7 @@ import { namespace } from '../peers/metad/records.js';
 export type CallerOperation = keyof typeof OPERATIONS;
 
 export type CallerRequest =
-  /** Adds callers. A lower number ends all callers and the lock, and starts others on a new client. */
+  /** Adds callers. A lower number ends all callers, and starts others on a new client with a new lock. */
   | { readonly callers: number }
   /** Returns what has happened since the previous count. */
   | 'count';
@@ -48,6 +48,7 @@ const OPERATIONS = {
 } satisfies Record<string, Operation>;
 
 let counts = { completed: 0, failed: 0, retries: 0, lostLocks: 0 };
+let fleetCount = 0;
 
 /** The callers share their client with the holder of a lock, as a fleet of reconcilers does. */
 interface Fleet {
@@ -64,6 +65,9 @@ async function connectFleet(): Promise<Fleet> {
     counts.retries += 1;
   };
   const client = await MetadClient.connect({ servers, namespace, timeoutMs: 60_000, onRetry });
+  fleetCount += 1;
+  const { signal } = await client.lock(`${name}-${fleetCount}`);
+  signal.addEventListener('abort', () => void (state.isStopped || (counts.lostLocks += 1)));
   return Object.assign(state, { client });
 }
 
@@ -79,9 +83,6 @@ async function callRepeatedly(own: Fleet, caller: number): Promise<void> {
 }
 
 let fleet = await connectFleet();
-const holder = fleet;
-const lock = await holder.client.lock(name);
-lock.signal.addEventListener('abort', () => void (holder.isStopped || (counts.lostLocks += 1)));
 
 async function setCallers(callers: number): Promise<void> {
   if (callers < fleet.callers) {

@@ -11,6 +11,7 @@ import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { buildsToCompare } from './baseline/builds.js';
 import type { VersusOptions } from './versus.js';
+import { median } from '../load/rounds.js';
 
 const OPERATIONS: readonly CallerOperation[] = [
   'writes',
@@ -37,6 +38,13 @@ interface Phase extends CallerCounts {
   readonly perSecond: number;
 }
 
+interface Round {
+  /** The completed rate with the normal number of callers, before the excess. */
+  readonly rate: number;
+  /** The rates in each phase of the excess and afterwards, relative to `rate`. */
+  readonly ratios: readonly number[];
+}
+
 /** Measures how the completed rate changes when far more callers wait than the cluster can serve. */
 export async function overload(options: VersusOptions, selected: string): Promise<FigureReport> {
   const operations = OPERATIONS.filter((operation) => selected === '' || selected === operation);
@@ -56,7 +64,7 @@ export async function overload(options: VersusOptions, selected: string): Promis
       const servers = await startMetad({ ...options, projections, directory, environment });
       try {
         console.log(label);
-        const figures = await measureOverload(servers, operation, build);
+        const figures = await measureOverload(servers, operation, build, options.rounds ?? 3);
         rows.push(...figures.map((row) => ({ ...row, name: `${label}: ${row.name}` })));
       } finally {
         await servers.stop();
@@ -66,10 +74,11 @@ export async function overload(options: VersusOptions, selected: string): Promis
   return { what: 'overload', machine: describeMachine(), note: `${clientCount} clients`, rows };
 }
 
-export async function measureOverload(
+async function measureOverload(
   servers: MetadServers,
   operation: CallerOperation,
   { client }: Build,
+  roundCount: number,
 ): Promise<Figure[]> {
   await placeTenants(servers);
   const program = new URL('../client/caller-process.js', import.meta.url);
@@ -80,21 +89,27 @@ export async function measureOverload(
     await Promise.all(children.map(nextMessage));
     const run = (callers: number, seconds: number, skipped = 0): Promise<Phase> =>
       runPhase(children, callers, seconds, skipped);
-    const before = await run(normalCallers, SECONDS.normal, SECONDS.warmUp);
+    let { lostLocks } = await run(normalCallers, SECONDS.warmUp);
     const termsBefore = await sumOfTerms(servers);
-    const excess: Phase[] = [];
-    for (const [, callers] of EXCESS) excess.push(await run(callers, SECONDS.excess));
-    const after = await run(normalCallers, SECONDS.normal, SECONDS.recovery);
-    const ratio = (name: string, { perSecond }: Phase): Figure => ({
+    const rounds: Round[] = [];
+    while (rounds.length < roundCount) {
+      const before = await run(normalCallers, SECONDS.normal);
+      const later: Phase[] = [];
+      for (const [, callers] of EXCESS) later.push(await run(callers, SECONDS.excess));
+      later.push(await run(normalCallers, SECONDS.normal, SECONDS.recovery));
+      for (const phase of [before, ...later]) lostLocks += phase.lostLocks;
+      const rate = before.perSecond;
+      rounds.push({ rate, ratios: later.map(({ perSecond }) => perSecond / rate) });
+    }
+    const normalRate = Math.round(median(rounds.map(({ rate }) => rate)));
+    const ratio = (name: string, at: number): Figure => ({
       name,
       unit: 'ratio',
-      value: Number((perSecond / before.perSecond).toFixed(2)),
+      value: Number(median(rounds.map(({ ratios }) => ratios[at] as number)).toFixed(2)),
     });
-    const lostLocks = [before, ...excess, after].reduce((sum, one) => sum + one.lostLocks, 0);
     return [
-      { name: `${normalCallers} callers`, unit: 'per second', value: Math.round(before.perSecond) },
-      ...EXCESS.map(([name], at) => ratio(name, excess[at] as Phase)),
-      ratio('afterwards', after),
+      { name: `${normalCallers} callers`, unit: 'per second', value: normalRate },
+      ...[...EXCESS.map(([name]) => name), 'afterwards'].map(ratio),
       { name: 'lost locks', unit: 'locks', value: lostLocks },
       { name: 'elections', unit: 'terms', value: (await sumOfTerms(servers)) - termsBefore },
     ];

@@ -93,7 +93,7 @@ export const SECTIONS: readonly Section[] = [
       'Four Node clients with `timeoutMs: 60000` have 200 callers in all, measured for 5 s after a warm-up, then 2,000 for ' +
       '10 s, 20,000 for 20 s, and then 200 again, measured from 5 s later. Each caller waits for its ' +
       'call, and each client also holds a lock with the default time to live. The namespace is spread, ' +
-      'and the leaders are apart. The clients share the cores with the cluster. The later rates are relative to the first. ' +
+      'and the leaders are apart. The clients share the cores with the cluster. The excess is repeated three times. Each rate is relative to that before its excess, and the table shows medians. ' +
       'The client of 0.6 sends all calls at once, and repeats those that wait for 2.5 s. Snapshots with 20,000 callers exceed the quota `watches` sixfold.',
     figures: [],
     grid: {
