@@ -94,7 +94,8 @@ export const SECTIONS: readonly Section[] = [
       '10 s, 20,000 for 20 s, and then 200 again, measured from 5 s later. Each caller waits for its ' +
       'call, and each client also holds a lock with the default time to live. The namespace is spread, ' +
       'and the leaders are apart. The clients share the cores with the cluster. The excess is repeated three times. Each rate is relative to that before its excess, and the table shows medians. ' +
-      'The client of 0.6 sends all calls at once, and repeats those that wait for 2.5 s. Snapshots with 20,000 callers exceed the quota `watches` sixfold.',
+      'The client of 0.6 sends all calls at once and repeats those that wait for 2.5 s, which takes CPU time from the nodes. ' +
+      'Snapshots with 20,000 callers exceed the quota `watches` sixfold, and that client repeats each refused request within seconds.',
     figures: [],
     grid: {
       subjects: ['writes', 'transactions', 'lookups', 'lists', 'snapshots'].flatMap((operation) =>
