@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadClient } from '@metad/client';
 import type { Build } from '../../test/cluster/process/release-builds.js';
 import type { CallerCounts, CallerOperation, CallerRequest } from '../client/caller-process.js';
+import { median } from '../load/rounds.js';
 import { ensureFolder } from '../load/system-under-test.js';
 import { namespace } from '../peers/metad/records.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
@@ -11,7 +12,6 @@ import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { buildsToCompare } from './baseline/builds.js';
 import type { VersusOptions } from './versus.js';
-import { median } from '../load/rounds.js';
 
 const OPERATIONS: readonly CallerOperation[] = [
   'writes',
@@ -31,7 +31,10 @@ const EXCESS = [
 ] as const;
 /** The number of records that a snapshot contains. */
 const tenantCount = 200;
-/** The rate of transactions rises for 20 s while the nodes compile their code, so a shorter warm-up would flatter the ratios. */
+/**
+ * The rate of transactions rises for 20 s while the nodes compile their code. After a shorter warm-up,
+ * the normal rate would be too low, and the ratios to it too high.
+ */
 const SECONDS = { warmUp: 20, normal: 5, excess: 10, recovery: 5 };
 
 interface Phase extends CallerCounts {

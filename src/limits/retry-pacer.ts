@@ -9,9 +9,9 @@ const periodMs = 1_000;
 const burstMsMax = 5_000;
 /** How fast refused callers return, per completed request and at least per millisecond. */
 const RETURNS = {
-  // The node may have been idle, so its rate says little about what it can do.
+  // In the first second, the measured rate may be that of an idle node, so the minimum is high.
   onset: { perCompletion: 1.2, perMsMin: 1 },
-  // A burst must end as early as its work allows. Callers that return faster are only refused again.
+  // A burst must end as early as its work allows. Callers that returned faster would be refused again.
   burst: { perCompletion: 1.2, perMsMin: 0.25 },
   // Most of these callers are refused again, which must not take much of the node's time.
   overload: { perCompletion: 0.3, perMsMin: 0.05 },

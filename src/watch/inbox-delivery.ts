@@ -28,8 +28,9 @@ interface InboxWatch extends Pick<DeliveryRequest, 'inbox' | 'heartbeat'> {
 }
 
 /**
- * `scope` is the end of the subject on which the watch was opened: `<namespace>` or `<namespace>.<kind>`.
- * Only a request on that subject reaches the watch, because the broker grants each separately.
+ * Returns the name under which a watch is found. `scope` is the end of the subject on which the watch was
+ * opened: `<namespace>` or `<namespace>.<kind>`. Only a request on that subject may reach the watch,
+ * because the broker grants each subject separately.
  */
 const nameOf = (scope: string, watchId: string): string => `${scope} ${watchId}`;
 

@@ -7,6 +7,7 @@ import { defaultsHashOf, partitionsForFilter, type WatchFilter } from '@metad/ki
 import type { KindRegistry } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import { WatchHub } from '../channel/watch-hub.js';
 import { LocalRecordReader } from '../local-record-reader.js';
@@ -17,7 +18,6 @@ import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
 import { sendWatchSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
 import { defaultFlowControlLimits } from './flow-control-window.js';
-import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 
 export const defaultWatchSessionLimits = {
   /**
@@ -41,7 +41,7 @@ export const defaultWatchSessionLimits = {
 
 export type WatchSessionLimits = Readonly<typeof defaultWatchSessionLimits>;
 
-/** A snapshot that has been sent keeps its slot for at most this long per unacknowledged message. */
+/** After its last message, a snapshot delays the next one by at most this long per unacknowledged message. */
 const readMsPerMessageMax = 1;
 
 const RESUMABLE_REASONS: ReadonlySet<WatchResetReason> = new Set([

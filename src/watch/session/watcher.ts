@@ -40,6 +40,7 @@ export class Watcher {
   private readonly previous = new Map<PartitionId, number>();
   private readonly window: FlowControlWindow;
   private wake: (() => void) | null = null;
+  /** The sequence number that `untilAcknowledged` waits for, and the function that ends the wait. */
   private awaited: { readonly mark: number; readonly resolve: () => void } | null = null;
   private hasEnded = false;
   /** True while a catch-up is running for this watcher. */

@@ -15,12 +15,12 @@ import type { TransactionPorts } from './transaction-ports.js';
 /** Maximum number of commit records that one `forget` entry removes. */
 const forgottenPerEntryMax = 8_192;
 /**
- * A part is left alone for this many sweeps while its coordinator keeps opening other parts. Such a
- * coordinator is busy and not lost, and asking it about every part would slow it down further.
+ * While a coordinator keeps preparing new parts in a partition, the sweep asks it about an open part only
+ * after this many sweeps. That coordinator is busy and not lost, and questions would slow it down further.
  */
 const sweepsForBusyCoordinator = 5;
 
-/** Names the leader that coordinates a part outside the home. */
+/** Identifies a transaction's coordinator, which is the leader of its home partition in one term. */
 const coordinatorOf = ({ partition, term }: EntryReference): string => `${partition}.${term}`;
 
 /**
