@@ -46,11 +46,19 @@ export class ReferenceWorkload {
     const users = orders.filter((one) => oracle.state.get(nameOf(one))?.['plan'] === plan.key);
     const deletions = users.map(remove);
     if (world.chance(0.4)) for (const step of deletions.splice(0)) await workload.send([step]);
+    const others = orders.filter((one) => !users.includes(one));
+    const deleteAll = () => workload.send([...deletions, remove(plan)]);
+    if (deletions.length === 0 && others.length > 0 && world.chance(0.5)) {
+      // The deletion must meet an order that has found its plan and is not committed yet. Further
+      // parts in the order's transaction make that state last longer.
+      const zones = this.allOf('zone').map((one) => workload.put(one));
+      const referring = workload.send([...zones, this.refer(world.pick(others), plan)]);
+      await Promise.all([referring, world.pause(40).then(deleteAll)]);
+      return;
+    }
     await Promise.all([
-      workload.send([...deletions, remove(plan)]),
-      ...orders
-        .filter((one) => !users.includes(one))
-        .map((one) => world.pause(120).then(() => workload.send([this.refer(one, plan)]))),
+      deleteAll(),
+      ...others.map((one) => world.pause(120).then(() => workload.send([this.refer(one, plan)]))),
     ]);
   }
 
