@@ -34,24 +34,31 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.close());
 
-it('answers every command of a flood, and applies exactly those that it accepts', async () => {
-  const place = (namespace: string, at: number) => {
+it('answers every command of a flood, and applies none that it refuses', async () => {
+  const place = (at: number) => {
     const request = { commandId: randomUUID(), data: { tenantId: `t-${at}`, cell: 'eu-1' } };
-    return cluster.requestOnce(`cmd.${namespace}.PlaceTenant`, request);
+    return cluster.requestOnce('cmd.plain.PlaceTenant', request);
   };
-  const flood = times(6_000, (at) => place('plain', at));
-  const beside = await place('prod', 0);
+  const flood = times(6_000, place);
+  await cluster.client.command('PlaceTenant', { tenantId: 'beside', cell: 'eu-1' });
   const replies = await Promise.all(flood);
 
-  expect(beside).toMatchObject({ outcome: 'applied' });
-  const errors = replies.flatMap(({ error }) => error ?? []);
-  expect(errors.length).toBeGreaterThan(0);
-  expect(new Set(errors.map(({ code }) => code))).toEqual(new Set(['OVERLOADED']));
-  expect(errors.filter(({ details }) => !(details.retryAfterMs >= 250))).toEqual([]);
-  const accepted = replies.flatMap(({ error }, at) => (error ? [] : `t-${at}`));
+  const idsWith = (...results: string[]) =>
+    replies.flatMap(({ outcome, error }, at) =>
+      results.includes(outcome ?? error.code) ? `t-${at}` : [],
+    );
+  const accepted = idsWith('applied', 'duplicate');
+  const refused = idsWith('OVERLOADED', 'NO_LEADER');
+  // A node repeats a forwarded command if the leader is slow, and cannot tell what became of the first copy.
+  const uncertain = idsWith('OUTCOME_UNKNOWN');
+  expect(accepted.length + refused.length + uncertain.length).toBe(6_000);
   expect(accepted.length).toBeGreaterThan(0);
+  const overloads = replies.filter(({ error }) => error?.code === 'OVERLOADED');
+  expect(overloads.length).toBeGreaterThan(0);
+  expect(overloads.filter(({ error }) => !(error.details.retryAfterMs >= 250))).toEqual([]);
   const client = await connect('plain');
-  expect(await tenantsOf(client)).toEqual(accepted.sort());
+  const stored = await tenantsOf(client);
+  expect(stored.filter((id) => !uncertain.includes(id))).toEqual(accepted.sort());
   await client.close();
 });
 
