@@ -682,6 +682,7 @@ function quotaRows(): Row[] {
 function nodeRows(): Row[] {
   const progress = 'src/command/progress-limit.ts';
   const waiting = 'src/limits/waiting-requests.ts';
+  const commands = 'src/command/fair-queue.ts';
   const queries = 'src/transport/nats/query-queue.ts';
   const planner = 'libs/projection/src/cut/cut-planner.ts';
   const search = 'src/command/leader-wait-queue.ts';
@@ -717,7 +718,7 @@ function nodeRows(): Row[] {
     ],
     [
       'Wait of a command or query for its turn',
-      `${seconds(sourceConstant(waiting, 'waitMsMax'))}; about ${seconds(sourceConstant(waiting, 'standingWaitMs'))} under overload`,
+      `${seconds(sourceConstant(waiting, 'waitMsMax'))}; under overload, about ${seconds(sourceConstant(commands, 'standingWaitMs'))} or ${seconds(sourceConstant(queries, 'standingWaitMs'))} respectively`,
       error('OVERLOADED', 'backlog'),
     ],
     [
