@@ -33,7 +33,7 @@ const bytesOf = ({ command }: HeldCommand): number => Math.max(bytesMin, command
  * case, so the node then keeps only the commands that have started; see `ConcurrencyLimiter.narrow`.
  */
 export class CommandIntake {
-  /** Each namespace's commands that wait to start. The first namespace in the map is served next. */
+  /** The commands that wait to be parsed, by namespace. Namespaces take turns in the order of this map. */
   private readonly queues = new Map<string, HeldCommand[]>();
   /** The commands that wait to be refused, oldest first. */
   private readonly excess: HeldCommand[] = [];

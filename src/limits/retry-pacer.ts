@@ -9,9 +9,11 @@ const periodMs = 1_000;
 const burstMsMax = 5_000;
 /** How fast refused callers return, per completed request and at least per millisecond. */
 const RETURNS = {
-  // In the first second, the measured rate may be that of an idle node, so the minimum is high.
+  // In the first second of refusals, the rate of completions may still be that of an idle node. A high
+  // `perMsMin` keeps the refused callers from being sent away for too long.
   onset: { perCompletion: 1.2, perMsMin: 1 },
-  // A burst must end as early as its work allows. Callers that returned faster would be refused again.
+  // Refused callers return slightly faster than requests complete, so that the node stays busy until
+  // the burst is done. If they returned much faster, most of them would be refused again.
   burst: { perCompletion: 1.2, perMsMin: 0.25 },
   // Most of these callers are refused again, which must not take much of the node's time.
   overload: { perCompletion: 0.3, perMsMin: 0.05 },

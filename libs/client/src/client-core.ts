@@ -52,7 +52,10 @@ export class ClientCore {
   readonly points: PartitionKeyHashResolver;
   readonly follower: ConnectionStatusTracker;
   readonly caller: RetryingCaller;
-  /** Limits the requests that open new watches. Waiting watches do not count as pending calls. */
+  /**
+   * Limits how many requests to open a watch are in flight. These windows are separate from those of
+   * `caller`, so that watches that wait to be opened do not count towards `pendingMax`.
+   */
   readonly watchWindows: SendWindows;
   readonly requestSerializer: RequestSerializer;
   readonly handles: OpenHandles;

@@ -11,7 +11,10 @@ export interface MirroredRecord extends RecordAddress {
   readonly keys: readonly (readonly [key: string, revision: string])[];
   /** The fields that the mirror has set, and therefore removes when the source drops them. */
   readonly fields: readonly string[];
-  /** Salted hash of the last command sent. Kept only if the mirror cannot compare its effect with metad's record. */
+  /**
+   * A salted hash of the last command that the mirror sent for this record. It is kept only if the stored
+   * record does not show whether that command has been applied.
+   */
   readonly sent?: string | undefined;
 }
 

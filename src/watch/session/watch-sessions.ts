@@ -41,7 +41,10 @@ export const defaultWatchSessionLimits = {
 
 export type WatchSessionLimits = Readonly<typeof defaultWatchSessionLimits>;
 
-/** After its last message, a snapshot delays the next one by at most this long per unacknowledged message. */
+/**
+ * After sending a watch's snapshot, the node waits for the consumer's acknowledgement before it begins
+ * another snapshot. The wait lasts at most this long for each message that is not acknowledged yet.
+ */
 const readMsPerMessageMax = 1;
 
 const RESUMABLE_REASONS: ReadonlySet<WatchResetReason> = new Set([

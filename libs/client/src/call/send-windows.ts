@@ -107,7 +107,10 @@ export class SendWindows {
     return count;
   }
 
-  /** `inFlight` is the number of the client's requests, on all subjects, that wait for a reply. */
+  /**
+   * Returns the send window of a subject, if it has one. Opens one if `inFlight`, the number of unanswered
+   * requests on all subjects, is so high that the client is sending a burst.
+   */
   find(subject: string, inFlight: number): SendWindow | undefined {
     if (inFlight >= BURST.inFlightMin) this.open(subject, BURST.size);
     if (this.bySubject.size === 0) return undefined;
@@ -115,7 +118,7 @@ export class SendWindows {
     return this.bySubject.get(subject);
   }
 
-  /** Runs one attempt of a request that has no time limit, as soon as its window has room. */
+  /** Calls `attempt` once the subject's send window allows another request, however long that takes. */
   async runInTurn(subject: string, attempt: () => Promise<void>): Promise<void> {
     const window = this.find(subject, this.running);
     if (window !== undefined) await window.enter(null, undefined);

@@ -314,7 +314,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       try {
         const open = (): Promise<void> =>
           this.ended ? Promise.resolve() : this.openOnce(liveness, snapshotBatches, watchDefaults);
-        // A watch that has been open before must not wait behind a crowd of new ones.
+        // Only a new watch waits for its turn, so that many new watches cannot delay one that must resume.
         await ((this.heardAt === null ? this.ports.runInTurn?.(open) : null) ?? open());
         return;
       } catch (error) {

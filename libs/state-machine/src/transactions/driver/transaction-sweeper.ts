@@ -28,7 +28,7 @@ const coordinatorOf = ({ partition, term }: EntryReference): string => `${partit
  * outside the home is resolved only as the home says, and never because time has passed.
  */
 export class TransactionSweeper {
-  /** The number of earlier sweeps that have found each part open. */
+  /** For each open part of a transaction, the number of calls of `sweep` that have found it open. */
   private readonly sweepCounts = new WeakMap<OpenPart, number>();
   /** The names of the tasks that are still running. */
   private readonly running = new Set<string>();
