@@ -103,7 +103,10 @@ export function isRetainDue(
 ): boolean {
   if (policy.revision !== retention.revision) return policy.revision > retention.revision;
   if (retention.lastWrite <= retention.horizon.index) return false;
-  if (horizonByPolicy(retention, policy, next).index > retention.horizon.index) return true;
+  // Entries are counted up to the last write. Otherwise each `retain` entry would exceed `maxEntries`
+  // and make another one due, until those entries had displaced an idle partition's history.
+  const atLastWrite = { ...next, index: retention.lastWrite as LogIndex };
+  if (horizonByPolicy(retention, policy, atLastWrite).index > retention.horizon.index) return true;
   if (isMarkDue(retention, policy, next)) return true;
   const { keepMs } = policy;
   return keepMs !== null && idleMs >= Math.min(keepMs / MARKS_PER_PERIOD, AGE_CHECKPOINT_MS_MAX);

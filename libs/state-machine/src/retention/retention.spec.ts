@@ -98,6 +98,22 @@ describe('the horizon', () => {
     }
   });
 
+  it.each([
+    ['a burst', 1],
+    ['the writes before the policy', 0],
+  ])('stays in place while a partition is idle after %s', (_, roundsBefore) => {
+    const { log, machine, write, lead } = partition();
+    const policy = { keepMs: null, maxEntries: 100, revision: 1 };
+    lead(policy, roundsBefore * 100);
+    write(200);
+    lead(policy, 100);
+    const [horizon, { length }] = [machine.horizon(), log.entries];
+    expect(length - horizon.index).toBe(100);
+    lead(policy, 30_000);
+    expect(machine.horizon()).toEqual(horizon);
+    expect(log.entries).toHaveLength(length);
+  });
+
   it('does not follow a shorter policy that has been replaced, unless the cluster is restored', () => {
     const { log, machine, write, retain, lead } = partition();
     lead(eightSeconds, 2_000, write);
