@@ -774,6 +774,11 @@ function nodeRows(): Row[] {
       'The watch waits',
     ],
     [
+      'Wait for a client to acknowledge the end of a snapshot',
+      `${sourceConstant('src/watch/session/watch-sessions.ts', 'readMsPerMessageMax')} ms per unacknowledged message`,
+      'The next snapshot begins',
+    ],
+    [
       'Compressed log entries that a rebuild has yet to write',
       bytes(sourceConstant('libs/projection/src/rebuild/entry-backlog.ts', 'backlogBytesMax')),
       'The rebuild replays the partitions again',
