@@ -143,6 +143,7 @@ export const OUTSIDE_GATE = [
   'test/system/backup-retention.spec.ts',
   'test/system/cascades.spec.ts',
   'test/system/cli-launcher.spec.ts',
+  'test/system/client-package-application.spec.ts',
   'test/system/conformance/without-replicas.spec.ts',
   'test/system/control-plane-trace.spec.ts',
   'test/system/coordination.spec.ts',
@@ -175,6 +176,7 @@ export const OUTSIDE_GATE = [
   'test/system/broker-outage-at-startup.spec.ts',
   'test/system/broker-recovery.spec.ts',
   'test/system/cli-lock-and-routers.spec.ts',
+  'test/system/cli-scheduled-jobs.spec.ts',
   'test/system/cli-verbs.spec.ts',
   'test/system/client-reconcilers.spec.ts',
   'test/system/computed-field-tables.spec.ts',
@@ -189,13 +191,18 @@ export const OUTSIDE_GATE = [
   'test/system/outages.spec.ts',
   'test/system/overload.spec.ts',
   'test/system/placed-tables.spec.ts',
+  'test/system/projection-after-restore.spec.ts',
   'test/system/projection-any-kind.spec.ts',
   'test/system/projection-database-settings.spec.ts',
   'test/system/projection-database.spec.ts',
   'test/system/projection-faults.spec.ts',
+  'test/system/projection-incidents.spec.ts',
+  'test/system/projection-index-fallback.spec.ts',
   'test/system/projection-isolation.spec.ts',
   'test/system/projection-jobs.spec.ts',
+  'test/system/projection-migration-locks.spec.ts',
   'test/system/projection-own-tables.spec.ts',
+  'test/system/projection-owned-schema.spec.ts',
   'test/system/projection-rebuild-replays.spec.ts',
   'test/system/projection-register.spec.ts',
   'test/system/projection-roll-out.spec.ts',
@@ -203,6 +210,7 @@ export const OUTSIDE_GATE = [
   'test/system/projection-trim.spec.ts',
   'test/system/recover.spec.ts',
   'test/system/replay-thread.spec.ts',
+  'test/system/restore-during-removal.spec.ts',
   'test/system/retention.spec.ts',
   'test/system/rich-kinds.spec.ts',
   'test/system/secrets/access.spec.ts',
@@ -216,7 +224,7 @@ export const OUTSIDE_GATE = [
  * The limits for the sum of the times in `test/run/durations.json` of the gate's suites, by set. They
  * keep `npm test` under three minutes and `.ci/run` under 25 minutes on two cores.
  */
-export const GATE_SECONDS_MAX = { quick: 700, system: 3_400 };
+export const GATE_SECONDS_MAX = { quick: 700, system: 3_100 };
 
 /** The folders in which Jest looks for suites. */
 export const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
