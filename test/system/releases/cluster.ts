@@ -9,7 +9,7 @@ import {
 } from '../../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import type { Build } from '../../fixtures/releases.js';
-import { startOwnBroker } from '../../fixtures/broker/test-broker.js';
+import { startOwnBroker, type TestBroker } from '../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { execute } from '../../fixtures/test-database.js';
 
@@ -28,9 +28,10 @@ export class Cluster {
 
   private constructor(readonly nodes: TestCluster) {}
 
-  static async open(names: readonly string[] = members): Promise<Cluster> {
+  /** The cluster closes its broker, also one that is passed in. */
+  static async open(names: readonly string[] = members, broker?: TestBroker): Promise<Cluster> {
     const env = { METAD_SNAPSHOT_ENTRIES: String(snapshotEntries) };
-    const broker = await startOwnBroker();
+    broker ??= await startOwnBroker();
     return new Cluster(await TestCluster.open({ nodes: names, broker, database: true, env }));
   }
 

@@ -3,6 +3,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { MetadClient, RecordCache, ResourceRecord, Watch, WatchMessage } from '@metad/client';
+import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
 import {
@@ -13,11 +14,14 @@ import {
   testedReleases,
   type Build,
 } from '../../fixtures/releases.js';
+import { JetStreamBrokers } from '../buckets/jetstream-brokers.js';
 import { Cluster, members, type Row } from './cluster.js';
 import {
+  accountKind,
   certificate,
   dayMs,
   heldLock,
+  prepareSettings,
   resend,
   storeDataSet,
   storeRecords,
@@ -83,11 +87,14 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
   const hasLevel3 = Number(featureLevel) >= 3;
   const hasLevel4 = Number(featureLevel) >= 4;
   const hasLevel5 = Number(featureLevel) >= 5;
+  const hasLevel7 = Number(featureLevel) >= 7;
   const missing = missingHistory(commit) ?? missingServers;
 
   describeWith(missing, `after an upgrade from release ${releaseName}`, () => {
     let release: Build;
+    let brokers: JetStreamBrokers;
     let cluster: Cluster;
+    let settings: NodeJS.ProcessEnv;
     /** The release's client. It stays connected during the upgrade, and so does its cache. */
     let oldClient: MetadClient;
     let oldCache: RecordCache<ResourceRecord>;
@@ -105,6 +112,14 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
       });
     const replicasAreEqual = () =>
       eventually('the replicas are equal', () => metactl('check digest'));
+
+    const waitForBucket = () =>
+      eventually('the bucket equals the records', async () => {
+        const { items } = await oldClient.in('gathered').query('ListAccounts', {});
+        const records = Object.fromEntries(items.map((record) => [record.id, record]));
+        expect(await brokers.values('accounts')).toEqual(records);
+        return Object.keys(records);
+      });
 
     /** Lets a current client wait for a lock of the release's client while `action` runs. */
     async function passLockToCurrentClient(action?: () => Promise<unknown>): Promise<void> {
@@ -190,8 +205,11 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
     }, buildTimeoutMs);
 
     beforeAll(async () => {
-      cluster = await Cluster.open();
-      await cluster.start(release);
+      brokers = await JetStreamBrokers.start();
+      const broker = { ...DEFAULT_NAMES, url: brokers.url, close: () => brokers.close() };
+      cluster = await Cluster.open(members, broker);
+      settings = prepareSettings(cluster, Number(featureLevel));
+      await cluster.start(release, settings);
       oldClient = await cluster.connect(release);
       if (hasLevel3) await passLockToCurrentClient();
       if (!hasLevel5) await expectApiGroupLeftOut();
@@ -204,6 +222,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
       oldCache = oldClient.cache('resource', { indexes: { node: ({ data }) => data.node } });
       await oldCache.ready();
       await waitForTables(data.position);
+      if (hasLevel7) expect(await waitForBucket()).toEqual(['ann', 'bob']);
       await cluster.sql('CREATE VIEW public.owners AS SELECT resource_id, owner FROM resource');
       before = {
         queries: await observeQueries(oldClient, data),
@@ -217,7 +236,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
       // One node crashes, so the current code also opens a log that was not closed.
       await cluster.nodes.kill('n3');
       await cluster.nodes.stop('n1', 'n2');
-      await cluster.start(currentBuild);
+      await cluster.start(currentBuild, settings);
       client = await cluster.connect(currentBuild);
     });
 
@@ -499,6 +518,22 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
       });
     else it('accepts a kind from a CRD before the feature level is raised', expectApiGroupLeftOut);
 
+    if (hasLevel7)
+      it('still enforces the capacity of references, seals values and writes the bucket', async () => {
+        const accounts = oldClient.in('gathered').kind(accountKind);
+        const account = { name: 'cy', cell: 'full', email: 'cy@example.com' };
+        await expect(accounts.put(account)).rejects.toMatchObject({
+          details: { rule: 'capacity', target: { kind: 'cell', id: 'full' } },
+        });
+        await accounts.delete('bob');
+        await accounts.put(account);
+        expect(await accounts.reveal('cy')).toMatchObject({ data: account });
+        expect(await metactl('secret status')).toMatchObject({
+          keys: [{ values: 0 }, { values: 2 }],
+        });
+        expect(await waitForBucket()).toEqual(['ann', 'cy']);
+      });
+
     if (!hasLevel4)
       it('rejects managed fields and key patterns before the feature level is raised', async () => {
         const {
@@ -670,7 +705,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         expect(await cluster.run(currentBuild.metad, restore.split(' '))).toMatchObject({
           code: 0,
         });
-        await cluster.start(currentBuild);
+        await cluster.start(currentBuild, settings);
 
         client = await cluster.connect(currentBuild);
         const restored = await observeQueries(client, data);

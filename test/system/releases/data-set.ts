@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CommandOptions, CommandReply, MetadClient } from '@metad/client';
 import { parseLogPosition } from '@metad/contract';
 import { expect } from '@jest/globals';
+import { generateFieldKey } from '../../fixtures/cluster/field-keys.js';
 import { eventually } from '../../fixtures/eventually.js';
 import type { Build } from '../../fixtures/releases.js';
 import { members, snapshotEntries, type Cluster, type Row } from './cluster.js';
@@ -148,6 +149,36 @@ const diskDeclarations = [
   { ...diskKind, fields: { mb: { type: 'integer', default: 1024 } }, dropped: ['gb'] },
 ];
 
+const cellKind = {
+  kind: 'cell',
+  about: 'Cells, whose room the accounts use',
+  key: ['cell'],
+  fields: {
+    slots: { type: 'integer', min: 0 },
+    freeSlots: { type: 'integer', remainderOf: 'slots' },
+  },
+};
+
+export const accountKind = {
+  kind: 'account',
+  about: 'Accounts in a cell',
+  key: ['name'],
+  references: [{ kind: 'cell', by: ['cell'] }],
+  consumes: 'cell.freeSlots',
+  fields: { cell: { type: 'id' }, email: { type: 'text', secret: true } },
+};
+
+const keyFileOf = (cluster: Cluster): string => join(cluster.nodes.folder, 'field-keys');
+const addFieldKey = (cluster: Cluster): void =>
+  appendFileSync(keyFileOf(cluster), `${generateFieldKey().line}\n`);
+
+/** Returns the settings that the nodes need for the data set, and creates their key file. */
+export function prepareSettings(cluster: Cluster, featureLevel: number): NodeJS.ProcessEnv {
+  if (featureLevel < 7) return {};
+  addFieldKey(cluster);
+  return { METAD_GATHERED_NAMESPACES: 'gathered', METAD_FIELD_KEYS_FILE: keyFileOf(cluster) };
+}
+
 export const heldLock = { group: 'nightly', name: 'held', owner: 'worker-1', ttlMs: dayMs };
 
 /**
@@ -199,6 +230,11 @@ export async function storeDataSet(
       await cluster.nodes.settled();
       if (at === 0) await prod('PutDisk', { name: 'renamed', gb: 2 });
     }
+  }
+  if (featureLevel >= 7) {
+    for (const kind of [cellKind, accountKind]) await applyKind(kind);
+    await cluster.nodes.settled();
+    await storeLevel7Records(cluster, release, sendIn('gathered'));
   }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
@@ -373,6 +409,23 @@ async function storeLevel5Records(send: Send): Promise<void> {
   await send('PutSite', { site: 'closing', rack: 'c', mb: 4096 });
   await send('PutPage', { site: 'closing', name: 'index' });
   await send('DeleteSite', { site: 'closing' });
+}
+
+/** Leaves a full target of references, secret values whose key has been rotated, and a KV bucket. */
+async function storeLevel7Records(cluster: Cluster, release: Build, send: Send): Promise<void> {
+  await send('PutCell', { cell: 'full', slots: 2 });
+  const commands = ['ann', 'bob'].map((name) => ({
+    command: 'PutAccount',
+    data: { name, cell: 'full', email: `${name}@example.com` },
+  }));
+  await send('Transaction', { commands });
+  addFieldKey(cluster);
+  await eventually('the new key seals both values', async () => {
+    await cluster.metactl(release, 'secret rotate');
+    const { keys } = await cluster.metactl<{ keys: Row[] }>(release, 'secret status');
+    return keys[1]?.['values'] === 2;
+  });
+  await cluster.metactl(release, 'bucket set accounts --kind account -n gathered');
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

@@ -2,7 +2,7 @@ import { expect } from '@jest/globals';
 import type { MetadClient } from '@metad/client';
 import type { Build } from '../../fixtures/releases.js';
 import type { Cluster, Row } from './cluster.js';
-import { dayMs, namespaces, type DataSet } from './data-set.js';
+import { accountKind, dayMs, namespaces, type DataSet } from './data-set.js';
 
 /** Answers by the name of their question. They are collected before and after an upgrade. */
 export type Observations = Record<string, unknown>;
@@ -76,10 +76,17 @@ const level6Lists: typeof lists = [
   ['GetHistory', { kind: 'disk', id: 'renamed' }],
 ];
 
+const level7Lists: typeof lists = [
+  ['ListCells', {}],
+  ['ListAccounts', {}],
+  ['GetHistory', { kind: 'cell', id: 'full' }],
+  ['GetHistory', { kind: 'account', id: 'ann' }],
+];
+
 /** Reads the records, their history and the lists of every namespace through a client. */
 export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
   const seen: Observations = {};
-  for (const namespace of namespaces) {
+  for (const namespace of data.featureLevel >= 7 ? [...namespaces, 'gathered'] : namespaces) {
     const client = root.newSession().in(namespace);
     const find = async (query: string, params: Row): Promise<void> => {
       const reply = await client.find(query, params);
@@ -105,6 +112,11 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       for (const [query, params] of level5Lists) await list(query, params);
     if (data.featureLevel >= 6)
       for (const [query, params] of level6Lists) await list(query, params);
+    if (namespace === 'gathered') {
+      for (const [query, params] of level7Lists) await list(query, params);
+      seen['revealed account'] = await client.kind(accountKind).reveal('ann');
+      expect(seen['revealed account']).toMatchObject({ data: { email: 'ann@example.com' } });
+    }
     await list('ChangedSince', { since: data.midpoint, actor: `deployer-${namespace}` });
   }
   return seen;
@@ -116,6 +128,7 @@ export async function observeSql(cluster: Cluster, data: DataSet): Promise<Obser
   if (data.featureLevel >= 4) recordViews.push('rack', 'blade');
   if (data.featureLevel >= 5) recordViews.push('site', 'page');
   if (data.featureLevel >= 6) recordViews.push('disk');
+  if (data.featureLevel >= 7) recordViews.push('cell', 'account');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
   const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];
@@ -172,6 +185,7 @@ export async function observeMetactl(
     expect({ keepMs, factor }).toEqual({ keepMs: 30 * dayMs, factor: 3 });
     seen['retention and replicas'] = { keepMs, factor };
   }
+  if (data.featureLevel >= 7) seen['secret status'] = await cluster.metactl(build, 'secret status');
   return seen;
 }
 
