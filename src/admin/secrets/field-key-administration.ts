@@ -18,7 +18,7 @@ import { SystemLeaderRouter } from '../system-leader-router.js';
 
 const pollMs = 50;
 /** How long an activation waits for the commands that were sealed with an older key. */
-const settleMs = 15_000;
+export const settleMs = 15_000;
 
 /** What a node tells its peers about its keys. */
 export interface KeyReport extends MemberKeys {
@@ -71,12 +71,12 @@ export class FieldKeyAdministration {
   async activate(): Promise<SecretActivateReply> {
     await this.leader.caughtUp();
     const before = this.store.activeId;
-    const keyId = await this.chooseKey();
+    const { keyId, reports } = await this.chooseKey();
     if (keyId !== before) {
       const request = ['secret', 'set-active', { keyId }] as const;
       await this.leader.runOnLeader(request, 2_000, () => this.setActive(keyId));
     }
-    await this.waitUntilOnlySealing(keyId);
+    await this.waitUntilOnlySealing(keyId, reports);
     return { active: keyId, changed: keyId !== before };
   }
 
@@ -98,7 +98,7 @@ export class FieldKeyAdministration {
    * Returns the key that is the last on every member. A silent member is ignored only if that key is
    * active already, so that a rotation can be repeated after a node has died.
    */
-  private async chooseKey(): Promise<string> {
+  private async chooseKey(): Promise<{ keyId: string; reports: KeyReport[] }> {
     const { featureLevel } = this.directory.cluster();
     if (featureLevel < LEVEL_OF.secretFields)
       throw featureLevelError('a field key', LEVEL_OF.secretFields, featureLevel);
@@ -108,19 +108,27 @@ export class FieldKeyAdministration {
     const members = keyId === this.store.activeId ? answering : all;
     const agrees = ({ keys, fileError }: KeyReport): boolean =>
       !fileError && keys?.at(-1) === keyId;
-    if (keyId !== undefined && members.every(agrees)) return keyId;
+    if (keyId !== undefined && members.every(agrees)) return { keyId, reports: answering };
     const found = members.map(describeLastKey).join('; ');
     const message = `the key files of all members must end with the same key, but ${found}`;
     throw secretKeyMissingError(message, keyId ?? null);
   }
 
-  private async waitUntilOnlySealing(keyId: string): Promise<void> {
+  /**
+   * A member that stops answering may only be busy, so its last report counts until `settleMs` have
+   * passed. The member is then assumed to have died.
+   */
+  private async waitUntilOnlySealing(keyId: string, earlier: readonly KeyReport[]): Promise<void> {
     const endsAt = this.clock.monotonic() + settleMs;
+    const isLate = ({ sealing }: KeyReport): boolean => sealing.some((id) => id !== keyId);
+    const lastReports = new Map(earlier.map((report) => [report.node, report]));
     for (;;) {
-      const members = await this.askMembers();
-      const late = members.find(({ sealing }) => sealing.some((id) => id !== keyId));
-      if (late === undefined) return;
+      const answering = (await this.askMembers()).filter(({ keys }) => keys !== null);
+      for (const report of answering) lastReports.set(report.node, report);
+      if (![...lastReports.values()].some(isLate)) return;
       if (this.clock.monotonic() >= endsAt) {
+        const late = answering.find(isLate);
+        if (late === undefined) return;
         const message = `the key ${keyId} was activated, but node ${late.node} still seals with another; repeat the request`;
         throw new MetadError('OUTCOME_UNKNOWN', message, { node: late.node });
       }
