@@ -54,7 +54,7 @@ export class ClientCore {
   readonly caller: RetryingCaller;
   /**
    * Limits how many requests to open a watch are in flight. These windows are separate from those of
-   * `caller`, so that watches that wait to be opened do not count towards `pendingMax`.
+   * `caller`, so that watches that wait to be opened do not count as pending calls.
    */
   readonly watchWindows: SendWindows;
   readonly requestSerializer: RequestSerializer;

@@ -44,7 +44,7 @@ export interface ClientOptions<
   readonly attemptTimeoutMs?: number;
   /** Delay between attempts. Default: 20 ms, doubling up to 1,000 ms, with full jitter. */
   readonly backoff?: BackoffOptions;
-  /** Maximum number of calls in flight. Further calls fail with OVERLOADED. Default 16,384. */
+  /** Maximum number of calls in flight. Further calls are retried, and fail with OVERLOADED when their time ends. Default 16,384. */
   readonly pendingMax?: number;
   /**
    * Maximum time for which `close()` of the client, an election or a shard worker waits for

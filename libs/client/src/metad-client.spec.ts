@@ -509,7 +509,7 @@ describe('a client that is being refused', () => {
     return { client, sent: () => heard.length - 2 };
   }
 
-  it('sends only a window of that command, and other calls as before', async () => {
+  it("sends only a window of the namespace's commands, and those of others as before", async () => {
     const { client, sent } = await refusedClient();
     void Promise.allSettled(many(client, 200));
     await clock.advance(0);
@@ -517,7 +517,7 @@ describe('a client that is being refused', () => {
     void Promise.allSettled(many(client.in('other'), 100));
     void failure(client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' }));
     await clock.advance(0);
-    expect(sent()).toBe(165);
+    expect(sent()).toBe(164);
   });
 
   it('limits a large burst before any refusal', async () => {

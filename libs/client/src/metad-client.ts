@@ -17,6 +17,7 @@ import {
 import {
   noReplyError,
   PART_OF_RENEWAL,
+  REPEATED_CLAIM,
   REVEALED_KIND,
   toDryRunError,
   type SerializedRequest,
@@ -608,6 +609,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       isSentAlone:
         (name === 'Transaction' && !this.isLikeBatch(data)) || wait?.ticket !== undefined,
       isRenewal: isRenewal(name, data, expect),
+      isRepeatedClaim: (options as { [REPEATED_CLAIM]?: boolean })[REPEATED_CLAIM] === true,
       parkedMsMax: wait?.ms ?? 0,
       subject:
         user === undefined

@@ -4,6 +4,9 @@ import type { RequestOutcome } from '../wire/nats-requester.js';
 /** The internal option of a query that is part of a renewal. See `SerializedRequest.isRenewal`. */
 export const PART_OF_RENEWAL = Symbol('part of a renewal');
 
+/** The internal option of a command that sets `SerializedRequest.isRepeatedClaim`. */
+export const REPEATED_CLAIM = Symbol('repeated claim');
+
 /** The internal option that sends a lookup to the subject `reveal`. Its value is the kind's name. */
 export const REVEALED_KIND = Symbol('revealed kind');
 
@@ -22,6 +25,11 @@ export interface SerializedRequest {
   readonly isSentAlone?: boolean;
   /** True if a lease depends on the call, which therefore neither waits for other calls nor shares their limits. */
   readonly isRenewal?: boolean;
+  /**
+   * True if the call repeats a claim, to keep its place in a lock's queue or to restart its time to live.
+   * Only the first claim waits in the send window, because the place or the lease could expire there.
+   */
+  readonly isRepeatedClaim?: boolean;
   /** The time for which the leader may park the request, which extends the call's timeouts. */
   readonly parkedMsMax?: number;
   /** The NATS subject on which any node accepts this call. */

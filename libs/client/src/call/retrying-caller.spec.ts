@@ -69,7 +69,9 @@ describe('a call while the connection is down', () => {
     const followed = follower.follow();
     connection.cut();
     await clock.advance(1);
-    const waits = [10, 20, 3_000].map((timeoutMs) => follower.untilConnected(timeoutMs));
+    const waits = [10, 20, 3_000].map((timeoutMs) =>
+      follower.runWhenConnected(async () => {}, timeoutMs),
+    );
     expect(follower.waiting).toBe(3);
     await clock.advance(100);
     expect(follower.waiting).toBe(1);

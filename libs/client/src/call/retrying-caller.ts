@@ -38,15 +38,20 @@ interface Progress {
   partition: PartitionId | null;
   /** True if an earlier attempt may have taken effect without the client receiving its result. */
   inDoubt: boolean;
-  /** True if calling the leader directly failed, so that the next attempt is sent to any node. */
+  /** True if the next attempt is sent to any node, for example because calling the leader failed. */
   avoidsLeader: boolean;
+  /** The time at which the current attempt took room in a send window, or null if it has taken none. */
+  enteredAt: number | null;
 }
 
 type LeaderSubjects = Readonly<Record<SerializedRequest['kind'], string>>;
 
 const DISCONNECTED: RequestOutcome = { kind: 'noResponders', reason: 'disconnected' };
 const CLOSED: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
-const FULL: RequestOutcome = { kind: 'noResponders', reason: 'full' };
+const FULL = { kind: 'noResponders', reason: 'full' } satisfies RequestOutcome;
+
+/** A call that has waited in a send window is sent if it still has the time for this many average attempts. */
+const reservedAttempts = 4;
 
 /**
  * Error codes that mean that the called partition leader is unreachable or no longer the leader.
@@ -61,6 +66,9 @@ const LEADER_UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
 /**
  * Retries a call until it succeeds, is definitely rejected or times out. All attempts carry the
  * same bytes, so the server sees one command however often it is sent.
+ *
+ * The first attempts of a namespace's commands reach the requester in the order of the calls. They can
+ * wait for a send window and then for the connection, and both queues pass them on synchronously.
  */
 export class RetryingCaller {
   calls = 0;
@@ -95,6 +103,7 @@ export class RetryingCaller {
       partition: null,
       inDoubt: false,
       avoidsLeader: false,
+      enteredAt: null,
     };
     this.calls += 1;
     try {
@@ -109,25 +118,27 @@ export class RetryingCaller {
   }
 
   private async attemptAll(call: SerializedRequest, progress: Progress): Promise<ParsedReplyBody> {
+    const windowKey = windowKeyOf(call);
     for (;;) {
       if (call.signal?.aborted) throw abortReason(call.signal);
-      const window = mayWait(call)
-        ? this.windows.find(call.subject, this.parts.requester.size)
-        : undefined;
-      const hasEntered = window !== undefined && (await this.enter(window, call, progress));
-      const enteredAt = hasEntered ? this.parts.clock.monotonic() : 0;
-      let outcome = FULL;
+      const window =
+        windowKey === null ? undefined : this.windows.find(windowKey, this.parts.requester.size);
+      let outcome: RequestOutcome;
       let reply: ParsedReplyBody | MetadError | undefined;
       try {
-        if (window === undefined || hasEntered) outcome = await this.attempt(call, progress);
+        outcome = await (window === undefined
+          ? this.attempt(call, progress)
+          : this.attemptInWindow(window, call, progress));
         reply =
           outcome.kind === 'reply'
             ? readReply(outcome.message.data)
             : this.unanswered(call, outcome, progress);
       } finally {
         const isRefused = reply instanceof MetadError && isRefusalOfExcess(reply);
-        if (hasEntered) window.leave(isRefused, this.parts.clock.monotonic() - enteredAt);
-        else if (isRefused) this.windows.open(call.subject);
+        const { enteredAt } = progress;
+        progress.enteredAt = null;
+        if (enteredAt !== null) window?.leave(isRefused, this.parts.clock.monotonic() - enteredAt);
+        else if (isRefused && windowKey !== null) this.windows.open(windowKey);
       }
       if (!(reply instanceof MetadError)) {
         if (progress.inDoubt && reply['outcome'] === 'duplicate') return { ...reply, resent: true };
@@ -151,20 +162,39 @@ export class RetryingCaller {
     }
   }
 
-  /** Waits for room in the window. Returns false if the client has too many calls or the time is up. */
-  private async enter(
+  /**
+   * Makes an attempt when the window allows it. Throws if too little time is left by then, because a
+   * call that queued again would be sent after later calls.
+   */
+  private async attemptInWindow(
     window: SendWindow,
-    { signal }: SerializedRequest,
-    { dueAt }: Progress,
-  ): Promise<boolean> {
-    const { requester, clock } = this.parts;
-    if (this.pending >= requester.pendingMax) return false;
-    // In a long queue, every call would otherwise be sent just as its time ends, and be in vain.
-    const leftMs = dueAt - clock.monotonic();
-    const reservedMs = Math.min(leftMs / 2, this.options.attemptTimeoutMs);
-    const hasEntered = await window.enter(leftMs - reservedMs, signal);
-    if (!hasEntered && signal?.aborted) throw abortReason(signal);
-    return hasEntered;
+    call: SerializedRequest,
+    progress: Progress,
+  ): Promise<RequestOutcome> {
+    const { clock } = this.parts;
+    const { signal, parkedMsMax = 0 } = call;
+    // If the partition map arrived during the wait, the rest of a burst would go straight to the
+    // leaders, and overtake the commands that a node is still forwarding.
+    if (call.kind === 'command' && this.partitionOf(call) === null) progress.avoidsLeader = true;
+    const waitMs = progress.dueAt - clock.monotonic();
+    const reservedMsMax = Math.min(waitMs / 2, this.options.attemptTimeoutMs);
+    const send = (): Promise<RequestOutcome> | null => {
+      const now = clock.monotonic();
+      // In a long queue, every call would otherwise be sent just as its time ends, and be in vain.
+      const reservedMs = Math.min(reservedMsMax, reservedAttempts * window.attemptMs);
+      if (progress.dueAt - now < reservedMs) return null;
+      // A claim that the leader may park takes no room, which it would keep while it is parked.
+      if (parkedMsMax === 0) {
+        window.enter();
+        progress.enteredAt = now;
+      }
+      return this.attempt(call, progress);
+    };
+    const outcome = await window.enqueue(send, Math.max(0, waitMs), signal);
+    if (outcome !== null) return outcome;
+    if (signal?.aborted) throw abortReason(signal);
+    const error = this.unanswered(call, FULL, progress);
+    throw errorAfterLastAttempt(error, true, progress.inDoubt, progress.attempts);
   }
 
   /**
@@ -202,18 +232,19 @@ export class RetryingCaller {
     if (connection.closed) return CLOSED;
     if (requester.size + connection.waiting >= requester.pendingMax) return FULL;
     const leftMs = progress.dueAt - clock.monotonic();
-    await rejectOnAbort(connection.untilConnected(leftMs, call.signal), call.signal);
-    if (connection.connected) return this.send(call, progress);
+    const send = (): Promise<RequestOutcome> => this.send(call, progress);
+    const outcome = await connection.runWhenConnected(send, leftMs, call.signal);
+    if (outcome !== null) return outcome;
+    if (call.signal?.aborted) throw abortReason(call.signal);
     return connection.closed ? CLOSED : DISCONNECTED;
   }
 
   private send(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
-    const { routes, clock } = this.parts;
+    const { clock } = this.parts;
     const requester = call.isRenewal === true ? this.parts.renewalRequester : this.parts.requester;
-    const { point, parkedMsMax = 0 } = call;
+    const { parkedMsMax = 0 } = call;
     const mayBeParked = parkedMsMax > 0;
-    const isDirect = (point !== null || call.isForLeader === true) && !progress.avoidsLeader;
-    const partition = isDirect ? routes.partitionOf(point, call.namespace) : null;
+    const partition = progress.avoidsLeader ? null : this.partitionOf(call);
     progress.partition = partition;
     progress.attempts += 1;
     const leftMs = progress.dueAt - clock.monotonic();
@@ -229,6 +260,11 @@ export class RetryingCaller {
         ? requester.askLeader(leader, Buffer.from(call.payload), timeoutMs, mayBeParked)
         : requester.gather(leader, call.payload, timeoutMs, mayBeParked);
     return rejectOnAbort(answer, call.signal);
+  }
+
+  private partitionOf({ point, isForLeader, namespace }: SerializedRequest): PartitionId | null {
+    const isDirect = point !== null || isForLeader === true;
+    return isDirect ? this.parts.routes.partitionOf(point, namespace) : null;
   }
 
   private leaderSubjectsOf(partition: PartitionId): LeaderSubjects {
@@ -300,9 +336,14 @@ export class RetryingCaller {
 const isShortenedReply = (reply: ParsedReplyBody): boolean =>
   reply['brief'] === true && reply['outcome'] !== 'duplicate';
 
-/** A claim that the leader may park would keep its room in a window for as long as it is parked. */
-const mayWait = ({ isRenewal = false, parkedMsMax = 0 }: SerializedRequest): boolean =>
-  !isRenewal && parkedMsMax === 0;
+/**
+ * Returns the key of the call's send window, or null if the call never waits in one. All commands of a
+ * namespace share a window, which keeps them in order. Each query of a namespace has its own.
+ */
+function windowKeyOf(call: SerializedRequest): string | null {
+  if (call.isRenewal === true || call.isRepeatedClaim === true) return null;
+  return call.kind === 'command' ? call.namespace : call.subject;
+}
 
 const nameOf = ({ kind, namespace, name }: SerializedRequest) => ({ kind, namespace, name });
 

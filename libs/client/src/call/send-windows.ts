@@ -13,18 +13,22 @@ const attemptsPerStep = 8;
 const slowAttemptMs = 1_000;
 /** A window is removed once no call waits for it and none has been refused for this long. */
 const keptMs = 10_000;
+/** The weight of the latest attempt in the moving average of the attempts' durations. */
+const latestWeight = 1 / 16;
 
-/**
- * Returns true if a node refused a request because it gets too many. A locked key does not count,
- * because calls on other keys would succeed.
- */
+/** The limits on waiting for locked keys and for locks. Calls on other keys succeed meanwhile. */
+const LOCK_LIMITS: ReadonlySet<unknown> = new Set(['transactionWait', 'lockWaitersMax']);
+
+/** Returns true if a node refused a request because it gets too many. */
 export const isRefusalOfExcess = ({ code, details }: MetadError): boolean =>
   (code === 'OVERLOADED' || code === 'RATE_LIMITED') &&
   'limit' in details &&
-  details['limit'] !== 'transactionWait';
+  !LOCK_LIMITS.has(details['limit']);
 
 /** Limits the attempts in flight. Further attempts wait in order. */
 export class SendWindow {
+  /** The average duration of recent attempts that were not refused. */
+  attemptMs = 0;
   private inFlight = 0;
   private refusedAt: number;
   private readonly waiting = new Set<() => void>();
@@ -45,20 +49,23 @@ export class SendWindow {
   }
 
   /**
-   * Resolves with true when an attempt may be sent; the caller must then call `leave`. Resolves with
-   * false after `waitMs`, unless that is null, or when the signal is aborted.
+   * Calls `send` when the window has room and no earlier call waits, and resolves with its result.
+   * Resolves with null instead after `waitMs`, unless that is null, or when the signal is aborted.
+   *
+   * `send` is called synchronously, because a later call could overtake one that awaited its permission.
    */
-  enter(waitMs: number | null, signal: AbortSignal | undefined): Promise<boolean> {
-    if (this.waiting.size === 0 && this.inFlight < this.size) {
-      this.inFlight += 1;
-      return Promise.resolve(true);
-    }
+  enqueue<T>(
+    send: () => Promise<T> | null,
+    waitMs: number | null,
+    signal?: AbortSignal,
+  ): Promise<T | null> {
+    if (this.waiting.size === 0 && this.inFlight < this.size) return Promise.resolve(send());
     return new Promise((resolve) => {
-      const end = (hasEntered: boolean): void => {
+      const end = (maySend: boolean): void => {
         this.waiting.delete(start);
         cancelTimer?.();
         signal?.removeEventListener('abort', giveUp);
-        resolve(hasEntered);
+        resolve(maySend ? send() : null);
       };
       const start = (): void => end(true);
       const giveUp = (): void => end(false);
@@ -68,12 +75,18 @@ export class SendWindow {
     });
   }
 
+  /** Counts an attempt as in flight until `leave` is called. Only the `send` of `enqueue` calls this method. */
+  enter(): void {
+    this.inFlight += 1;
+  }
+
   leave(wasRefused: boolean, tookMs: number): void {
     if (wasRefused) {
       this.size = Math.max(sizeMin, this.size - 1);
       this.refusedAt = this.clock.monotonic();
       this.clock.after(refusedPauseMs, () => this.freeRoom());
     } else {
+      this.attemptMs += (tookMs - this.attemptMs) * latestWeight;
       if (this.waiting.size > 0 && tookMs < slowAttemptMs) this.size += 1 / attemptsPerStep;
       this.freeRoom();
     }
@@ -83,7 +96,6 @@ export class SendWindow {
     this.inFlight -= 1;
     for (const start of this.waiting) {
       if (this.inFlight >= this.size) return;
-      this.inFlight += 1;
       start();
     }
   }
@@ -91,11 +103,11 @@ export class SendWindow {
 
 /**
  * Lets a client send less while it is being refused. After a refusal, or in a large burst, the
- * calls of the same command or query in the same namespace share a window, and wait in the client instead of
+ * calls with the same key share a window, and wait in the client instead of
  * costing a node time. Other calls are not affected.
  */
 export class SendWindows {
-  private readonly bySubject = new Map<string, SendWindow>();
+  private readonly byKey = new Map<string, SendWindow>();
   /** The number of attempts that `runInTurn` has started and that have not ended. */
   private running = 0;
 
@@ -103,25 +115,25 @@ export class SendWindows {
 
   get waitingCount(): number {
     let count = 0;
-    for (const window of this.bySubject.values()) count += window.waitingCount;
+    for (const window of this.byKey.values()) count += window.waitingCount;
     return count;
   }
 
   /**
-   * Returns the send window of a subject, if it has one. Opens one if `inFlight`, the number of unanswered
-   * requests on all subjects, is so high that the client is sending a burst.
+   * Returns the send window of a key, if it has one. Opens one if `inFlight`, the number of unanswered
+   * requests with any key, is so high that the client is sending a burst.
    */
-  find(subject: string, inFlight: number): SendWindow | undefined {
-    if (inFlight >= BURST.inFlightMin) this.open(subject, BURST.size);
-    if (this.bySubject.size === 0) return undefined;
-    if (this.bySubject.get(subject)?.isExpired === true) this.bySubject.delete(subject);
-    return this.bySubject.get(subject);
+  find(key: string, inFlight: number): SendWindow | undefined {
+    if (inFlight >= BURST.inFlightMin) this.open(key, BURST.size);
+    if (this.byKey.size === 0) return undefined;
+    if (this.byKey.get(key)?.isExpired === true) this.byKey.delete(key);
+    return this.byKey.get(key);
   }
 
-  /** Calls `attempt` once the subject's send window allows another request, however long that takes. */
-  async runInTurn(subject: string, attempt: () => Promise<void>): Promise<void> {
-    const window = this.find(subject, this.running);
-    if (window !== undefined) await window.enter(null, undefined);
+  /** Calls `attempt` once the key's send window allows another request, however long that takes. */
+  async runInTurn(key: string, attempt: () => Promise<void>): Promise<void> {
+    const window = this.find(key, this.running);
+    if (window !== undefined) await window.enqueue(async () => window.enter(), null);
     const enteredAt = this.clock.monotonic();
     let isRefused = false;
     this.running += 1;
@@ -133,14 +145,13 @@ export class SendWindows {
     } finally {
       this.running -= 1;
       if (window !== undefined) window.leave(isRefused, this.clock.monotonic() - enteredAt);
-      else if (isRefused) this.open(subject);
+      else if (isRefused) this.open(key);
     }
   }
 
-  open(subject: string, size = sizeMin): void {
-    if (this.bySubject.has(subject)) return;
-    for (const [other, window] of this.bySubject)
-      if (window.isExpired) this.bySubject.delete(other);
-    this.bySubject.set(subject, new SendWindow(this.clock, size));
+  open(key: string, size = sizeMin): void {
+    if (this.byKey.has(key)) return;
+    for (const [other, window] of this.byKey) if (window.isExpired) this.byKey.delete(other);
+    this.byKey.set(key, new SendWindow(this.clock, size));
   }
 }

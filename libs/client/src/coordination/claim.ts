@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { LOCK_WAIT_MS_MAX, MetadError, type LockWait } from '@metad/contract';
 import { abortReason, rejectOnAbort } from '../call/abort.js';
+import { REPEATED_CLAIM } from '../call/call.js';
 import type { CoordinationContext } from './context.js';
 import { explainMissingLocks } from './errors.js';
 import {
@@ -89,7 +90,13 @@ async function claim(
   let wasClaimed = false;
   try {
     for (let attempt = 1; attempt <= lateClaimsMax; attempt += 1) {
-      const { fence, sentAt } = await requestLock(context, { key, owner, ttlMs }, queueUse, signal);
+      const { fence, sentAt } = await requestLock(
+        context,
+        { key, owner, ttlMs },
+        queueUse,
+        signal,
+        wasClaimed,
+      );
       wasClaimed = true;
       if (signal.aborted) throw abortReason(signal);
       // A reply that arrives late leaves too little time for the first renewal. Repeating the claim
@@ -118,6 +125,7 @@ async function requestLock(
   { key, owner, ttlMs }: Omit<Claim, 'fence'>,
   queueUse: QueueUse,
   signal: AbortSignal,
+  wasClaimed: boolean,
 ): Promise<{ readonly fence: number | undefined; readonly sentAt: Instant }> {
   const { client, core } = context;
   const leaveQueue = (): void => void releaseClaim(context, key, owner, ttlMs);
@@ -125,13 +133,11 @@ async function requestLock(
     const wait = mayHaveLockQueue(core) ? waitFor(queueUse, ttlMs) : undefined;
     const place = wait !== undefined && typeof queueUse === 'object' ? queueUse : null;
     if (place !== null) signal.addEventListener('abort', leaveQueue);
+    const isRepeated = wasClaimed || wait?.ticket !== undefined;
+    const options = { ...(wait && { wait }), [REPEATED_CLAIM]: isRepeated };
     const sentAt = instantOf(core.clock);
     try {
-      const { fence } = await client.command(
-        '_AcquireLock',
-        { ...key, owner, ttlMs },
-        wait && { wait },
-      );
+      const { fence } = await client.command('_AcquireLock', { ...key, owner, ttlMs }, options);
       return { fence, sentAt };
     } catch (error) {
       if (wait !== undefined && isMissingLockQueue(error)) recordMissingLockQueue(core);

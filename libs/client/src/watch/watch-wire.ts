@@ -87,10 +87,12 @@ function subscribe(
 
 async function open(core: ClientCore, namespace: string, subject: string, request: object) {
   const { follower, requester } = core;
-  await follower.untilConnected(openTimeoutMs);
-  const outcome: RequestOutcome = follower.connected
-    ? await requester.request(subject, JSON.stringify(request), openTimeoutMs, namespace)
-    : { kind: 'noResponders', reason: 'disconnected' };
+  const send = (): Promise<RequestOutcome> =>
+    requester.request(subject, JSON.stringify(request), openTimeoutMs, namespace);
+  const outcome: RequestOutcome = (await follower.runWhenConnected(send, openTimeoutMs)) ?? {
+    kind: 'noResponders',
+    reason: 'disconnected',
+  };
   warnIfKindIsNotServed(core, namespace, subject, outcome);
   if (!follower.connected) core.denialWarnings.warnIfLoginDenied(follower.failure);
   if (outcome.kind !== 'reply') throw noReplyError('query', subject, outcome, follower.failure);

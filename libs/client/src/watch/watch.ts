@@ -314,7 +314,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       try {
         const open = (): Promise<void> =>
           this.ended ? Promise.resolve() : this.openOnce(liveness, snapshotBatches, watchDefaults);
-        // Only a new watch waits for its turn, so that many new watches cannot delay one that must resume.
+        // Only a new watch waits in the send window, so that many new watches cannot delay one that must resume.
         await ((this.heardAt === null ? this.ports.runInTurn?.(open) : null) ?? open());
         return;
       } catch (error) {

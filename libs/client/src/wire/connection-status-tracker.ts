@@ -60,15 +60,24 @@ export class ConnectionStatusTracker {
     this.wake();
   }
 
-  /** Resolves when the connection is up or closed, after `timeoutMs`, or when `signal` aborts. */
-  untilConnected(timeoutMs: number, signal?: AbortSignal): Promise<void> {
-    if (this.connected || this.closed) return Promise.resolve();
+  /**
+   * Calls `send` when the connection is up, and resolves with its result. Resolves with null instead
+   * when the connection is closed, after `timeoutMs`, or when `signal` aborts. A reconnect calls the
+   * waiting functions synchronously and in order, so that no later call overtakes them.
+   */
+  runWhenConnected<T>(
+    send: () => Promise<T>,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<T | null> {
+    if (this.connected) return send();
+    if (this.closed) return Promise.resolve(null);
     return new Promise((resolve) => {
       const resume = (): void => {
         cancel();
         signal?.removeEventListener('abort', resume);
         this.waiters.delete(resume);
-        resolve();
+        resolve(this.connected ? send() : null);
       };
       const cancel = this.clock.after(timeoutMs, resume);
       signal?.addEventListener('abort', resume, { once: true });

@@ -155,6 +155,8 @@ export class NatsRequester {
     timeoutMs: number,
     mayBeParked = false,
   ): Promise<RequestOutcome> {
+    // The request must not overtake earlier ones that wait to be batched.
+    this.queues.get(subject)?.flush();
     return this.ask(subject, payload, timeoutMs, true, mayBeParked);
   }
 
