@@ -59,10 +59,11 @@ export class FakeSites {
     return this.node.sessions.size;
   }
 
-  /** Writes a record, or deletes it if `fields` is null. */
-  write(id: string, fields: Fields | null): void {
+  /** Writes a record, or deletes it if `fields` is null. `type` names the event. */
+  write(id: string, fields: Fields | null, type?: string): void {
     const [org, name] = id.split('/');
-    const change = { kind: 'site', key: id, value: fields && { org, name, ...fields } };
+    const value = fields && { org, name, ...fields };
+    const change = { kind: 'site', key: id, value, ...(type !== undefined && { type }) };
     const apply = (): void => void this.log.append(1 + (id.length % 2), change);
     if (this.lags) this.unapplied.push(apply);
     else apply();

@@ -30,6 +30,9 @@ export async function fill(rig: WriterRig, cells, bucket = {}, settings = {}): P
   rig.writes.length = 0;
 }
 
+export const sitesUpTo = (count: number, cell: string | null) =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`o/s${at}`, cell]));
+
 const writtenCells = (rig: WriterRig, key: string) =>
   rig.writes.filter((write) => write.key === key).map(({ value }) => value?.cell);
 

@@ -18,7 +18,7 @@ import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { testPort } from '../../fixtures/ports.js';
 import { JetStreamBrokers } from './jetstream-brokers.js';
-import { fill, SCENARIOS } from './scenarios.js';
+import { fill, SCENARIOS, sitesUpTo } from './scenarios.js';
 import { WriterRig } from './writer-rig.js';
 
 // Runs the writer of a bucket without nodes: its records are fake, and JetStream is real.
@@ -35,9 +35,6 @@ function useBrokers(count: number): void {
     jest.restoreAllMocks();
   });
 }
-
-const sitesUpTo = (count: number, cell: string) =>
-  Object.fromEntries(Array.from({ length: count }, (_, at) => [`o/s${at}`, cell]));
 
 function testWriter(): void {
   describe.each(SCENARIOS)('$name', ({ run, bugs }) => {
