@@ -65,7 +65,9 @@ describe('a message pattern', () => {
   const handler = async () => undefined;
   const none = null as never;
   async function serve(pattern: string) {
-    const strategy = new NatsServerStrategy(none, none, configuration, none, none);
+    const strategy = new NatsServerStrategy(none, none, configuration, none, none, {
+      on: () => none,
+    });
     const server = new ApplicationNatsServer(strategy, configuration);
     const warnings: string[] = [];
     Object.assign(server, { logger: { warn: (message: string) => warnings.push(message) } });
@@ -102,7 +104,9 @@ describe('a message pattern', () => {
   });
 
   it("cannot replace a handler of metad's", () => {
-    const strategy = new NatsServerStrategy(none, none, configuration, none, none);
+    const strategy = new NatsServerStrategy(none, none, configuration, none, none, {
+      on: () => none,
+    });
     strategy.addHandler('query', handler);
     expect(() => strategy.addHandler('query', handler)).toThrow('"query" is reserved');
   });

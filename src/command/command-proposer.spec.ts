@@ -1,17 +1,16 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
-import type { MetadError } from '@metad/contract';
+import { isRenewal, type MetadError } from '@metad/contract';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { DEFAULT_NAMESPACE_QUOTA, replyOutcomeName, TransactionDriver } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { AdmissionControl } from './admission-control.js';
+import { StorageGuard } from './admission/storage-guard.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
-import { DiskReserveGuard } from './disk-reserve-guard.js';
-import { FairQueue } from './fair-queue.js';
-import { RejectedBytesQuota } from './rejected-bytes-quota.js';
+import { DiskReserveGuard } from './admission/disk-reserve-guard.js';
+import { RejectedBytesQuota } from './admission/rejected-bytes-quota.js';
 
 /** Returns a leader with a real state machine, whose entries commit in a later event loop turn. */
 function leader() {
@@ -51,7 +50,7 @@ function leader() {
   };
   const kinds = { propagate: () => null };
   const raft = { diskShortage: () => state.space && { space: state.space, nodes: ['n2', 'n3'] } };
-  const admission = new AdmissionControl(
+  const storageGuard = new StorageGuard(
     directory as never,
     machines as never,
     clock,
@@ -59,8 +58,8 @@ function leader() {
     quotas as never,
     { memoryShortage: () => state.fullPeers as never },
   );
-  const predict = admission.predict.bind(admission);
-  admission.predict = (routed) => {
+  const predict = storageGuard.predict.bind(storageGuard);
+  storageGuard.predict = (routed) => {
     state.predictions += 1;
     return predict(routed);
   };
@@ -72,17 +71,17 @@ function leader() {
     driver,
     kinds as never,
     clock,
-    admission,
-    new DiskReserveGuard(raft as never, admission, clock),
-    new RejectedBytesQuota(quotas, admission, kinds, clock, driver),
+    storageGuard,
+    new DiskReserveGuard(raft as never, storageGuard, clock),
+    new RejectedBytesQuota(quotas, storageGuard, kinds, clock, driver),
     router,
-    new FairQueue({ fairWindow: 0 }, clock),
   );
   const propose = async (command: string, data: object, envelope: object = {}, at = 'prod') => {
     const request = { commandId: randomUUID(), data: data as never, ...envelope };
     const bytes = Buffer.from(JSON.stringify(request));
     const submission = { request: { provedBy: null }, trace: null, bytes };
-    return proposer.propose(router.route(at, command, request), submission as never);
+    const ticket = { isRenewal: isRenewal(command, data, request.expect) };
+    return proposer.propose(router.route(at, command, request), submission as never, ticket);
   };
   /** Resolves with the name of the outcome, or with the code of the error. */
   const send = (...sent: Parameters<typeof propose>) =>

@@ -18,15 +18,16 @@ import { ConsensusService } from '../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
 import { KindsPropagator } from '../consensus/kinds/kinds-propagator.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { AdmissionControl } from './admission-control.js';
+import { StorageGuard } from './admission/storage-guard.js';
 import { CommandRouter, toDrivenCommand, type RoutedCommand } from './command-router.js';
 import type { InFlightCommand } from './in-flight-command.js';
-import { DiskReserveGuard } from './disk-reserve-guard.js';
-import { FairQueue } from './fair-queue.js';
-import { RejectedBytesQuota, uncountedBytes } from './rejected-bytes-quota.js';
+import { DiskReserveGuard } from './admission/disk-reserve-guard.js';
+import type { AdmissionTicket } from './admission/admission-ticket.js';
+import { RejectedBytesQuota, uncountedBytes } from './admission/rejected-bytes-quota.js';
 import { RenewalBatcher, type ProposeRenewals } from './renewal-batcher.js';
 
-const RENEWALS = 'RenewInstances';
+/** The command whose requests share log entries; see `RenewalBatcher`. */
+const BATCHED_COMMAND = 'RenewInstances';
 
 /**
  * Checks a command against the limits and quotas, encodes it and proposes it to Raft. Runs on the
@@ -40,45 +41,47 @@ export class CommandProposer {
     private readonly transactionDriver: TransactionDriver,
     private readonly propagator: KindsPropagator,
     @Inject(CLOCK) private readonly clock: Clock,
-    private readonly admission: AdmissionControl,
+    private readonly storageGuard: StorageGuard,
     private readonly reserve: DiskReserveGuard,
     private readonly rejected: RejectedBytesQuota,
     private readonly router: CommandRouter,
-    private readonly fairQueue: FairQueue,
   ) {}
 
   /**
    * Resolves with the command's final result, after any wait for a locked key or for the other parts
    * of its transaction. May throw synchronously if the command violates a limit or quota.
    */
-  propose(routed: RoutedCommand, submission: InFlightCommand): Promise<ApplyResult> {
+  propose(
+    routed: RoutedCommand,
+    submission: InFlightCommand,
+    ticket: AdmissionTicket,
+  ): Promise<ApplyResult> {
     const { length } = submission.bytes;
-    const work = this.admit(routed, length);
-    if (length <= uncountedBytes) return this.drive(routed, submission, work);
-    return this.rejected.run(routed, length, (hasWaited) => {
-      if (!hasWaited) return this.drive(routed, submission, work);
+    const work = this.check(routed, length);
+    if (length <= uncountedBytes) return this.drive(routed, submission, ticket, work);
+    return this.rejected.run(routed, length, ticket.isRenewal, (hasWaited) => {
+      if (!hasWaited) return this.drive(routed, submission, ticket, work);
       // The kinds and the usage of the quotas may have changed during the wait.
       const current = this.router.routeAgain(routed);
-      return this.drive(current, submission, this.admit(current, length));
+      return this.drive(current, submission, ticket, this.check(current, length));
     });
   }
 
   private drive(
     routed: RoutedCommand,
     submission: InFlightCommand,
+    ticket: AdmissionTicket,
     work: number,
   ): Promise<ApplyResult> {
     const { command, request, partition } = routed;
-    const { bytes, trace, replyEncoder, queueTicket } = submission;
+    const { bytes, trace, replyEncoder } = submission;
     const { provedBy } = submission.request;
     trace?.proposed(command, request.commandId, partition);
-    const driven = toDrivenCommand(routed, provedBy, (awaited) => {
-      if (queueTicket !== null) this.fairQueue.standAside(queueTicket, awaited);
-    });
+    const driven = toDrivenCommand(routed, provedBy, (awaited) => ticket.standAside(awaited));
     return this.transactionDriver.execute(driven, (hasWaited) => {
-      const remembered = this.admitInTurn(routed, bytes.length, hasWaited);
+      const remembered = this.checkInTurn(routed, bytes.length, hasWaited);
       if (remembered !== null) return Promise.resolve(remembered);
-      if (command === RENEWALS) return this.renew(routed, bytes, work, hasWaited);
+      if (command === BATCHED_COMMAND) return this.renew(routed, bytes, work, hasWaited);
       // Attach the parsed request to the proposal, so that the leader need not parse the body again
       // when it applies the entry.
       return this.append(routed, bytes, provedBy, { request, trace, replyEncoder });
@@ -88,13 +91,13 @@ export class CommandProposer {
   /** Executes a command that this node constructed itself instead of receiving it from a client. */
   async execute(routed: RoutedCommand, provedBy: string | null): Promise<CommandReply> {
     if (routed.request.dryRun === true) return this.dryRun(routed);
-    this.admit(routed);
+    this.check(routed);
     const scope = this.scopeOf(routed);
     const body = Buffer.from(JSON.stringify(routed.request));
     const result = await this.transactionDriver.execute(
       toDrivenCommand(routed, provedBy),
       async (hasWaited) =>
-        this.admitInTurn(routed, body.length, hasWaited) ?? this.append(routed, body, provedBy),
+        this.checkInTurn(routed, body.length, hasWaited) ?? this.append(routed, body, provedBy),
     );
     return toCommandReply(result, scope);
   }
@@ -104,7 +107,7 @@ export class CommandProposer {
    * writing to the Raft log.
    */
   async dryRun(routed: RoutedCommand): Promise<CommandReply> {
-    this.admit(routed);
+    this.check(routed);
     const result = await this.transactionDriver.dryRun(toDrivenCommand(routed));
     return dryRunReply(result, this.scopeOf(routed));
   }
@@ -122,19 +125,19 @@ export class CommandProposer {
    * Checks the command's deadline, the node's resource limits and the namespace's quota, and throws
    * if a check fails. Returns the command's estimated processing cost.
    */
-  private admit(routed: RoutedCommand, bodyBytes = 0): number {
+  private check(routed: RoutedCommand, bodyBytes = 0): number {
     this.checkDeadline(routed.request.deadline);
     // `PartAdmission` checks each part of a transaction in its own partition.
-    return routed.checked.parts === undefined ? this.admission.check(routed, bodyBytes) : 0;
+    return routed.checked.parts === undefined ? this.storageGuard.check(routed, bodyBytes) : 0;
   }
 
   /** Runs the checks that directly precede a proposal. Returns the result of `DiskReserveGuard`. */
-  private admitInTurn(
+  private checkInTurn(
     routed: RoutedCommand,
     bytes: number,
     hasWaited: boolean,
   ): ApplyResult | null {
-    if (hasWaited) this.admit(this.router.routeAgain(routed), bytes);
+    if (hasWaited) this.check(this.router.routeAgain(routed), bytes);
     return this.reserve.check(routed, bytes);
   }
 
@@ -188,7 +191,7 @@ export class CommandProposer {
 
   private readonly appendRenewals: ProposeRenewals = (partition, requests) => {
     const payload = {
-      command: RENEWALS,
+      command: BATCHED_COMMAND,
       requests: requests.map(({ namespace, body }) => ({ namespace, body })),
     };
     return this.consensus.propose(partition, encodeJsonLogEntry('renewals', this.stamp(), payload));

@@ -1,10 +1,11 @@
 import { Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
 import { writesSecrets } from '@metad/kinds/rules';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { CommandSealing } from '../secrets/command-sealing.js';
 import { FieldKeyStore } from '../secrets/field-key-store.js';
 import type { InFlightCommand } from './in-flight-command.js';
-import { WorkQueue } from './work-queue.js';
+import { WorkQueue } from './admission/work-queue.js';
 
 /** A request of this size or more passes the `WorkQueue`, so that sealing it cannot slow other namespaces. */
 const costlyBytes = 8 * 1024;
@@ -41,5 +42,11 @@ export class CommandSealer {
         this.workQueue.record({ namespace, units, bytes: bytes.length, ms });
       }
     }
+  }
+
+  /** Rethrows `error`, unless the command may be a retry whose first attempt was sealed with another key. */
+  switchKeyOrRethrow({ sealing }: InFlightCommand, error: unknown): void {
+    const isReused = error instanceof MetadError && error.code === 'COMMAND_ID_REUSED';
+    if (!isReused || !sealing?.tryAnotherKey()) throw error;
   }
 }

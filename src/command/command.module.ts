@@ -1,20 +1,23 @@
 import { Module } from '@nestjs/common';
-import { AdmissionControl } from './admission-control.js';
+import { StorageGuard } from './admission/storage-guard.js';
+import { CommandAdmission } from './admission/command-admission.js';
+import { CommandDispatcher } from './command-dispatcher.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRejectionEmitter } from './command-rejection-emitter.js';
+import { CommandReporter } from './command-reporter.js';
 import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
-import { DiskReserveGuard } from './disk-reserve-guard.js';
-import { FairQueue } from './fair-queue.js';
+import { DiskReserveGuard } from './admission/disk-reserve-guard.js';
+import { FairQueue } from './admission/fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { LockQueueService } from './lock-queue.service.js';
-import { PartAdmission } from './part-admission.js';
+import { PartAdmission } from './admission/part-admission.js';
 import { SetRecordService } from './set-record.service.js';
 import { RecentRejections } from './recent-rejections.js';
-import { RejectedBytesQuota } from './rejected-bytes-quota.js';
+import { RejectedBytesQuota } from './admission/rejected-bytes-quota.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
-import { WorkQueue } from './work-queue.js';
+import { WorkQueue } from './admission/work-queue.js';
 import { CommandSealer } from './command-sealer.js';
 import { FieldKeysModule } from '../secrets/field-keys.module.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
@@ -31,9 +34,12 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
     SubmitCommandHandler,
     CommandRouter,
     CommandSealer,
+    CommandAdmission,
+    CommandDispatcher,
+    CommandReporter,
     CommandForwarder,
     CommandProposer,
-    AdmissionControl,
+    StorageGuard,
     PartAdmission,
     DiskReserveGuard,
     RejectedBytesQuota,
@@ -57,7 +63,7 @@ export class CommandModule {
   constructor(
     transport: NatsServerStrategy,
     directory: PartitionDirectory,
-    { intake }: SubmitCommandHandler,
+    { intake }: CommandAdmission,
   ) {
     // A cluster of one node exchanges no Raft messages. A burst can therefore wait in its connection to
     // the broker without delaying any commit, and need not be refused.

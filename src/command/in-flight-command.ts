@@ -11,8 +11,6 @@ import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { CommandReplyEncoder } from './command-reply-encoder.js';
 import type { RoutedCommand } from './command-router.js';
-import type { QueueTicket } from './fair-queue.js';
-import type { WorkTicket } from './work-queue.js';
 import type { CommandSealing } from '../secrets/command-sealing.js';
 
 /** Holds the state of one command while the node handles it. */
@@ -35,16 +33,10 @@ export class InFlightCommand {
   replyEncoder: CommandReplyEncoder | null = null;
   /** True if the command was forwarded and the leader has replied. */
   isAnsweredByLeader = false;
-  /** Set once the command has entered the `FairQueue`, which it must then leave. */
-  queueTicket: QueueTicket | null = null;
-  /** Set once the command has entered the `WorkQueue`, which it must then leave. */
-  workTicket: WorkTicket | null = null;
+  /** The name of the outcome, once this node has accepted the command as the leader. */
+  outcome: string | null = null;
   /** Set once the command is known to write a secret field. The sealing must then be ended. */
   sealing: CommandSealing | null = null;
-  /** The number of its namespace's in-flight slots that the command holds. */
-  slots = 0;
-  /** True if the slots belong to the namespace's share for renewals. */
-  isInRenewalShare = false;
   /** The number of attempts to reach the partition's leader, including the current one. */
   attempts = 0;
 

@@ -9,6 +9,7 @@ import {
 } from '@metad/state-machine';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { TestRequest } from '../transport/testing/test-request.js';
+import { AdmissionTicket } from './admission/admission-ticket.js';
 import { CommandRouter } from './command-router.js';
 import { InFlightCommand } from './in-flight-command.js';
 import { LockQueueService } from './lock-queue.service.js';
@@ -59,7 +60,11 @@ const router = new CommandRouter(new KnownKinds(), {
   isGathered: () => false,
   cluster: () => ({ featureLevel }),
 });
-const releaseSlots = (submission) => (submission.slots = 0);
+/** Returns a real ticket for a request of `sent.slots` slots. That property becomes 0 on its release. */
+function ticketOf(sent) {
+  const slots = { take: () => undefined, release: () => (sent.slots = 0) };
+  return new AdmissionTicket({ slots }, { bytes: { length: sent.slots * 16 * 1024 } });
+}
 
 function receive(command, envelope, { namespace = 'prod', isBatched = false, ...state } = {}) {
   const request = new TestRequest([namespace, command], { commandId: randomUUID(), ...envelope });
@@ -72,7 +77,7 @@ function receive(command, envelope, { namespace = 'prod', isBatched = false, ...
 function send(command, envelope, options) {
   const sent = receive(command, envelope, options);
   leader.service
-    .propose(router.route(sent.namespace, command, sent.envelope), sent, releaseSlots)
+    .propose(router.route(sent.namespace, command, sent.envelope), sent, ticketOf(sent))
     .then(({ outcome }) => {
       if (!outcome.accepted) throw rejectionToError(outcome, { incarnation: 'aa', partition: 1 });
       sent.fence = outcome.fence;
@@ -201,7 +206,7 @@ describe('a waiting claim', () => {
   it('holds no slot on a forwarding node, and hardly waits after a search for the leader', async () => {
     const forward = (attempts) => {
       const sent = receive('_AcquireLock', first.envelope, { attempts });
-      return leader.service.forward(sent, releaseSlots, async (body) => [
+      return leader.service.forward(sent, ticketOf(sent), async (body) => [
         sent.slots,
         JSON.parse(body).wait.ms,
       ]);

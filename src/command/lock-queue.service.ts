@@ -7,22 +7,16 @@ import { ConsensusService } from '../consensus/consensus.service.js';
 import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { LocalEntrySource } from '../events/local-entry-source.js';
+import type { AdmissionTicket } from './admission/admission-ticket.js';
 import { CommandProposer } from './command-proposer.js';
 import type { RoutedCommand } from './command-router.js';
 import type { InFlightCommand } from './in-flight-command.js';
-
-export { isLockCommand } from '@metad/state-machine';
-
-type ReleaseSlots = (submission: InFlightCommand) => void;
 
 /** Returns true if the error only tells a waiting claim to ask again. */
 export const isEndOfWait = ({ code, details }: MetadError): boolean =>
   code === 'ALREADY_OWNED' && 'ticket' in details;
 
-/**
- * Passes the claims and releases of locks through this node's `LockQueues`. A waiting claim gives
- * up its in-flight slot, because waiters could otherwise keep out the holder's renewal and release.
- */
+/** Passes the claims and releases of locks through this node's `LockQueues`. */
 @Injectable()
 export class LockQueueService {
   private readonly lockQueues: LockQueues;
@@ -46,18 +40,18 @@ export class LockQueueService {
   propose(
     routed: RoutedCommand,
     submission: InFlightCommand,
-    releaseSlots: ReleaseSlots,
+    ticket: AdmissionTicket,
   ): Promise<ApplyResult> {
     let isParked = false;
     const propose = (): Promise<ApplyResult> => {
       if (isParked) submission.startedAt = performance.now();
-      return this.commandProposer.propose(routed, submission);
+      return this.commandProposer.propose(routed, submission, ticket);
     };
     if (!this.consensusService.serves(routed.partition)) return propose();
     const onParked = (): void => {
       isParked = true;
       submission.request.markParked();
-      if (isSmall(submission)) releaseSlots(submission);
+      ticket.park();
     };
     return this.lockQueues.submit({ ...routed, mayWait: mayWait(submission), propose, onParked });
   }
@@ -65,7 +59,7 @@ export class LockQueueService {
   /** Sends a command to the leader with `send`, and counts a claim that may wait there. */
   async forward<Reply>(
     submission: InFlightCommand,
-    releaseSlots: ReleaseSlots,
+    ticket: AdmissionTicket,
     send: (body: Uint8Array) => Promise<Reply>,
   ): Promise<Reply> {
     const { namespace, envelope, bytes } = submission;
@@ -76,7 +70,7 @@ export class LockQueueService {
       return send(Buffer.from(JSON.stringify({ ...envelope, wait: { ...wait, ms: 1 } })));
     }
     const endReservation = this.lockQueues.reserve(namespace);
-    if (isSmall(submission)) releaseSlots(submission);
+    ticket.park();
     try {
       return await send(bytes);
     } finally {
@@ -91,6 +85,3 @@ export class LockQueueService {
  */
 const mayWait = ({ request, attempts }: InFlightCommand): boolean =>
   !request.isBatched && attempts === 1;
-
-/** A large request keeps its slots, which limit the memory that a namespace's requests occupy. */
-const isSmall = ({ slots }: InFlightCommand): boolean => slots <= 1;

@@ -7,14 +7,18 @@ import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { NamespaceLimiters } from '../limits/namespace-limiters.js';
+import { NodeLoad } from '../limits/node-load.js';
 import { TestRequest } from '../transport/testing/test-request.js';
+import { CommandAdmission } from './admission/command-admission.js';
+import { CommandDispatcher } from './command-dispatcher.js';
+import { CommandReporter } from './command-reporter.js';
 import { CommandRejectionEmitter, type CommandRejection } from './command-rejection-emitter.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
-import { FairQueue } from './fair-queue.js';
+import { FairQueue } from './admission/fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 import { SubmitCommand } from './submit-command.js';
-import { WorkQueue } from './work-queue.js';
+import { WorkQueue } from './admission/work-queue.js';
 import { CommandSealer } from './command-sealer.js';
 import { FieldKeyStore } from '../secrets/field-key-store.js';
 
@@ -61,33 +65,33 @@ function node({ learn, propose = () => applied, forward, quota }: NodeOptions = 
     error: (fields: unknown) => void logged.push(fields),
   });
   rejections.onRejected((rejection) => rejected.push(rejection));
+  const nodeLoad = new NodeLoad(clock);
   const limits = new NamespaceLimiters(
     { of: () => ({ ...DEFAULT_NAMESPACE_QUOTA, ...quota }) },
     clock,
+    nodeLoad,
   );
   const open = jest.spyOn(limits, 'open');
   const leaderWaitQueue = new LeaderWaitQueue(clock);
-  const workQueue = new WorkQueue({ fairWindow }, clock, { onWork: null });
+  const workQueue = new WorkQueue({ fairWindow }, clock, { onWork: null }, nodeLoad);
   const keys = new FieldKeyStore({ fieldKeysFile: null }, null, null);
+  const router = new CommandRouter(known, {
+    partitionOf: () => 1,
+    isGathered: () => false,
+    cluster: () => ({ featureLevel: 3 }),
+  } as never);
+  const consensus = { serves: () => forward === undefined };
+  const forwarder = { forward: async () => forward?.() };
+  const metrics = { commandAnswered: (_command, outcome) => counted.push(outcome) };
+  const fairQueue = new FairQueue({ fairWindow }, clock, machines, nodeLoad);
   const handler = new SubmitCommandHandler(
-    new CommandRouter(known, {
-      partitionOf: () => 1,
-      isGathered: () => false,
-      cluster: () => ({ featureLevel: 3 }),
-    } as never),
     new CommandSealer(known, keys, workQueue),
+    router,
+    new CommandAdmission(limits, workQueue, fairQueue),
+    new CommandDispatcher(consensus, router, proposer, forwarder, proposer),
+    new CommandReporter(metrics, rejections, null),
     new KindsRefresher({ linearize }, known),
-    { serves: () => forward === undefined } as never,
-    proposer as never,
-    { forward: async () => forward?.() } as never,
     leaderWaitQueue,
-    new FairQueue({ fairWindow }, clock, machines),
-    workQueue,
-    proposer as never,
-    rejections,
-    { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
-    limits,
-    null,
   );
   const slots = open.mock.results[0].value;
   /** Resolves with the reply, or with the error. */
@@ -390,9 +394,9 @@ describe("a leader's refusal of a namespace's excess", () => {
     expect(await refused).toMatchObject({ code: 'OVERLOADED', details: { limit: 'backlog' } });
     void send(['other', 'PlaceTenant']);
     await clock.advance(10_000);
-    expect(answers).toHaveLength(102);
+    expect(answers).toHaveLength(101);
     void sendMany(10);
     await clock.advance(1);
-    expect(answers).toHaveLength(112);
+    expect(answers).toHaveLength(111);
   });
 });

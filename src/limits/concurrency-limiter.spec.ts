@@ -1,13 +1,18 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
 import { ConcurrencyLimiter } from './concurrency-limiter.js';
+import { ResourceLoad } from './resource-load.js';
 
 let clock: ManualClock;
 beforeEach(() => {
   clock = new ManualClock();
 });
 const sharesOf = (share: number, max = 100): ConcurrencyLimiter =>
-  new ConcurrencyLimiter({ name: 'lists', quota: 'lists', of: () => share, max }, clock);
+  new ConcurrencyLimiter(
+    new ResourceLoad('lists', clock),
+    { quota: 'lists', of: () => share, max },
+    clock,
+  );
 
 /**
  * Starts requests that each hold a slot until the test ends them, and records the order in which
@@ -98,7 +103,7 @@ describe('a slot that is waited for', () => {
     expect(crowd.refused).toEqual(['a1025']);
     await clock.advance(2_000);
     expect(crowd.refused).toHaveLength(1_025);
-    expect([...shares.refused()]).toEqual([['a', 1_025]]);
+    expect([...shares.load.refusals]).toEqual([['a', new Map([['lists', 1_025]])]]);
     await crowd.end('a0');
     expect(shares.inUse()).toEqual([]);
   });
@@ -137,7 +142,7 @@ describe('the metrics of a concurrency limiter', () => {
   it('count rejections monotonically, with a bounded number of labels', () => {
     const shares = sharesOf(0);
     for (let at = 0; at < 60; at += 1) expect(() => shares.take(`n${at}`)).toThrow();
-    expect(shares.refused().size).toBe(51);
-    expect(shares.refused().get('_other')).toBe(10);
+    expect(shares.load.refusals.size).toBe(51);
+    expect(shares.load.refusals.get('_other').get('lists')).toBe(10);
   });
 });

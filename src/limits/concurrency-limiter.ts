@@ -1,7 +1,6 @@
-import { MetadError } from '@metad/contract';
+import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { backlogError } from './backlog-errors.js';
-import { RetryPacer } from './retry-pacer.js';
+import { labelledNamespacesMax, OTHER_NAMESPACES, type ResourceLoad } from './resource-load.js';
 
 /**
  * Maximum number of requests per namespace that may wait for a slot. `waitMsMax` limits how long
@@ -9,23 +8,8 @@ import { RetryPacer } from './retry-pacer.js';
  */
 const waitingMax = 1_024;
 const waitMsMax = 2_000;
-/**
- * Maximum number of namespaces that get their own metric label. The rest are summed under `OTHERS`.
- */
-const shownMax = 50;
-const OTHERS = '_other';
-/** A window never has fewer slots, grows by one for this many releases, and lasts this long. */
-const WINDOW = { sizeMin: 64, releasesPerSlot: 8, keptMs: 10_000 };
-
-/** A temporary limit below a namespace's quota. */
-interface Window {
-  size: number;
-  readonly endsAt: number;
-}
 
 interface ConcurrencyLimiterOptions {
-  /** Plural name of the limited resource, such as `watches`. */
-  readonly name: string;
   /** The field of a namespace's quota that sets the concurrency limit. */
   readonly quota: string;
   /** Returns the number of slots that a namespace may hold at once. */
@@ -44,20 +28,12 @@ export class ConcurrencyLimiter {
   private total = 0;
   /** Wait queues by namespace, in the order in which they are served. Empty queues are removed. */
   private readonly queues = new Map<string, Set<() => void>>();
-  private readonly windows = new Map<string, Window>();
-  private readonly refusals = new Map<string, number>();
-  private readonly retryPacer: RetryPacer;
 
   constructor(
+    readonly load: ResourceLoad,
     private readonly limits: ConcurrencyLimiterOptions,
-    private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
-  ) {
-    this.retryPacer = new RetryPacer(clock);
-  }
-
-  get name(): string {
-    return this.limits.name;
-  }
+    private readonly clock: Pick<Clock, 'after'>,
+  ) {}
 
   /**
    * Returns true if a waiting request would get the concurrency slot if `namespace` released one.
@@ -69,31 +45,26 @@ export class ConcurrencyLimiter {
   /**
    * Takes `count` concurrency slots, or throws OVERLOADED if none is free. One free slot is enough,
    * even if `count` exceeds the limit, so that large requests are not starved by small ones. With
-   * `passesWindow`, the limit that `narrow` has set does not apply.
+   * `ignoresNarrowing`, the limit that `narrow` has set does not apply.
    */
-  take(namespace: string, count = 1, passesWindow = false): void {
-    if (this.roomOf(namespace, passesWindow) <= 0) throw this.refuse(namespace);
+  take(namespace: string, count = 1, ignoresNarrowing = false): void {
+    if (this.roomOf(namespace, ignoresNarrowing) <= 0) throw this.refuse(namespace);
     this.add(namespace, count);
   }
 
-  release(namespace: string, count = 1): void {
+  /** A request that a later stage has refused does not count towards the namespace's rate. */
+  release(namespace: string, count = 1, wasRefused = false): void {
     this.add(namespace, -count);
-    this.retryPacer.countCompletion();
-    const window = this.windowOf(namespace);
-    if (window !== undefined) window.size += 1 / WINDOW.releasesPerSlot;
+    if (!wasRefused) this.load.of(namespace).countCompletion();
     if (this.queues.size > 0) this.grant();
   }
 
   /**
    * Called when a later stage has refused a request that holds a slot, because it gets too many. For a
-   * while, the namespace then gets only the slots that were in use, so that its excess is refused here.
+   * while, the namespace then gets only `slots`, by default those in use, so that its excess is refused here.
    */
-  narrow(namespace: string): void {
-    const now = this.clock.monotonic();
-    const before = this.windowOf(namespace)?.size ?? Infinity;
-    if (before === Infinity) for (const other of this.windows.keys()) this.windowOf(other);
-    const size = Math.max(WINDOW.sizeMin, Math.min(before, this.taken.get(namespace) ?? 0) - 1);
-    this.windows.set(namespace, { size, endsAt: now + WINDOW.keptMs });
+  narrow(namespace: string, slots = this.taken.get(namespace) ?? 0): void {
+    this.load.of(namespace).narrow(slots);
   }
 
   /**
@@ -125,17 +96,8 @@ export class ConcurrencyLimiter {
   /** Returns the slots in use by each of the busiest namespaces, and one sum for all others. */
   inUse(): readonly (readonly [namespace: string, places: number])[] {
     const most = [...this.taken].sort(([, one], [, other]) => other - one);
-    const others = most.splice(shownMax).reduce((sum, [, slots]) => sum + slots, 0);
-    return others === 0 ? most : [...most, [OTHERS, others]];
-  }
-
-  /**
-   * Returns the number of rejections since startup, by namespace. The first 50 namespaces with a
-   * rejection each get a counter, and the rest share `_other`. The assignment never changes,
-   * because moving a namespace out of `_other` would make that Prometheus counter decrease.
-   */
-  refused(): ReadonlyMap<string, number> {
-    return this.refusals;
+    const others = most.splice(labelledNamespacesMax).reduce((sum, [, slots]) => sum + slots, 0);
+    return others === 0 ? most : [...most, [OTHER_NAMESPACES, others]];
   }
 
   private turn(namespace: string): Promise<void> {
@@ -172,24 +134,16 @@ export class ConcurrencyLimiter {
   }
 
   /** Returns the number of slots that a namespace could still take, which may be negative. */
-  roomOf(namespace: string, passesWindow = false): number {
+  roomOf(namespace: string, ignoresNarrowing = false): number {
     const { of, max } = this.limits;
-    const window = passesWindow ? undefined : this.windowOf(namespace);
-    const share = Math.min(of(namespace), window?.size ?? Infinity);
+    const narrowed = ignoresNarrowing ? Infinity : this.load.of(namespace).slotsMax;
+    const share = Math.min(of(namespace), narrowed);
     return Math.min(max - this.total, share - (this.taken.get(namespace) ?? 0));
   }
 
   /** Returns true while `narrow` limits a namespace. */
   isNarrowed(namespace: string): boolean {
-    return this.windowOf(namespace) !== undefined;
-  }
-
-  /** Returns a namespace's window, and removes one that has ended. */
-  private windowOf(namespace: string): Window | undefined {
-    const window = this.windows.size === 0 ? undefined : this.windows.get(namespace);
-    if (window === undefined || this.clock.monotonic() < window.endsAt) return window;
-    this.windows.delete(namespace);
-    return undefined;
+    return this.load.of(namespace).slotsMax !== Infinity;
   }
 
   private add(namespace: string, count: number): void {
@@ -201,20 +155,16 @@ export class ConcurrencyLimiter {
 
   /** Counts a refusal, and returns its error. */
   refuse(namespace: string): MetadError {
-    const { name, quota, of, max } = this.limits;
-    const { refusals } = this;
-    const shown = refusals.has(namespace) || refusals.size < shownMax ? namespace : OTHERS;
-    refusals.set(shown, (refusals.get(shown) ?? 0) + 1);
+    const { quota, of, max } = this.limits;
+    const { name } = this.load;
+    const load = this.load.of(namespace);
     const share = of(namespace);
-    const retryAfterMs = this.retryPacer.countRefusal();
-    if ((this.taken.get(namespace) ?? 0) < share) {
-      if (this.total < max && this.windows.has(namespace))
-        return backlogError(namespace, name, retryAfterMs);
-      const message = `this node has reached its limit of ${max} ${name}; try another node`;
-      return new MetadError('OVERLOADED', message, { limit: `${name}Max`, max, retryAfterMs });
+    if ((this.taken.get(namespace) ?? 0) >= share) {
+      const message = `namespace ${namespace} has reached its limit of ${share} concurrent ${name} on a node (quota ${quota})`;
+      return load.refuse(namespace, { message, limit: quota, max: share });
     }
-    const message = `namespace ${namespace} has reached its limit of ${share} concurrent ${name} on a node (quota ${quota})`;
-    const details = { namespace, limit: quota, max: share, retryAfterMs };
-    return new MetadError('OVERLOADED', message, details);
+    if (this.total < max) return load.refuseBacklog(namespace);
+    const message = `this node has reached its limit of ${max} ${name}; try another node`;
+    return load.refuse(namespace, { message, limit: `${name}Max`, max });
   }
 }

@@ -1,6 +1,7 @@
 import { beforeEach, expect, it } from '@jest/globals';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
 import { RateLimiter } from './rate-limiter.js';
+import { ResourceLoad } from './resource-load.js';
 
 let clock: ManualClock;
 let perSecond: number;
@@ -13,7 +14,8 @@ beforeEach(() => {
   clock = new ManualClock();
   perSecond = 100;
   pace = new RateLimiter(
-    { name: 'commands', quota: 'commandsPerSecond', of: () => perSecond },
+    new ResourceLoad('commands', clock),
+    { quota: 'commandsPerSecond', of: () => perSecond },
     clock,
   );
   [begun, refused] = [[], []];
@@ -77,4 +79,19 @@ it('forgets idle namespaces, but none that has to wait', async () => {
   expect(begun.filter((name) => name === 'a')).toHaveLength(1);
   await clock.advance(1_500);
   expect(begun.filter((name) => name === 'a')).toHaveLength(3);
+});
+
+it('starts operations in order of arrival, even if its timers fire late and in reverse', async () => {
+  const [timers, order] = [[], []];
+  let now = 0;
+  const lateClock = { monotonic: () => now, after: (_, fire) => timers.push(fire) };
+  const limits = { quota: 'commandsPerSecond', of: () => 5 };
+  const limiter = new RateLimiter(new ResourceLoad('commands', lateClock), limits, lateClock);
+  const start = (id) => void Promise.resolve(limiter.wait('a')).then(() => order.push(id));
+  [1, 2, 3].forEach(start);
+  now = 1_000;
+  start(4);
+  for (const fire of timers.reverse()) fire();
+  await clock.advance(0);
+  expect(order).toEqual([1, 2, 3, 4]);
 });

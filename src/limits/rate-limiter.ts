@@ -1,5 +1,6 @@
-import { MetadError } from '@metad/contract';
+import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
+import type { ResourceLoad } from './resource-load.js';
 
 /**
  * Burst allowance: an operation may start this many milliseconds before the time that the rate
@@ -12,8 +13,6 @@ const waitMsMax = 2_000;
 const rememberedMin = 1_000;
 
 interface RateLimiterOptions {
-  /** Plural name of the rate-limited operations, such as `commands`. */
-  readonly name: string;
   /** The field of a namespace's quota that sets the rate limit. */
   readonly quota: string;
   /** Returns the number of operations per second that a namespace may start. */
@@ -32,9 +31,12 @@ export class RateLimiter {
    * counting the burst allowance.
    */
   private readonly nextAt = new Map<string, number>();
+  /** The delayed operations of each namespace that has any, in order of arrival. */
+  private readonly waiting = new Map<string, (() => void)[]>();
   private remembered = rememberedMin;
 
   constructor(
+    private readonly load: ResourceLoad,
     private readonly limits: RateLimiterOptions,
     private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
   ) {}
@@ -55,7 +57,19 @@ export class RateLimiter {
     }
     if (this.nextAt.size >= this.remembered) this.forget(now);
     this.nextAt.set(namespace, nextAt + 1_000 / perSecond);
-    return waitMs <= 0 ? null : this.sleep(Math.ceil(waitMs));
+    if (waitMs <= 0 && !this.waiting.has(namespace)) return null;
+    return this.waitInOrder(namespace, Math.max(0, Math.ceil(waitMs)));
+  }
+
+  /** Timers can fire late and out of order, so each one starts the oldest operation instead of its own. */
+  private waitInOrder(namespace: string, ms: number): Promise<void> {
+    const queue = this.waiting.get(namespace) ?? [];
+    this.waiting.set(namespace, queue);
+    this.clock.after(ms, () => {
+      queue.shift()?.();
+      if (queue.length === 0) this.waiting.delete(namespace);
+    });
+    return new Promise((resolve) => queue.push(resolve));
   }
 
   private sleep(ms: number): Promise<void> {
@@ -68,9 +82,14 @@ export class RateLimiter {
   }
 
   private rateLimitedError(namespace: string, max: number): MetadError {
-    const { name, quota } = this.limits;
-    const message = `namespace ${namespace} exceeds its limit of ${max} ${name} per second on a node (quota ${quota})`;
-    const details = { namespace, limit: quota, max, retryAfterMs: waitMsMax };
-    return new MetadError('RATE_LIMITED', message, details);
+    const { quota } = this.limits;
+    const message = `namespace ${namespace} exceeds its limit of ${max} ${this.load.name} per second on a node (quota ${quota})`;
+    return this.load.of(namespace).refuse(namespace, {
+      code: 'RATE_LIMITED',
+      message,
+      limit: quota,
+      max,
+      retryAfterMs: waitMsMax,
+    });
   }
 }

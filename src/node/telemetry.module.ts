@@ -3,6 +3,7 @@ import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { QuotaCache } from '../consensus/quota-cache.js';
 import { NamespaceLimiters, NAMESPACE_QUOTA_SOURCE_TOKEN } from '../limits/namespace-limiters.js';
+import { NodeLoad } from '../limits/node-load.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { DEFAULT_LABELS, MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { MetricsController } from './metrics.controller.js';
@@ -16,10 +17,11 @@ import { NodeMetrics } from './node-metrics.js';
   providers: [
     MetricsRegistry,
     NodeMetrics,
+    NodeLoad,
     NamespaceLimiters,
     { provide: DEFAULT_LABELS, useExisting: NODE_CONFIGURATION_TOKEN },
     { provide: NAMESPACE_QUOTA_SOURCE_TOKEN, useExisting: QuotaCache },
   ],
-  exports: [MetricsRegistry, NamespaceLimiters],
+  exports: [MetricsRegistry, NodeLoad, NamespaceLimiters],
 })
 export class TelemetryModule {}

@@ -3,7 +3,6 @@ import { CommandModule } from '../command/command.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { ListForPeerHandler } from './list-for-peer.handler.js';
-import { ListAdmission } from './list-admission.js';
 import { ListForwarder } from './list-forwarder.js';
 import { InMemoryRecordLookup } from './local/in-memory-record-lookup.js';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
@@ -33,7 +32,6 @@ const consistencyWaitMs = 5_000;
     UnwrittenChanges,
     RemoteReplicaReader,
     LookUpForPeerHandler,
-    ListAdmission,
     ListForwarder,
     ListForPeerHandler,
   ],

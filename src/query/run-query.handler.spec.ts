@@ -1,12 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
-import type { ErrorBody, MetadError } from '@metad/contract';
+import { ManualClock } from '@metad/client/testing';
+import { MetadError, type ErrorBody } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { openApiDocument } from '../http/openapi/openapi-document.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import type { LeaderQueryRouter } from './leader-query-router.js';
-import { ListAdmission } from './list-admission.js';
+import { NamespaceLimiters } from '../limits/namespace-limiters.js';
+import { NodeLoad } from '../limits/node-load.js';
 import { ListForwarder } from './list-forwarder.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
@@ -42,11 +44,8 @@ const barrier: ReadBarrier = {
   lagMs: () => 0,
 };
 
-/** Returns the reply to a query, or the body of its error. */
-async function run(
-  query: RunQuery,
-  lists = new ListForwarder(null, {} as never),
-): Promise<Partial<ErrorBody>> {
+/** Returns a function that resolves with the reply to a query, or with the body of its error. */
+function node(lists = new ListForwarder(null, {} as never), clock = new ManualClock()) {
   const kinds = createStubKindsRefresher();
   const service = createQueryService(kinds.known, lookup, barrier, null);
   const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderQueryRouter;
@@ -59,13 +58,16 @@ async function run(
     metrics as never,
     queryBus as never,
     lists,
-    new ListAdmission({ monotonic: () => 0 }),
+    new NamespaceLimiters(null, clock, new NodeLoad(clock)),
   );
-  return handler.execute(query).then(
-    (reply) => reply as object,
-    (error: MetadError) => error.toBody(),
-  );
+  return (query: RunQuery): Promise<Partial<ErrorBody>> =>
+    handler.execute(query).then(
+      (reply) => reply as object,
+      (error: MetadError) => error.toBody(),
+    );
 }
+
+const run = (query: RunQuery, lists?: ListForwarder) => node(lists)(query);
 
 const atLeaderOf1 = (query: string, params: object) =>
   run(new RunQuery(new TestRequest(['1', 'query'], { namespace: 'prod', query, params }), one));
@@ -186,5 +188,48 @@ describe('an invalid query', () => {
   ])('%s %j gets an error that names the problem', async (query, request, message) => {
     const { error } = await atAnyNode(query, request);
     expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', message });
+  });
+});
+
+describe('a burst of lists', () => {
+  function listingNode() {
+    const clock = new ManualClock();
+    const errors: Error[] = [];
+    const answer = () => (errors.length > 0 ? Promise.reject(errors.pop()) : Promise.resolve({}));
+    const execute = node({ run: answer } as never, clock);
+    /** Sends lists at once, and returns how many of them ran. */
+    const send = async (namespace, count) => {
+      const list = () => execute(new RunQuery(new TestRequest([namespace, 'ListTenants'], {})));
+      const replies = await Promise.all(Array.from({ length: count }, list));
+      return replies.filter(({ error }) => error === undefined).length;
+    };
+    const fail = (code, limit) => {
+      errors.push(new MetadError(code, 'refused', { limit }));
+      return send('flood', 1);
+    };
+    return { clock, fail, send };
+  }
+
+  it('is admitted while the connections have refused nothing', async () => {
+    const { fail, send } = listingNode();
+    await fail('POSITION_NOT_REACHED');
+    expect(await send('flood', 1_000)).toBe(1_000);
+  });
+
+  it('is limited for ten seconds in the namespace that the connections have refused', async () => {
+    const { clock, fail, send } = listingNode();
+    await fail('OVERLOADED', 'lists');
+    await clock.advance(9_000);
+    expect([await send('flood', 100), await send('other', 100)]).toEqual([64, 100]);
+    await clock.advance(1_000);
+    expect(await send('flood', 100)).toBe(100);
+  });
+
+  it('is then limited to what the namespace completes in a second', async () => {
+    const { clock, fail, send } = listingNode();
+    await send('flood', 150);
+    await clock.advance(1_000);
+    await fail('OVERLOADED', 'listsMax');
+    expect(await send('flood', 500)).toBe(149);
   });
 });

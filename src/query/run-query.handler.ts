@@ -1,25 +1,30 @@
 import { QueryBus, QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
-import type { QueryRequest } from '@metad/contract';
+import { MetadError, type QueryRequest } from '@metad/contract';
 import {
   omitQueryZeroValues,
   resolveRequestName,
   resolveRequestNamespace,
 } from '@metad/contract/requests';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
+import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
+import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
-import { ListAdmission } from './list-admission.js';
 import { ListForwarder } from './list-forwarder.js';
 import { ReadEventsQuery, RunQuery, type QueryAnswer } from './queries.js';
 import { QueryService } from './query-service.js';
 
 /** The metric label for all unknown queries, so that callers cannot create arbitrary labels. */
 const UNKNOWN = 'unknown';
+/** A namespace that sends too many lists is narrowed to those that it completes in this time. */
+const narrowedListsMs = 1_000;
 
 /** Reads the namespace and query name from a request, runs the query and records its metrics. */
 @QueryHandler(RunQuery)
 export class RunQueryHandler implements IQueryHandler<RunQuery> {
+  private readonly listSlots: ConcurrencyLimiter;
+
   constructor(
     private readonly service: QueryService,
     private readonly leaders: LeaderQueryRouter,
@@ -27,8 +32,10 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     private readonly metrics: MetricsRegistry,
     private readonly queryBus: QueryBus,
     private readonly lists: ListForwarder,
-    private readonly listAdmission: ListAdmission,
-  ) {}
+    limiters: NamespaceLimiters,
+  ) {
+    this.listSlots = limiters.openWithoutQuota('list queries');
+  }
 
   async execute({ request, partition }: RunQuery): Promise<QueryAnswer> {
     const startedAt = performance.now();
@@ -76,8 +83,37 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     const local = (): Promise<QueryAnswer> =>
       this.leaders.run(answer, { namespace, query }, isLookUp, body);
     if (isLookUp || !this.service.readsTables(query)) return local();
-    return this.listAdmission.run(namespace, () =>
+    return this.admitList(namespace, () =>
       this.lists.run({ namespace, name: query, request: envelope }, local),
     );
   }
+
+  /**
+   * A list first waits until the tables are fresh, which costs a message to every partition's leader, and
+   * only then for a connection. If the connections refused the whole excess, the node would spend its time
+   * preparing lists that never run. Their refusal therefore narrows the namespace's slots here.
+   */
+  private async admitList(
+    namespace: string,
+    list: () => Promise<QueryAnswer>,
+  ): Promise<QueryAnswer> {
+    const { listSlots } = this;
+    listSlots.take(namespace);
+    let wasRefused = false;
+    try {
+      return await list();
+    } catch (error) {
+      wasRefused = isRefusalOfConnection(error);
+      if (wasRefused)
+        listSlots.narrow(namespace, listSlots.load.of(namespace).measureRate() * narrowedListsMs);
+      throw error;
+    } finally {
+      listSlots.release(namespace, 1, wasRefused);
+    }
+  }
 }
+
+const isRefusalOfConnection = (error: unknown): boolean =>
+  error instanceof MetadError &&
+  error.code === 'OVERLOADED' &&
+  (error.details['limit'] === 'lists' || error.details['limit'] === 'listsMax');

@@ -74,8 +74,8 @@ export abstract class IncomingRequest {
     return false;
   }
 
-  /** Returns true if the request may be a renewal, or its reply may travel with that of a renewal. */
-  mayDelayRenewal(): boolean {
+  /** Returns true if the request's NATS message is a renewal, or is a list that contains one. */
+  travelsWithRenewal(): boolean {
     return false;
   }
 

@@ -13,6 +13,7 @@ import { TransactionMetrics } from '../../src/consensus/transactions/transaction
 import { waitMetrics } from '../../src/dashboard/node/wait-monitor.js';
 import { replayMetrics } from '../../src/events/replay-metrics.js';
 import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
+import { NodeLoad } from '../../src/limits/node-load.js';
 import { systemClock } from '@metad/client';
 import { MetricsRegistry } from '../../src/telemetry/metrics-registry.js';
 import { placementMetrics } from '../../src/node/placement-metrics.js';
@@ -59,7 +60,9 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(retentionMetrics(unread, unread));
   metrics.expose(memoryMetrics(part));
   metrics.expose(stateMachineMetrics(part, part, part, part));
-  metrics.expose(new NamespaceLimiters({ of: unread }, systemClock).metrics);
+  metrics.expose(
+    new NamespaceLimiters({ of: unread }, systemClock, new NodeLoad(systemClock)).metrics,
+  );
   metrics.expose(watchMetrics(unread, new Map()));
   metrics.expose(bucketMetrics(unread));
   metrics.expose(waitMetrics(unread));

@@ -615,7 +615,7 @@ function readRows(): Row[] {
 }
 
 function quotaRows(): Row[] {
-  const slot = sourceConstant('src/command/submit-command.handler.ts', 'bytesPerSlot');
+  const slot = sourceConstant('src/command/admission/admission-ticket.ts', 'bytesPerSlot');
   const paceMs = sourceConstant('src/limits/rate-limiter.ts', 'waitMsMax');
   const waitMs = sourceConstant('src/limits/concurrency-limiter.ts', 'waitMsMax');
   const waiting = sourceConstant('src/limits/concurrency-limiter.ts', 'waitingMax');
@@ -637,7 +637,7 @@ function quotaRows(): Row[] {
     ],
     [
       'Logged bytes of [rejected commands](reference/nodes.md#rejected-commands) per node',
-      `the memory quota, every ${seconds(sourceConstant('src/command/rejected-bytes-quota.ts', 'refillMs'))}`,
+      `the memory quota, every ${seconds(sourceConstant('src/command/admission/rejected-bytes-quota.ts', 'refillMs'))}`,
       error('QUOTA_EXCEEDED', 'rejectedBytes'),
     ],
     [
@@ -647,7 +647,7 @@ function quotaRows(): Row[] {
     ],
     [
       'Further [renewals](reference/nodes.md#renewals) in flight per node',
-      count(sourceConstant('src/command/submit-command.handler.ts', 'renewalSlotsMax')),
+      count(sourceConstant('src/command/admission/command-admission.ts', 'renewalSlotsMax')),
       'They count as other commands',
     ],
     [
@@ -680,9 +680,9 @@ function quotaRows(): Row[] {
 }
 
 function nodeRows(): Row[] {
-  const progress = 'src/command/progress-limit.ts';
+  const progress = 'src/command/admission/progress-limit.ts';
   const waiting = 'src/limits/waiting-requests.ts';
-  const commands = 'src/command/fair-queue.ts';
+  const commands = 'src/command/admission/fair-queue.ts';
   const queries = 'src/transport/nats/query-queue.ts';
   const planner = 'libs/projection/src/cut/cut-planner.ts';
   const search = 'src/command/leader-wait-queue.ts';
@@ -723,7 +723,7 @@ function nodeRows(): Row[] {
     ],
     [
       'Commands over NATS that wait to be parsed',
-      bytes(sourceConstant('src/command/command-intake.ts', 'heldBytesMax')),
+      bytes(sourceConstant('src/command/admission/command-intake.ts', 'heldBytesMax')),
       'Further ones are handled at once',
     ],
     [
@@ -733,7 +733,7 @@ function nodeRows(): Row[] {
     ],
     [
       'Wait of a command with costly expressions beside other namespaces',
-      seconds(sourceConstant('src/command/work-queue.ts', 'waitMsMax')),
+      seconds(sourceConstant('src/command/admission/work-queue.ts', 'waitMsMax')),
       error('OVERLOADED', 'workWaitMsMax'),
     ],
     [

@@ -25,7 +25,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/bucket/': /bucket/,
   'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health|secrets\//,
   'src/command/':
-    /once-only|transactions|leader-moves|busy-cluster|coordination|conformance\/contract/,
+    /once-only|transactions|leader-moves|busy-cluster|overload|coordination|conformance\/contract/,
   'src/common/': /node-start|going-away|closed-output/,
   'src/compat/': /first-release|migrat|flat-tools/,
   'src/config/': /node-start|broker-|database-url/,
@@ -35,7 +35,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/events/': /event-|watch|readers-after-trim|application/,
   'src/files/': /files/,
   'src/http/': /openapi|secured|idle-connections|going-away|conformance\/contract/,
-  'src/limits/': /full-memory|semi-space|busy-cluster|hostile/,
+  'src/limits/': /full-memory|semi-space|busy-cluster|hostile|overload/,
   'src/node/': /node-|going-away|private-data|outages/,
   'src/projection/': /projection-|tables|erasure|outages|operators/,
   'src/query/': /queries|filters|conformance/,

@@ -16,7 +16,7 @@ export {
   unknownNameError,
 } from './field-errors.js';
 export type { FieldError } from './field-errors.js';
-export { isRenewal } from './renewals.js';
+export { expectsFence, isRenewal, mayDescribeRenewal } from './renewals.js';
 export { withErrorLimit } from './error-limit.js';
 export { collectFieldErrors, parseWithSchema } from './schema-errors.js';
 export type {

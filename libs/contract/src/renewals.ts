@@ -17,7 +17,21 @@ const isRenewingStep = (step: unknown): boolean =>
   isObject(step) && isFencedClaim(step['command'], step['expect']);
 
 const isFencedClaim = (command: unknown, expect: unknown): boolean =>
-  isObject(expect) &&
-  typeof expect['fence'] === 'number' &&
+  expectsFence(expect) &&
   typeof command === 'string' &&
   (command === '_AcquireLock' || command.startsWith('Claim'));
+
+/** The rules of locks use this function when they apply the log, so its results must never change. */
+export const expectsFence = (expect: unknown): boolean =>
+  isObject(expect) && typeof expect['fence'] === 'number';
+
+/**
+ * Searches the JSON of requests for the words that `isRenewal` needs, which saves an overloaded node from
+ * parsing most of them. A false result is certain unless the JSON escapes letters.
+ */
+export function mayDescribeRenewal(commandInSubject: string, json: string): boolean {
+  const names = (command: string): boolean =>
+    commandInSubject.startsWith(command) || json.includes(`"${command}`);
+  if (names('RenewInstances')) return true;
+  return json.includes('"fence"') && (names('_AcquireLock') || names('Claim'));
+}

@@ -5,6 +5,7 @@ import {
   splitJsonArray,
   MetadError,
 } from '@metad/contract';
+import { resolveRequestNamespace } from '@metad/contract/requests';
 import type { Msg } from '@nats-io/transport-node';
 import {
   IncomingRequest,
@@ -15,7 +16,7 @@ import { encodeJson, PreEncodedJsonReply } from '../pre-encoded-json-reply.js';
 import { encodeBatchReply, shortenCommandReply, shortenError } from '../list-reply.js';
 import { fitsInto } from './broker-limits.js';
 import type { EndpointStatistics } from './endpoint-statistics.js';
-import { mayContainRenewal, listMayContainRenewal } from './renewal-messages.js';
+import { containsRenewal, listContainsRenewal } from './renewal-messages.js';
 
 /** The error of a reply, as it appears in the NATS service error headers. */
 export interface ReplyError {
@@ -87,8 +88,20 @@ export class NatsRequest extends IncomingRequest {
     return this.message.reply ?? '';
   }
 
-  override mayDelayRenewal(): boolean {
-    return (this.isBatched ? listMayContainRenewal : mayContainRenewal)(this.message);
+  override travelsWithRenewal(): boolean {
+    const { message, names } = this;
+    return this.isBatched ? listContainsRenewal(message) : containsRenewal(message, names[1]);
+  }
+
+  /** Returns the namespace in the subject or the body, or null if the request has no valid one. */
+  findNamespace(): string | null {
+    try {
+      return this.endpoint.isForClients
+        ? resolveRequestNamespace(this.names[0] ?? '', undefined)
+        : resolveRequestNamespace(null, this.read().value['namespace']);
+    } catch {
+      return null;
+    }
   }
 
   header(name: string): string {

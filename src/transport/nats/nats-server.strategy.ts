@@ -20,6 +20,7 @@ import {
 import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 import type { Configuration } from '../../config/configuration.js';
 import { FailedAttemptCounter } from '../../limits/failed-attempt-counter.js';
+import { NodeLoad } from '../../limits/node-load.js';
 import { MESSAGE_PATTERNS, type MessagePatternName } from '../patterns.js';
 import { DEFAULT_PAYLOAD_BYTES_MAX, payloadBytesMaxOf } from './broker-limits.js';
 import { EndpointStatistics } from './endpoint-statistics.js';
@@ -153,7 +154,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   private application: ApplicationEndpoints = { subscriptions: [], pending: () => 0 };
   /** True once the node has stopped serving. No new NATS subscription is created afterwards. */
   private isShut = false;
-  private readonly queryQueue = new QueryQueue<NatsRequest>(systemClock);
+  private readonly queryQueue: QueryQueue<NatsRequest>;
   private readonly inboxes: ReplySubjectPolicy;
   private readonly warnings = new FailedAttemptCounter(() => performance.now());
 
@@ -164,9 +165,11 @@ export class NatsServerStrategy extends HandlerRegistry {
     @Inject(APPLICATION_NEST_COMPONENTS_TOKEN)
     private readonly extensions: ApplicationNestComponents,
     @Inject(LOGGER) private readonly log: Logger,
+    nodeLoad: NodeLoad,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
     super();
+    this.queryQueue = new QueryQueue(nodeLoad.on('queries'), systemClock);
     this.inboxes = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
   }
 

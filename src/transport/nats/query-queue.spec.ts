@@ -1,11 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
+import { ResourceLoad } from '../../limits/resource-load.js';
 import { QueryQueue } from './query-queue.js';
 
 /** A turn of this node's event loop takes 100 ms, so it answers 2,560 queries per second. */
 function node() {
   const clock = new ManualClock();
-  const queue = new QueryQueue(clock, (callback) => void clock.after(100, callback));
+  const load = new ResourceLoad('queries', clock);
+  const queue = new QueryQueue(load, clock, (callback) => void clock.after(100, callback));
   const answered = [];
   const refused = [];
   let sent = 0;
@@ -14,7 +16,12 @@ function node() {
       const [id, sentAt] = [(sent += 1), clock.monotonic()];
       const result = () => ({ client, id, waitedMs: clock.monotonic() - sentAt });
       const reject = ({ code, details }) => refused.push({ ...result(), code, ...details });
-      const query = { replySubject: `_INBOX.${client}.${id}`, byteLength, reject };
+      const query = {
+        replySubject: `_INBOX.${client}.${id}`,
+        byteLength,
+        reject,
+        findNamespace: () => 'prod',
+      };
       queue.run(query, () => answered.push(result()));
     }
   };
@@ -24,7 +31,7 @@ function node() {
       await clock.advance(100);
     }
   };
-  return { send, repeat, answered, refused };
+  return { send, repeat, answered, refused, load };
 }
 
 const longestWaitMs = (results) => Math.max(...results.map(({ waitedMs }) => waitedMs));
@@ -63,9 +70,9 @@ describe('the query queue', () => {
     expect(refused[0]).toMatchObject({ code: 'OVERLOADED', limit: 'backlog', retryAfterMs: 250 });
   });
 
-  it('refuses nothing of a steady load that waits for less than a second', async () => {
+  it('refuses nothing of a steady load that waits for three seconds', async () => {
     const { send, repeat, refused } = node();
-    send('a', 1_500);
+    send('a', 8_000);
     await repeat(12, () => send('a', 256));
     expect(refused).toEqual([]);
   });
@@ -76,6 +83,17 @@ describe('the query queue', () => {
     await repeat(11);
     expect(answered.length + refused.length).toBe(30_000);
     expect(new Set(refused.map(({ waitedMs }) => waitedMs))).toEqual(new Set([10_000]));
+  });
+
+  it('frees the room of the queries that it refuses, and counts them by namespace', async () => {
+    const { send, repeat, refused, load } = node();
+    for (const round of [1, 2]) {
+      send('a', 32_000, 2_048);
+      expect(refused.filter(({ waitedMs }) => waitedMs === 0)).toEqual([]);
+      await repeat(11);
+      expect(refused.length).toBeGreaterThan(round * 5_000);
+    }
+    expect([...load.refusals.get('prod')]).toEqual([['backlog', refused.length]]);
   });
 
   it('holds 64 MiB, and has that room again afterwards', async () => {

@@ -1,7 +1,6 @@
 import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { clientBacklogError } from '../../limits/backlog-errors.js';
-import { RetryPacer } from '../../limits/retry-pacer.js';
+import { OTHER_NAMESPACES, type ResourceLoad } from '../../limits/resource-load.js';
 import { WaitingRequests } from '../../limits/waiting-requests.js';
 
 /** The node starts this many queries, and then reads its connection to the broker again. */
@@ -17,6 +16,7 @@ export interface QueuedQuery {
   /** The subject of the reply. Its tokens before the last one identify the client. */
   readonly replySubject: string;
   readonly byteLength: number;
+  findNamespace(): string | null;
   reject(error: MetadError): void;
 }
 
@@ -33,42 +33,40 @@ export interface QueuedQuery {
  * Commands have a queue of their own, `CommandIntake`, because their quota tells a burst from a flood at once.
  */
 export class QueryQueue<Query extends QueuedQuery> {
-  /** The queues by client. An empty queue is kept for as long as its overload lasts. */
+  /** The queues by client. */
   private readonly queues = new Map<string, WaitingRequests>();
   /** The queues that are not empty, in the order of their turns. */
   private readonly startable = new Set<WaitingRequests>();
   private startsLeft = startsPerTurnMax;
   private isTurnScheduled = false;
   private waitingBytes = 0;
-  private readonly retryPacer: RetryPacer;
 
   constructor(
+    private readonly load: ResourceLoad,
     private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
     /** Calls its argument after the event loop has read the sockets. */
     private readonly afterTurn: (callback: () => void) => void = setImmediate,
-  ) {
-    this.retryPacer = new RetryPacer(clock);
-  }
+  ) {}
 
   /** Passes the query to `handle`, at once or in a later turn of the event loop, or rejects it. */
   run(query: Query, handle: (query: Query) => void): void {
     if (this.startsLeft > 0) return this.start(query, handle);
     this.scheduleTurn();
     const since = this.clock.monotonic();
-    const queue = this.queueOf(query, since);
+    const queue = this.queueOf(query);
     const bytes = Math.max(queryBytesMin, query.byteLength);
     // The oldest queries are refused instead of this one, because their callers are the first to time out.
-    if (queue.refuses(since)) queue.failLongWaiting(since, this.refuse);
-    if (this.waitingBytes + bytes > waitingBytesMax) return query.reject(this.refuse());
+    if (queue.isFull(since)) queue.failLongWaiting(since);
+    if (this.waitingBytes + bytes > waitingBytesMax) return refuse(query, queue);
     this.waitingBytes += bytes;
     const start = (): void => {
       this.waitingBytes -= bytes;
-      queue.countStart();
+      queue.load.countCompletion();
       this.start(query, handle);
     };
-    const fail = (error: MetadError): void => {
+    const fail = (): void => {
       this.waitingBytes -= bytes;
-      query.reject(error);
+      refuse(query, queue);
     };
     queue.add({ commandId: null, since, start, fail }, false);
     this.startable.add(queue);
@@ -76,16 +74,15 @@ export class QueryQueue<Query extends QueuedQuery> {
 
   private start(query: Query, handle: (query: Query) => void): void {
     this.startsLeft -= 1;
-    this.retryPacer.countCompletion();
     handle(query);
   }
 
-  private queueOf({ replySubject }: Query, now: number): WaitingRequests {
+  private queueOf({ replySubject }: Query): WaitingRequests {
     const client = replySubject.slice(0, replySubject.lastIndexOf('.') + 1);
     let queue = this.queues.get(client);
     if (queue === undefined) {
       if (this.queues.size === 0) this.clock.after(reviewMs, this.review);
-      this.queues.set(client, (queue = new WaitingRequests(standingWaitMs, now)));
+      this.queues.set(client, (queue = new WaitingRequests(this.load, client, standingWaitMs)));
     }
     return queue;
   }
@@ -110,11 +107,13 @@ export class QueryQueue<Query extends QueuedQuery> {
   private readonly review = (): void => {
     const now = this.clock.monotonic();
     for (const [client, queue] of this.queues) {
-      queue.review(now, this.refuse);
-      if (queue.size === 0 && !queue.isOverloaded(now)) this.queues.delete(client);
+      queue.review(now);
+      if (queue.size === 0) this.queues.delete(client);
     }
     if (this.queues.size > 0) this.clock.after(reviewMs, this.review);
   };
+}
 
-  private readonly refuse = (): MetadError => clientBacklogError(this.retryPacer.countRefusal());
+function refuse(query: QueuedQuery, { load }: WaitingRequests): void {
+  query.reject(load.refuseBacklog(query.findNamespace() ?? OTHER_NAMESPACES, 'the client'));
 }

@@ -1,18 +1,21 @@
 import { expect, it } from '@jest/globals';
-import { mayContainRenewal } from './renewal-messages.js';
+import { containsRenewal } from './renewal-messages.js';
 
 const fenced = { data: {}, expect: { fence: 7 } };
 const write = { command: 'PutItem', ...fenced };
 
 it.each([
-  ['command.prod.RenewInstances', { data: {} }, true],
-  ['command.prod.ClaimResource', fenced, true],
-  ['command.prod.ClaimResource', { data: {} }, false],
-  ['command.prod.Batch', { data: { commands: [{ command: 'ClaimJob', ...fenced }] } }, true],
-  ['p.1.command', [write, write], false],
-  ['p.1.command', [write, { command: '_AcquireLock', ...fenced }], true],
-  ['p.1.command', [write, { command: 'RenewInstances' }], true],
-])('tells whether %s with %j may contain a renewal', (subject, body, expected) => {
+  ['RenewInstances', { data: {} }, true],
+  ['ClaimResource', fenced, true],
+  ['ClaimResource', { data: {} }, false],
+  ['Batch', { data: { commands: [{ command: 'ClaimJob', ...fenced }] } }, true],
+  ['ClaimResource', { pattern: 'a', id: 'b', data: fenced }, true],
+  ['PutItem', { data: { note: 'RenewInstances' } }, false],
+  [undefined, [write, { command: 'ClaimJob' }], false],
+  [undefined, [write, write], false],
+  [undefined, [write, { command: '_AcquireLock', ...fenced }], true],
+  [undefined, [write, { command: 'RenewInstances' }], true],
+])('tells whether %s with %j contains a renewal', (command, body, expected) => {
   const data = new TextEncoder().encode(JSON.stringify(body));
-  expect(mayContainRenewal({ subject: `metad.default.${subject}`, data })).toBe(expected);
+  expect(containsRenewal({ data }, command)).toBe(expected);
 });

@@ -1,25 +1,37 @@
+import { isRenewal, mayDescribeRenewal } from '@metad/contract';
+import { isObject } from '@metad/foundation';
 import type { Msg } from '@nats-io/transport-node';
 
-type Message = Pick<Msg, 'subject' | 'data'>;
+type Message = Pick<Msg, 'data'>;
 
 /**
- * Returns true if a message may contain a command that `isRenewal` accepts. Clients before release 0.7 send
- * renewals in one list with other commands. The function searches the text, because a node under overload
- * has no time to parse it. A false result is certain unless the JSON escapes letters.
+ * Returns true if a message is a renewal, or a list with one. Clients before release 0.7 send renewals in
+ * one list with other commands. `command` is the name in the subject, if the subject has one.
  */
-export function mayContainRenewal({ subject, data }: Message): boolean {
-  const body = Buffer.from(data.buffer, data.byteOffset, data.length).toString('latin1');
-  const names = (command: string): boolean =>
-    subject.includes(`.${command}`) || body.includes(`"${command}`);
-  if (names('RenewInstances')) return true;
-  return body.includes('"fence"') && (names('_AcquireLock') || names('Claim'));
+export function containsRenewal({ data }: Message, command = ''): boolean {
+  const text = Buffer.from(data.buffer, data.byteOffset, data.length).toString('latin1');
+  if (!mayDescribeRenewal(command, text)) return false;
+  try {
+    return [JSON.parse(text) as unknown].flat().some((body) => isRenewalBody(body, command));
+  } catch {
+    // The command's handler reports a malformed body.
+    return false;
+  }
+}
+
+function isRenewalBody(body: unknown, commandInSubject: string): boolean {
+  if (!isObject(body)) return false;
+  // Nest's `ClientProxy` wraps the request in a packet.
+  if ('pattern' in body) return isRenewalBody(body['data'], commandInSubject);
+  const { command = commandInSubject, data, expect } = body;
+  return typeof command === 'string' && isRenewal(command || commandInSubject, data, expect);
 }
 
 const results = new WeakMap<Message, boolean>();
 
-/** Like `mayContainRenewal`, but searches a list only once for all of its requests. */
-export function listMayContainRenewal(message: Message): boolean {
+/** Like `containsRenewal`, but examines a list only once for all of its requests. */
+export function listContainsRenewal(message: Message): boolean {
   let result = results.get(message);
-  if (result === undefined) results.set(message, (result = mayContainRenewal(message)));
+  if (result === undefined) results.set(message, (result = containsRenewal(message)));
   return result;
 }

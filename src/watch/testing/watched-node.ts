@@ -3,6 +3,7 @@ import { createNatsSubjectBuilders } from '@metad/contract';
 import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
+import { NodeLoad } from '../../limits/node-load.js';
 import { systemClock } from '@metad/client';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
@@ -78,7 +79,7 @@ export class WatchTestNode {
   ) {
     const own = { ...DEFAULT_NAMESPACE_QUOTA, ...quota };
     const concurrencyLimits = new WatchConcurrencyLimits(
-      new NamespaceLimiters({ of: () => own }, systemClock),
+      new NamespaceLimiters({ of: () => own }, systemClock, new NodeLoad(systemClock)),
     );
     const messages = new WatchMessageEncoder(log);
     const logger = { error: (about: unknown) => this.unexpected.push(about) } as unknown as Logger;

@@ -60,10 +60,10 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
     },
     {
       module: 'src/command/command-proposer.js',
-      find: 'const work = this.admit(routed, length);',
-      replace: `const work = this.admit(routed, length);
+      find: 'const work = this.check(routed, length);',
+      replace: `const work = this.check(routed, length);
         if (routed.request.expect !== undefined) {
-            const early = this.admission.predict(routed);
+            const early = this.storageGuard.predict(routed);
             if (!early.outcome.accepted) return Promise.resolve(early);
         }`,
     },

@@ -1,3 +1,4 @@
+import { expectsFence } from '@metad/contract';
 import { accept, acceptAndRenewLease, reject } from '@metad/eventsourcing';
 import type { Decision, JsonRecordData, RecordCommand, RecordState } from '@metad/eventsourcing';
 import { memoizeFactory } from '@metad/foundation';
@@ -45,10 +46,6 @@ const commands: readonly CommandDefinition<JsonRecordData>[] = [
     },
   },
 ];
-
-function expectsFence(expect: unknown): boolean {
-  return typeof (expect as JsonRecordData | null | undefined)?.['fence'] === 'number';
-}
 
 const keyOf = ({ group, name }: JsonRecordData): JsonRecordData => ({ group, name });
 const describeLock = (data: JsonRecordData): string =>

@@ -5,7 +5,7 @@
  * decides who holds the lock, so a lost or wrong queue costs fairness and never safety. The order
  * survives a change of leader in the tickets, which the clients send with each request.
  */
-import { MetadError } from '@metad/contract';
+import { isRenewal, MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { isLockKind, lockKindDeclaration, recordKeyOf } from '@metad/kinds';
@@ -33,14 +33,12 @@ export class LockQueues {
   /** Proposes a lock's command, at once or on its turn, and resolves with the result. */
   async submit(lockRequest: LockRequest): Promise<ApplyResult> {
     const { partition, namespace, command, request } = lockRequest;
-    const isRelease = command === '_ReleaseLock';
-    const { fence } = (request.expect ?? {}) as { readonly fence?: unknown };
-    const isRenewal = !isRelease && typeof fence === 'number';
-    if (isRenewal || this.machineOf(partition).outcomeOf(namespace, request.commandId) !== null) {
-      return lockRequest.propose();
-    }
+    const skipsQueue =
+      isRenewal(command, request.data, request.expect) ||
+      this.machineOf(partition).outcomeOf(namespace, request.commandId) !== null;
+    if (skipsQueue) return lockRequest.propose();
     const waiters = this.waitersOf(lockRequest);
-    return isRelease ? waiters.release(lockRequest) : waiters.claim(lockRequest);
+    return command === '_ReleaseLock' ? waiters.release(lockRequest) : waiters.claim(lockRequest);
   }
 
   /** Serves the waiters of the locks that an entry has freed, for example by an expiry or a batch. */

@@ -1,5 +1,6 @@
-import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
+import { ManualClock } from '../../../libs/client/src/testing/index.js';
+import { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
+import { ResourceLoad } from '../../limits/resource-load.js';
 import { CommandIntake } from './command-intake.js';
 
 const QUOTA = 1_000;
@@ -7,17 +8,22 @@ const QUOTA = 1_000;
 /** A started command keeps its slot until the test releases it. */
 function createIntake() {
   const clock = new ManualClock();
-  const limits = { name: 'commands', quota: 'commands', of: () => QUOTA, max: Infinity };
-  const slots = new ConcurrencyLimiter(limits, clock);
+  const limits = { quota: 'commands', of: () => QUOTA, max: Infinity };
+  const slots = new ConcurrencyLimiter(new ResourceLoad('commands', clock), limits, clock);
   const turns = [];
-  const intake = new CommandIntake(slots, (turn) => turns.push(turn));
+  const intake = new CommandIntake(slots, { roomOf: () => 256 }, (turn) => turns.push(turn));
   const [started, refused] = [[], []];
   let serial = 0;
   const send = (count, namespace = 'prod', { isRenewal = false, byteLength = 100 } = {}) => {
     for (let left = count; left > 0; left -= 1) {
       const id = (serial += 1);
       const reject = (error) => refused.push(error);
-      const command = { names: [namespace], byteLength, mayDelayRenewal: () => isRenewal, reject };
+      const command = {
+        names: [namespace],
+        byteLength,
+        travelsWithRenewal: () => isRenewal,
+        reject,
+      };
       intake.admit(command, () => {
         if (!isRenewal) slots.take(namespace);
         started.push({ id, namespace });
@@ -61,6 +67,16 @@ it('starts renewals and the commands of other namespaces during a flood', () => 
   send(10, 'other');
   nextTurn();
   expect(started.filter(({ namespace }) => namespace === 'other')).toHaveLength(10);
+});
+
+it('lets only as many renewals skip a flood as their share has room for', () => {
+  const { send, started, nextTurn } = createIntake();
+  send(5 * QUOTA);
+  send(QUOTA, 'prod', { isRenewal: true });
+  expect(started).toHaveLength(128 + 256);
+  nextTurn();
+  send(1, 'prod', { isRenewal: true });
+  expect(started).toHaveLength(128 + 257);
 });
 
 it('admits commands as slots become free, and a whole burst once the flood is over', async () => {

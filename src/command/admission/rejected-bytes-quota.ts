@@ -2,13 +2,13 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { formatByteSize, type Clock } from '@metad/foundation';
 import { needsOtherPartitions, TransactionDriver, type ApplyResult } from '@metad/state-machine';
-import { CLOCK } from '../common/tokens.js';
-import { KindsPropagator } from '../consensus/kinds/kinds-propagator.js';
-import { QuotaCache } from '../consensus/quota-cache.js';
-import { ByteAllowance } from '../limits/byte-allowance.js';
-import { AdmissionControl } from './admission-control.js';
-import { renewsOrRemoves } from './command-effect.js';
-import { toDrivenCommand, type RoutedCommand } from './command-router.js';
+import { CLOCK } from '../../common/tokens.js';
+import { KindsPropagator } from '../../consensus/kinds/kinds-propagator.js';
+import { QuotaCache } from '../../consensus/quota-cache.js';
+import { ByteAllowance } from '../../limits/byte-allowance.js';
+import { StorageGuard } from './storage-guard.js';
+import { addsNoData } from './command-effect.js';
+import { toDrivenCommand, type RoutedCommand } from '../command-router.js';
 
 /**
  * Number of bytes of each command that the quota does not count. Small rejected commands are normal
@@ -52,8 +52,8 @@ export class RejectedBytesQuota {
 
   constructor(
     @Inject(QuotaCache) private readonly quotas: Pick<QuotaCache, 'of'>,
-    @Inject(AdmissionControl)
-    private readonly admission: Pick<AdmissionControl, 'predict'>,
+    @Inject(StorageGuard)
+    private readonly storageGuard: Pick<StorageGuard, 'predict'>,
     @Inject(KindsPropagator)
     private readonly kinds: Pick<KindsPropagator, 'propagate'>,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
@@ -63,17 +63,23 @@ export class RejectedBytesQuota {
 
   /**
    * Calls `propose` when the quota allows a command of `bytes` bytes, and returns its result. Fails
-   * with QUOTA_EXCEEDED or OVERLOADED. Renewals, releases and removals neither wait nor fail.
+   * with QUOTA_EXCEEDED or OVERLOADED. A renewal never waits, and a command that adds no data neither
+   * waits nor fails.
    */
-  run(routed: RoutedCommand, bytes: number, propose: Propose): Promise<ApplyResult> {
+  run(
+    routed: RoutedCommand,
+    bytes: number,
+    isRenewal: boolean,
+    propose: Propose,
+  ): Promise<ApplyResult> {
     const counted = bytes - uncountedBytes;
     const account = this.accountOf(routed.namespace);
     const isNext = account.waiting.size === 0;
-    if (isNext && this.mayStart(account, counted)) {
+    if (isRenewal || (isNext && this.mayStart(account, counted))) {
       return this.start(account, routed, counted, propose, false);
     }
     const { checked } = routed;
-    if (checked.parts === undefined && renewsOrRemoves(checked, this.admission.predict(routed))) {
+    if (checked.parts === undefined && addsNoData(checked, this.storageGuard.predict(routed))) {
       return this.track(account, counted, propose(false));
     }
     return this.wait(account, routed, counted, propose);
@@ -91,7 +97,8 @@ export class RejectedBytesQuota {
     hasWaited: boolean,
   ): Promise<ApplyResult> {
     if (this.leftOf(account) <= 0 && this.hasCurrentKinds(routed)) {
-      const predicted = routed.checked.parts === undefined ? this.admission.predict(routed) : null;
+      const predicted =
+        routed.checked.parts === undefined ? this.storageGuard.predict(routed) : null;
       if (predicted === null || needsOtherPartitions(predicted)) {
         return this.track(account, counted, this.proposeAfterDryRun(account, routed, propose));
       }

@@ -1,14 +1,13 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
-import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../consensus/placement/local-machine.js';
-import { backlogError } from '../limits/backlog-errors.js';
-import { RetryPacer } from '../limits/retry-pacer.js';
-import { WaitingRequests } from '../limits/waiting-requests.js';
-import type { RoutedCommand } from './command-router.js';
+import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
+import type { Configuration } from '../../config/configuration.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
+import { NodeLoad } from '../../limits/node-load.js';
+import type { ResourceLoad } from '../../limits/resource-load.js';
+import { WaitingRequests } from '../../limits/waiting-requests.js';
+import type { RoutedCommand } from '../command-router.js';
 import { ProgressLimit, type Period } from './progress-limit.js';
 
 /** Each namespace may have this many times as many commands in Raft as the least busy one has. */
@@ -42,7 +41,7 @@ interface NamespaceCommands {
 }
 
 /** What a command holds in the queue. */
-export interface QueueTicket {
+export interface FairQueuePlace {
   /** Null if the command may be proposed at once. It can reject with a retryable error. */
   turn: Promise<void> | null;
   readonly commands: NamespaceCommands;
@@ -67,7 +66,7 @@ export interface QueueTicket {
  *   may always have one, so that it does not depend on the progress of the others.
  *
  * Each namespace has its own queue, and the queues are served in turn. A queue takes a burst up to the
- * quota `commands`. If the excess lasts, it refuses at once what would wait too long; see
+ * quota `commands`. Under overload, it refuses at once what would wait too long; see
  * `WaitingRequests`. A refused command has cost neither a log entry nor a lock.
  */
 @Injectable()
@@ -80,28 +79,29 @@ export class FairQueue {
   /** The number of commands that each namespace may currently have in Raft on this node. */
   private window = Infinity;
   private readonly progressLimit = new ProgressLimit();
-  private readonly retryPacer: RetryPacer;
+  private readonly load: ResourceLoad;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) configuration: Pick<Configuration, 'fairWindow'>,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
     private readonly machines: PartitionStateMachines,
+    nodeLoad: NodeLoad,
   ) {
     this.windowMin = configuration.fairWindow === 0 ? Infinity : configuration.fairWindow;
-    this.retryPacer = new RetryPacer(clock);
+    this.load = nodeLoad.on('commands');
   }
 
   /**
-   * The caller must await the ticket's `turn`, and call `leave` when the command has ended. A command
+   * The caller must await the place's `turn`, and call `leave` when the command has ended. A command
    * with `mayPass` counts like any other, but does not wait; the caller must limit their number. If the
    * command must wait and `isUrgent` returns true, it goes before the other waiting commands.
    */
-  enter(routed: RoutedCommand, mayPass = false, isUrgent = (): boolean => false): QueueTicket {
+  enter(routed: RoutedCommand, mayPass = false, isUrgent = (): boolean => false): FairQueuePlace {
     const commands = this.active.get(routed.namespace) ?? this.activate(routed.namespace);
     const { running, waiting } = commands;
     commands.peak = Math.max(commands.peak, running + waiting.size + 1);
     commands.idleReviews = 0;
-    const ticket: QueueTicket = {
+    const place: FairQueuePlace = {
       turn: null,
       commands,
       entries: routed.checked.parts === undefined ? 1 : entriesPerTransaction,
@@ -111,22 +111,22 @@ export class FairQueue {
       begunId: null,
     };
     const hasRoom = waiting.size === 0 && running < this.window && this.progressLimit.hasRoom;
-    if (hasRoom || mayPass || commands.inProgress === 0) this.start(ticket);
-    else ticket.turn = this.wait(ticket, routed, isUrgent());
-    return ticket;
+    if (hasRoom || mayPass || commands.inProgress === 0) this.start(place);
+    else place.turn = this.wait(place, routed, isUrgent());
+    return place;
   }
 
   /**
    * Lets other commands start while this one waits. A command that waits for its other parts still
    * takes the cluster's time. One that waits for a key or a leader does not.
    */
-  standAside(ticket: QueueTicket, awaited?: 'parts'): void {
-    const { commands, entries, period } = ticket;
-    if (ticket.isInWindow) commands.running -= 1;
-    ticket.isInWindow = false;
+  standAside(place: FairQueuePlace, awaited?: 'parts'): void {
+    const { commands, entries, period } = place;
+    if (place.isInWindow) commands.running -= 1;
+    place.isInWindow = false;
     if (period !== null && awaited !== 'parts') {
       this.progressLimit.remove(entries, period);
-      ticket.period = null;
+      place.period = null;
       commands.inProgress -= 1;
       if (commands.inProgress === 0) commands.waiting.startNext();
     }
@@ -135,36 +135,35 @@ export class FairQueue {
   }
 
   /** Can be called repeatedly. */
-  leave(ticket: QueueTicket): void {
-    if (!ticket.hasStarted) return;
-    ticket.hasStarted = false;
-    if (ticket.begunId !== null) ticket.commands.begunIds.delete(ticket.begunId);
-    this.progressLimit.countCompletion(ticket.entries);
-    this.retryPacer.countCompletion();
-    this.standAside(ticket);
+  leave(place: FairQueuePlace): void {
+    if (!place.hasStarted) return;
+    place.hasStarted = false;
+    if (place.begunId !== null) place.commands.begunIds.delete(place.begunId);
+    this.progressLimit.countCompletion(place.entries);
+    this.standAside(place);
   }
 
-  private start(ticket: QueueTicket): void {
-    ticket.commands.running += 1;
-    ticket.commands.inProgress += 1;
-    ticket.commands.waiting.countStart();
-    ticket.isInWindow = true;
-    ticket.hasStarted = true;
-    ticket.period = this.progressLimit.add(ticket.entries);
+  private start(place: FairQueuePlace): void {
+    place.commands.running += 1;
+    place.commands.inProgress += 1;
+    place.isInWindow = true;
+    place.hasStarted = true;
+    place.period = this.progressLimit.add(place.entries);
   }
 
   private wait(
-    ticket: QueueTicket,
+    place: FairQueuePlace,
     { namespace, partition, request }: RoutedCommand,
     isUrgent: boolean,
   ): Promise<void> {
-    const { commands } = ticket;
+    const { commands } = place;
     const { waiting, begunIds } = commands;
     const commandId = request.dryRun === true ? null : request.commandId;
-    return new Promise((resolve, fail) => {
+    return new Promise((resolve, reject) => {
+      const fail = (error = waiting.load.refuseBacklog(namespace)): void => reject(error);
       const start = (): void => {
-        this.start(ticket);
-        ticket.begunId = commandId;
+        this.start(place);
+        place.begunId = commandId;
         if (commandId !== null) begunIds.add(commandId);
         resolve();
       };
@@ -175,7 +174,7 @@ export class FairQueue {
         commandId !== null &&
         (begunIds.has(commandId) ||
           requireLocalMachine(this.machines, partition).outcomeOf(namespace, commandId) !== null);
-      if (!hasBegun && waiting.refuses(waiter.since)) return fail(this.refuse(namespace));
+      if (!hasBegun && waiting.isFull(waiter.since)) return fail();
       waiting.add(waiter, hasBegun || isUrgent);
       this.startable.add(commands);
     });
@@ -193,9 +192,8 @@ export class FairQueue {
   }
 
   private activate(namespace: string): NamespaceCommands {
-    const now = this.clock.monotonic();
     if (this.active.size === 0) {
-      this.progressLimit.advance(now);
+      this.progressLimit.advance(this.clock.monotonic());
       this.clock.after(reviewMs, this.review);
     } else {
       this.window = this.windowMin;
@@ -203,7 +201,7 @@ export class FairQueue {
     const commands = {
       running: 0,
       inProgress: 0,
-      waiting: new WaitingRequests(standingWaitMs, now),
+      waiting: new WaitingRequests(this.load, namespace, standingWaitMs),
       begunIds: new Set<string>(),
       peak: 0,
       idleReviews: 0,
@@ -218,7 +216,7 @@ export class FairQueue {
     progressLimit.advance(now);
     let lowestPeak = Infinity;
     for (const [namespace, commands] of active) {
-      commands.waiting.review(now, () => this.refuse(namespace));
+      commands.waiting.review(now);
       const demand = commands.running + commands.waiting.size;
       commands.peak = Math.max(demand, commands.peak * peakDecay);
       if (demand === 0) commands.idleReviews += 1;
@@ -240,8 +238,4 @@ export class FairQueue {
     }
     if (active.size > 0) this.clock.after(reviewMs, this.review);
   };
-
-  private refuse(namespace: string): MetadError {
-    return backlogError(namespace, 'commands', this.retryPacer.countRefusal());
-  }
 }

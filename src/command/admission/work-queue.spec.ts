@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
+import { NodeLoad } from '../../limits/node-load.js';
 import { WorkQueue } from './work-queue.js';
 
 const COSTLY = { units: 730_000, bytes: 4_000, ms: 90 };
@@ -9,24 +10,24 @@ const CHEAP = { units: 30, bytes: 200, ms: 1 };
 function node(fairWindow = 32) {
   const clock = new ManualClock();
   const machines: any = { onWork: null };
-  const queue = new WorkQueue({ fairWindow }, clock, machines);
+  const queue = new WorkQueue({ fairWindow }, clock, machines, new NodeLoad(clock));
   const log: any[] = [];
   const [busyMs, errors]: [Record<string, number>, any[]] = [{}, []];
   const send = (namespace, cost, isRepeated = false) => {
-    const ticket = cost.units === 0 ? null : queue.enter(namespace, cost.bytes);
+    const place = cost.units === 0 ? null : queue.enter(namespace, cost.bytes);
     const again = () => isRepeated && send(namespace, cost, true);
-    const append = () => log.push({ namespace, cost, ticket, again });
-    if (!ticket?.turn) append();
-    else ticket.turn.then(append, (error) => errors.push(error) && again());
+    const append = () => log.push({ namespace, cost, place, again });
+    if (!place?.turn) append();
+    else place.turn.then(append, (error) => errors.push(error) && again());
   };
   const run = async (ms) => {
     for (const end = clock.monotonic() + ms; clock.monotonic() < end;) {
-      const { namespace, cost, ticket, again } = log.shift() ?? {};
+      const { namespace, cost, place, again } = log.shift() ?? {};
       await clock.advance(cost?.ms ?? 10);
       if (cost === undefined) continue;
       busyMs[namespace] = (busyMs[namespace] ?? 0) + cost.ms;
       machines.onWork?.({ namespace, ...cost });
-      if (ticket) queue.leave(ticket);
+      if (place) queue.leave(place);
       again();
       await Promise.resolve();
     }

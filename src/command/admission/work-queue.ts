@@ -1,9 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
-import { PartitionStateMachines, type CommandWork } from '../consensus/partition-state-machines.js';
+import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
+import type { Configuration } from '../../config/configuration.js';
+import {
+  PartitionStateMachines,
+  type CommandWork,
+} from '../../consensus/partition-state-machines.js';
+import { NodeLoad } from '../../limits/node-load.js';
+import type { ResourceLoad } from '../../limits/resource-load.js';
 
 /** Limit on the estimated work that a namespace has in progress. A single command may exceed it. */
 const unitsInProgressMax = 100_000;
@@ -42,7 +47,7 @@ const waitMsMax = 1_500;
 const reviewMs = 50;
 
 /** A command's place in the queue. */
-export interface WorkTicket {
+export interface WorkQueuePlace {
   readonly namespace: string;
   /** Null if the command may proceed at once. It can reject with OVERLOADED. */
   turn: Promise<void> | null;
@@ -57,10 +62,10 @@ interface Waiter {
 
 interface Account {
   /** The request sizes of the commands in progress, and their sum. */
-  readonly running: Map<WorkTicket, number>;
+  readonly running: Map<WorkQueuePlace, number>;
   runningBytes: number;
   /** In order of arrival. The quota `commands` limits their number. */
-  readonly waiting: Map<WorkTicket, Waiter>;
+  readonly waiting: Map<WorkQueuePlace, Waiter>;
   unitsPerByte: number;
   restUntil: number;
   progressedAt: number;
@@ -83,6 +88,7 @@ interface Account {
 export class WorkQueue {
   private readonly accounts = new Map<string, Account>();
   private readonly isEnabled: boolean;
+  private readonly load: ResourceLoad;
   /** The latest cheap command, and the time of the latest one in any other namespace. */
   private readonly cheap = { namespace: '', at: -Infinity, otherAt: -Infinity };
 
@@ -91,31 +97,33 @@ export class WorkQueue {
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
     @Inject(PartitionStateMachines)
     private readonly machines: Pick<PartitionStateMachines, 'onWork'>,
+    nodeLoad: NodeLoad,
   ) {
+    this.load = nodeLoad.on('commands');
     this.isEnabled = configuration.fairWindow !== 0;
   }
 
-  /** The caller must await the ticket's `turn`, and call `leave` when the command has ended. */
-  enter(namespace: string, bytes: number): WorkTicket {
-    const ticket: WorkTicket = { namespace, turn: null };
-    if (!this.isEnabled) return ticket;
+  /** The caller must await the place's `turn`, and call `leave` when the command has ended. */
+  enter(namespace: string, bytes: number): WorkQueuePlace {
+    const place: WorkQueuePlace = { namespace, turn: null };
+    if (!this.isEnabled) return place;
     const account = this.accounts.get(namespace) ?? this.open(namespace);
     const since = this.clock.monotonic();
     if (account.waiting.size === 0 && mayStart(account, bytes, since)) {
-      start(account, ticket, bytes, since);
+      start(account, place, bytes, since);
     } else {
-      ticket.turn = new Promise((resolve, reject) => {
-        account.waiting.set(ticket, { bytes, since, resolve, reject });
+      place.turn = new Promise((resolve, reject) => {
+        account.waiting.set(place, { bytes, since, resolve, reject });
       });
     }
-    return ticket;
+    return place;
   }
 
-  leave(ticket: WorkTicket): void {
-    const account = this.accounts.get(ticket.namespace);
-    const bytes = account?.running.get(ticket);
+  leave(place: WorkQueuePlace): void {
+    const account = this.accounts.get(place.namespace);
+    const bytes = account?.running.get(place);
     if (account === undefined || bytes === undefined) return;
-    account.running.delete(ticket);
+    account.running.delete(place);
     account.runningBytes -= bytes;
     if (account.waiting.size > 0) startWaiting(account, this.clock.monotonic());
   }
@@ -167,7 +175,7 @@ export class WorkQueue {
         account.runningBytes = 0;
       }
       startWaiting(account, now);
-      rejectOverdue(account, now);
+      rejectOverdue(account, now, this.load);
       const isIdle = now - Math.max(account.progressedAt, account.restUntil) >= activeMs;
       if (isIdle && account.waiting.size === 0) this.accounts.delete(namespace);
     }
@@ -182,17 +190,17 @@ function mayStart(account: Account, bytes: number, now: number): boolean {
   return runningBytes === 0 || (runningBytes + bytes) * unitsPerByte <= unitsInProgressMax;
 }
 
-function start(account: Account, ticket: WorkTicket, bytes: number, now: number): void {
-  account.running.set(ticket, bytes);
+function start(account: Account, place: WorkQueuePlace, bytes: number, now: number): void {
+  account.running.set(place, bytes);
   account.runningBytes += bytes;
   account.progressedAt = now;
 }
 
 function startWaiting(account: Account, now: number): void {
-  for (const [ticket, { bytes, resolve }] of account.waiting) {
+  for (const [place, { bytes, resolve }] of account.waiting) {
     if (!mayStart(account, bytes, now)) return;
-    account.waiting.delete(ticket);
-    start(account, ticket, bytes, now);
+    account.waiting.delete(place);
+    start(account, place, bytes, now);
     resolve();
   }
 }
@@ -201,14 +209,17 @@ function startWaiting(account: Account, now: number): void {
  * Rejects the commands that have waited too long while their namespace had to rest. A namespace that
  * delays no other has all of the node's time, so its commands only wait.
  */
-function rejectOverdue({ waiting, restUntil }: Account, now: number): void {
+function rejectOverdue({ waiting, restUntil }: Account, now: number, load: ResourceLoad): void {
   if (now - restUntil >= waitMsMax) return;
-  for (const [ticket, { since, reject }] of waiting) {
+  for (const [place, { since, reject }] of waiting) {
     if (now - since < waitMsMax) return;
-    waiting.delete(ticket);
+    waiting.delete(place);
+    const { namespace } = place;
     const message =
-      `the checks, computed fields and secrets of the namespace ${ticket.namespace} take more than its ` +
+      `the checks, computed fields and secrets of the namespace ${namespace} take more than its ` +
       "share of this node's time; send fewer of these commands at once";
-    reject(new MetadError('OVERLOADED', message, { limit: 'workWaitMsMax', max: waitMsMax }));
+    reject(
+      load.of(namespace).refuse(namespace, { message, limit: 'workWaitMsMax', max: waitMsMax }),
+    );
   }
 }

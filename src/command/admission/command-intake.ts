@@ -1,5 +1,5 @@
-import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
-import type { NatsRequest } from '../transport/nats/nats-request.js';
+import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
+import type { NatsRequest } from '../../transport/nats/nats-request.js';
 
 /** After this much work, in the units of `WORK`, the node reads its connection to the broker again. */
 const workPerTurnMax = 512;
@@ -10,7 +10,7 @@ const bytesMin = 512;
 
 export type ArrivingCommand = Pick<
   NatsRequest,
-  'names' | 'byteLength' | 'mayDelayRenewal' | 'reject'
+  'names' | 'byteLength' | 'travelsWithRenewal' | 'reject'
 >;
 
 interface HeldCommand {
@@ -37,11 +37,14 @@ export class CommandIntake {
   private readonly queues = new Map<string, HeldCommand[]>();
   /** The commands that wait to be refused, oldest first. */
   private readonly excess: HeldCommand[] = [];
+  /** The renewals of each namespace that were started after the work of this turn was spent. */
+  private readonly passedRenewals = new Map<string, number>();
   private heldBytes = 0;
   private workLeft = workPerTurnMax;
 
   constructor(
     private readonly slots: Pick<ConcurrencyLimiter, 'roomOf' | 'isNarrowed' | 'narrow' | 'refuse'>,
+    private readonly renewalSlots: Pick<ConcurrencyLimiter, 'roomOf'>,
     /** Calls its argument after the event loop has read the sockets. */
     private readonly afterTurn: (callback: () => void) => void = setImmediate,
   ) {}
@@ -53,7 +56,7 @@ export class CommandIntake {
     const arrived = { namespace, command, start };
     const isNarrowed = slots.isNarrowed(namespace);
     if (this.workLeft > 0 && !isNarrowed) return this.start(arrived);
-    if (command.mayDelayRenewal()) return start();
+    if (command.travelsWithRenewal() && this.passRenewal(namespace)) return this.start(arrived);
     const queue = queues.get(namespace) ?? [];
     const fits = queue.length < slots.roomOf(namespace);
     if (this.workLeft > 0 || this.heldBytes >= heldBytesMax)
@@ -70,6 +73,15 @@ export class CommandIntake {
       for (const waiting of queue) this.excess.push(waiting);
     }
     this.excess.push(arrived);
+  }
+
+  /** Counts a renewal that skips the queue. Returns false if its namespace's share has no room for it. */
+  private passRenewal(namespace: string): boolean {
+    // The renewals that were started in this turn may not have taken their slots yet.
+    const passed = this.passedRenewals.get(namespace) ?? 0;
+    if (passed >= this.renewalSlots.roomOf(namespace)) return false;
+    if (this.workLeft <= 0) this.passedRenewals.set(namespace, passed + 1);
+    return true;
   }
 
   private start({ start }: HeldCommand): void {
@@ -89,6 +101,7 @@ export class CommandIntake {
 
   private readonly beginTurn = (): void => {
     this.workLeft = workPerTurnMax;
+    this.passedRenewals.clear();
     // Refusals first get only half of the turn, so that a flood does not stop other namespaces.
     this.refuseExcess(workPerTurnMax / 2);
     for (const [namespace, queue] of this.queues) {

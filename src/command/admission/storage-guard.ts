@@ -10,19 +10,19 @@ import {
 import { MetadError } from '@metad/contract';
 import type { Clock, NodeName, PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
-import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
-import { CLOCK } from '../common/tokens.js';
-import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../consensus/placement/local-machine.js';
-import { QuotaCache } from '../consensus/quota-cache.js';
-import { RAFT_NODE } from '../consensus/raft-node-resources.js';
-import { renewsOrRemoves, type DryRunResult } from './command-effect.js';
-import type { RoutedCommand } from './command-router.js';
+import { MemoryPressureDetector } from '../../limits/memory/memory-pressure-detector.js';
+import { CLOCK } from '../../common/tokens.js';
+import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
+import { QuotaCache } from '../../consensus/quota-cache.js';
+import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
+import { addsNoData, type DryRunResult } from './command-effect.js';
+import type { RoutedCommand } from '../command-router.js';
 
 /**
- * Checks a command against the node's limits and quotas before it enters the log.
+ * Checks a command against the nodes' memory and the quotas on records before it enters the log.
  *
  * These checks are not replicated, so a quota can change without affecting replay, and commands in
  * flight can exceed it. Growth stops while a reserve of memory remains, because a node that ran out
@@ -30,7 +30,7 @@ import type { RoutedCommand } from './command-router.js';
  * minority must apply what the others have accepted.
  */
 @Injectable()
-export class AdmissionControl {
+export class StorageGuard {
   constructor(
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
@@ -114,7 +114,7 @@ export class AdmissionControl {
   private growthOf(routed: RoutedCommand) {
     return (): number => {
       const predicted = this.predict(routed);
-      return renewsOrRemoves(routed.checked, predicted) ? 0 : predicted.grownBytes;
+      return addsNoData(routed.checked, predicted) ? 0 : predicted.grownBytes;
     };
   }
 

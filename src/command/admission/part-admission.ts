@@ -1,9 +1,9 @@
 import { Injectable, type OnModuleInit } from '@nestjs/common';
 import type { PartitionId } from '@metad/foundation';
 import type { ApplyResult, PrepareEntryPayload } from '@metad/state-machine';
-import { NodeTransactionPorts } from '../consensus/transactions/node-transaction-ports.js';
-import { AdmissionControl } from './admission-control.js';
-import { CommandRouter } from './command-router.js';
+import { NodeTransactionPorts } from '../../consensus/transactions/node-transaction-ports.js';
+import { StorageGuard } from './storage-guard.js';
+import { CommandRouter } from '../command-router.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
 
 /** Gives a part of a transaction the checks of a command, on the leader of the part's partition. */
@@ -12,7 +12,7 @@ export class PartAdmission implements OnModuleInit {
   constructor(
     private readonly nodeTransactionPorts: NodeTransactionPorts,
     private readonly commandRouter: CommandRouter,
-    private readonly admissionControl: AdmissionControl,
+    private readonly storageGuard: StorageGuard,
     private readonly diskReserveGuard: DiskReserveGuard,
   ) {}
 
@@ -23,7 +23,7 @@ export class PartAdmission implements OnModuleInit {
   admit(partition: PartitionId, part: PrepareEntryPayload, isDryRun: boolean): ApplyResult | null {
     const routed = this.commandRouter.routePart(partition, part, isDryRun);
     const bytes = Buffer.byteLength(JSON.stringify(part));
-    this.admissionControl.check(routed, bytes);
+    this.storageGuard.check(routed, bytes);
     return isDryRun ? null : this.diskReserveGuard.check(routed, bytes);
   }
 }

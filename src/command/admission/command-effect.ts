@@ -9,15 +9,15 @@ export type DryRunResult = ReturnType<PartitionStateMachine['dryRun']>;
  * remove data. The name of a command does not tell: a claim by the current owner renews the
  * ownership, and so does a put of unchanged data for a record with a TTL.
  */
-export function renewsOrRemoves(
+export function addsNoData(
   { grows }: ValidatedCommand,
   { outcome, duplicate, changes }: DryRunResult,
 ): boolean {
   if (duplicate || !outcome.accepted || !outcome.changed) return false;
-  return !grows || changes.every(addsNothing);
+  return !grows || changes.every(keepsOrRemovesData);
 }
 
-function addsNothing({ before, after }: RecordChange): boolean {
+function keepsOrRemovesData({ before, after }: RecordChange): boolean {
   if (after === null) return true;
   if (before === null) return false;
   if (after.ownership !== null && after.ownership.owner !== before.ownership?.owner) return false;

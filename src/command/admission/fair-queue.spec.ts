@@ -1,34 +1,36 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
-import { FairQueue, type QueueTicket } from './fair-queue.js';
+import { NodeLoad } from '../../limits/node-load.js';
+import { FairQueue, type FairQueuePlace } from './fair-queue.js';
 
 function fairQueue(fairWindow = 4) {
   const clock = new ManualClock();
   const remembered = new Set();
   const machine = { outcomeOf: (_, commandId) => (remembered.has(commandId) ? {} : null) };
-  const queue = new FairQueue({ fairWindow }, clock, {
-    has: () => true,
-    user: () => machine,
-  } as never);
+  const machines = { has: () => true, user: () => machine };
+  const nodeLoad = new NodeLoad(clock);
+  const queue = new FairQueue({ fairWindow }, clock, machines as never, nodeLoad);
   const started = new Map<string, number[]>();
-  const running = new Map<string, QueueTicket[]>();
+  const running = new Map<string, FairQueuePlace[]>();
   const errors = [];
   const listOf = (lists, namespace) =>
     lists.get(namespace) ?? lists.set(namespace, []).get(namespace);
   let sent = 0;
   const sendOne = (namespace: string, id: number, { parts, mayPass, isUrgent } = {} as never) => {
     const routed = { namespace, partition: 1, request: { commandId: `${id}` }, checked: { parts } };
-    const ticket = queue.enter(routed as never, mayPass, isUrgent);
+    const place = queue.enter(routed as never, mayPass, isUrgent);
     const start = () => {
       listOf(started, namespace).push(id);
-      listOf(running, namespace).push(ticket);
+      listOf(running, namespace).push(place);
     };
-    if (ticket.turn === null) start();
-    else
-      ticket.turn.then(start, (error) => errors.push({ id, code: error.code, ...error.details }));
+    if (place.turn === null) start();
+    else place.turn.then(start, (error) => errors.push({ id, code: error.code, ...error.details }));
   };
   const end = async (namespace: string, count: number) => {
-    for (const ticket of listOf(running, namespace).splice(0, count)) queue.leave(ticket);
+    for (const place of listOf(running, namespace).splice(0, count)) {
+      nodeLoad.on('commands').of(namespace).countCompletion();
+      queue.leave(place);
+    }
     await Promise.resolve();
   };
   return {

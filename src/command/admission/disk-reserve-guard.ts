@@ -4,12 +4,12 @@ import type { Clock } from '@metad/foundation';
 import type { ValidatedCommand } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
 import type { ApplyResult } from '@metad/state-machine';
-import { CLOCK } from '../common/tokens.js';
-import { RAFT_NODE } from '../consensus/raft-node-resources.js';
-import { ByteAllowance } from '../limits/byte-allowance.js';
-import { AdmissionControl } from './admission-control.js';
-import { renewsOrRemoves } from './command-effect.js';
-import type { RoutedCommand } from './command-router.js';
+import { CLOCK } from '../../common/tokens.js';
+import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
+import { ByteAllowance } from '../../limits/byte-allowance.js';
+import { StorageGuard } from './storage-guard.js';
+import { addsNoData } from './command-effect.js';
+import type { RoutedCommand } from '../command-router.js';
 
 /**
  * Bytes per hour that a leader logs, while disk space is low, for removals and claims that will
@@ -30,8 +30,8 @@ export class DiskReserveGuard {
 
   constructor(
     @Inject(RAFT_NODE) private readonly raft: Pick<RaftNode, 'diskShortage'>,
-    @Inject(AdmissionControl)
-    private readonly admission: Pick<AdmissionControl, 'predict'>,
+    @Inject(StorageGuard)
+    private readonly storageGuard: Pick<StorageGuard, 'predict'>,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
   ) {
     this.ineffective = new ByteAllowance(hourMs, clock.monotonic());
@@ -46,11 +46,11 @@ export class DiskReserveGuard {
     const { partition, checked } = routed;
     const shortage = this.raft.diskShortage(partition);
     if (shortage === null) return null;
-    const predicted = this.admission.predict(routed);
+    const predicted = this.storageGuard.predict(routed);
     if (predicted.duplicate) return predicted;
     const { space, nodes } = shortage;
     if (space === 'low') {
-      if (renewsOrRemoves(checked, predicted)) return null;
+      if (addsNoData(checked, predicted)) return null;
       const changesNothing = !predicted.outcome.accepted || !predicted.outcome.changed;
       if (changesNothing && isRemovalOrClaim(checked) && this.maySpend(bytes)) return null;
     }
