@@ -10,6 +10,7 @@ export const SYSTEM_ONLY = [
   'test/deploy/chart.spec.ts', // Needs helm.
   'test/deploy/publish.spec.ts', // Needs git and a repository.
   // These take too long for the quick set.
+  'libs/client/src/call/command-order.spec.ts',
   'libs/client/src/coordination/locks-and-elections.spec.ts',
   'libs/client/src/coordination/shards-and-registration.spec.ts',
   'libs/client/src/cqrs/',
@@ -67,6 +68,7 @@ export const SYSTEM_ONLY = [
   'test/property/nested-values.spec.ts',
   'test/property/reference-capacity.spec.ts',
   'test/property/written-kinds.spec.ts',
+  'test/simulation/overload/',
   'test/simulation/planted-bugs.spec.ts',
   'test/simulation/transactions.spec.ts',
   'test/simulation/transactions/planted-bugs.spec.ts',
@@ -177,6 +179,7 @@ export const OUTSIDE_GATE = [
   'test/system/applied-kinds.spec.ts',
   'test/system/broker-outage-at-startup.spec.ts',
   'test/system/broker-recovery.spec.ts',
+  'test/system/cli-control-plane.spec.ts',
   'test/system/cli-lock-and-routers.spec.ts',
   'test/system/cli-scheduled-jobs.spec.ts',
   'test/system/cli-verbs.spec.ts',
@@ -195,6 +198,7 @@ export const OUTSIDE_GATE = [
   'test/system/placed-tables.spec.ts',
   'test/system/projection-after-restore.spec.ts',
   'test/system/projection-any-kind.spec.ts',
+  'test/system/projection-applied-kinds.spec.ts',
   'test/system/projection-database-settings.spec.ts',
   'test/system/projection-database.spec.ts',
   'test/system/projection-faults.spec.ts',
