@@ -28,6 +28,9 @@ COPY --from=build /build/dist dist
 # The software bill of materials is stored in /metad/sbom.cdx.json.
 COPY --from=build /build/package.json /build/sbom.cdx.json ./
 COPY --from=build /build/src/cli/bin src/cli/bin
+# `metad init` copies these files.
+COPY deploy/prometheus/alerts.yml deploy/prometheus/
+COPY deploy/grafana/dashboards deploy/grafana/dashboards
 # This is the user `node`. Kubernetes can check `runAsNonRoot` only against a number.
 USER 1000
 VOLUME /data

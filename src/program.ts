@@ -21,6 +21,7 @@ import { createToken, TOKEN_COMMAND_USAGE, TokenUsageError } from './auth/tokens
 
 const USAGE = `metad — run one node of a metad cluster
 
+  metad init <folder> --nodes … (see metad init --help)
   metad serve [--node n1] [--members n1,n2,n3] [--nats-url nats://…] …
   metad restore <backup> [--at <time>] --node n1 [--members …] [--data-dir …]
                 [--keep-partial-transactions]
@@ -42,6 +43,7 @@ const lingerMsMax = 200;
 export async function main(args: readonly string[], options: ServeOptions): Promise<number> {
   if (args[0] === '--version') return printResult(readPackageVersion());
   const [command = 'serve', ...flags] = args[0]?.startsWith('--') ? ['serve', ...args] : args;
+  if (command === 'init') return writeSetup(flags);
   if (command === 'help' || args.includes('--help') || args.includes('-h')) {
     return printResult(command === 'token' ? TOKEN_COMMAND_USAGE : USAGE);
   }
@@ -132,6 +134,14 @@ async function restoreNode(args: readonly string[], options: ServeOptions): Prom
   const kinds = orReportErrors(() => programOf(options));
   if (wanted === null || kinds === null) return 1;
   const { isDone, text } = await restoreBackup(wanted, kinds);
+  return isDone ? printResult(text) : printError(text);
+}
+
+/** Runs `metad init`, which writes the files of a new cluster. */
+async function writeSetup(args: readonly string[]): Promise<number> {
+  const { runInit } = await import('./cli/init/init.js');
+  const { isDone, text, warnings } = runInit(args);
+  for (const warning of warnings) printError(`warning: ${warning}`);
   return isDone ? printResult(text) : printError(text);
 }
 

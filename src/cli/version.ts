@@ -1,14 +1,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 
-/**
- * Returns the version in the nearest package.json above this file, wherever the build has placed
- * the file.
- */
-export function readPackageVersion(): string {
+/** Reads a file of this package, whose folder is the nearest one with a package.json above this module. */
+export function readPackageFile(path: string): string {
   let folder = new URL('.', import.meta.url);
   while (!existsSync(new URL('package.json', folder)) && folder.pathname !== '/') {
     folder = new URL('..', folder);
   }
-  const text = readFileSync(new URL('package.json', folder), 'utf8');
-  return (JSON.parse(text) as { version: string }).version;
+  return readFileSync(new URL(path, folder), 'utf8');
 }
+
+export const readPackageVersion = (): string =>
+  (JSON.parse(readPackageFile('package.json')) as { version: string }).version;

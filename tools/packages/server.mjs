@@ -18,7 +18,7 @@ const METACTL_FILES = [
 
 /** Writes the package into `target`. `npm pack` applies the exclusions in `files`. */
 export function buildServerPackage(target) {
-  const files = about.files.filter((path) => /^!?(src|dist)\//.test(path));
+  const files = about.files.filter((path) => path !== 'deploy/systemd');
   const excluded = METACTL_FILES.map((path) => join(repository, path));
   const filter = (path) => !excluded.includes(path);
   for (const path of files.filter((each) => !each.startsWith('!'))) {

@@ -70,7 +70,7 @@ export {
   currentDatabaseTimeSql,
   createColumnReadTransformer,
 } from './postgres/columns.js';
-export { tlsVerificationWarning } from './postgres/connection-url.js';
+export { parseConnectionTargets, tlsVerificationWarning } from './postgres/connection-url.js';
 export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, pgClientTimeoutOptions, resolveDatabaseUrl } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';

@@ -1,0 +1,86 @@
+import { createHash, createHmac, pbkdf2Sync, randomBytes } from 'node:crypto';
+import { parseConnectionTargets } from '@metad/projection';
+import pg from 'pg';
+import { UsageError } from '../errors.js';
+import type { Database, Setup } from './setup.js';
+
+/** The class `URL` cannot parse a list of hosts. */
+const DATABASE_URL =
+  /^postgres(?:ql)?:\/\/(?:([^/?]*)@)?([\w.:,[\]-]+)(?:\/([^?#]*))?(?:\?([^#]*))?$/;
+/** PostgreSQL silently truncates a longer name. */
+const nameBytesMax = 63;
+const scramIterations = 4_096;
+
+/** Parses the value of `--database`. An error never quotes it, because it may contain a password. */
+export function parseDatabaseUrl(url: string): Database {
+  const [, role = '', hosts, name = '', query = ''] = DATABASE_URL.exec(url) ?? [];
+  if (hosts === undefined)
+    throw new UsageError('--database must be a URL such as postgres://db-1/metad');
+  const parameters = query.split('&').filter((parameter) => parameter !== '');
+  if (role.includes(':') || hasParameter(parameters, 'password'))
+    throw new UsageError('--database must have no password, because metad init generates one');
+  if (hasParameter(parameters, 'user') || hasParameter(parameters, 'dbname'))
+    throw new UsageError(
+      '--database must name the role and the database as in postgres://role@host/database',
+    );
+  checkAsNodeWould(hosts, parameters);
+  return { role: decodeName(role), name: decodeName(name), hosts, parameters };
+}
+
+function checkAsNodeWould(hosts: string, parameters: readonly string[]): void {
+  // The files that these parameters name need to exist only on the nodes' machines.
+  const withoutFiles = parameters.filter((one) => !/^ssl(rootcert|cert|key|crl)=/.test(one));
+  try {
+    parseConnectionTargets(`postgres://${hosts}/?${withoutFiles.join('&')}`, {});
+  } catch (error) {
+    throw new UsageError(`--database cannot be used: ${(error as Error).message}`);
+  }
+}
+
+const hasParameter = (parameters: readonly string[], name: string): boolean =>
+  parameters.some((parameter) => parameter.startsWith(`${name}=`));
+
+function decodeName(encoded: string): string {
+  let name: string;
+  try {
+    name = decodeURIComponent(encoded) || 'metad';
+  } catch {
+    throw new UsageError('--database has an invalid escape; write a percent sign as %25');
+  }
+  if (Buffer.byteLength(name) <= nameBytesMax && !/\p{Cc}/u.test(name)) return name;
+  throw new UsageError(
+    `a name in --database must have at most ${nameBytesMax} bytes and no control characters`,
+  );
+}
+
+/** Returns the nodes' URL, which requires a verified TLS connection unless the operator has chosen an `sslmode`. */
+export function renderDatabaseUrl({ database, secrets }: Setup, caPath: string | null): string {
+  const parameters = [...database.parameters];
+  if (!hasParameter(parameters, 'sslmode')) parameters.push('sslmode=verify-full');
+  const verifies = parameters.some((parameter) => parameter.startsWith('sslmode=verify-'));
+  if (verifies && caPath !== null && !hasParameter(parameters, 'sslrootcert'))
+    parameters.push(`sslrootcert=${caPath}`);
+  const [role, name] = [database.role, database.name].map(encodeURIComponent);
+  return `postgres://${role}:${secrets.databasePassword}@${database.hosts}/${name}?${parameters.join('&')}`;
+}
+
+export function renderDatabaseScript({ database, secrets }: Setup): string {
+  const [role, name] = [database.role, database.name].map(pg.escapeIdentifier);
+  return `-- Creates the nodes' role and database. Run it with psql, as a role with CREATEROLE and CREATEDB.
+\\set ON_ERROR_STOP on
+CREATE ROLE ${role} LOGIN PASSWORD '${scramVerifier(secrets.databasePassword)}';
+-- Only a superuser or a member of a role can give a database to that role.
+GRANT ${role} TO CURRENT_USER;
+CREATE DATABASE ${name} OWNER ${role} ENCODING 'UTF8' TEMPLATE template0;
+`;
+}
+
+/** Returns the form in which PostgreSQL stores a password, so that the password cannot reach the server's log. */
+function scramVerifier(password: string): string {
+  const salt = randomBytes(16);
+  const salted = pbkdf2Sync(password, salt, scramIterations, 32, 'sha256');
+  const keyOf = (side: string): Buffer =>
+    createHmac('sha256', salted).update(`${side} Key`).digest();
+  const storedKey = createHash('sha256').update(keyOf('Client')).digest('base64');
+  return `SCRAM-SHA-256$${scramIterations}:${salt.toString('base64')}$${storedKey}:${keyOf('Server').toString('base64')}`;
+}
