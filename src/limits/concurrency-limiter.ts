@@ -61,10 +61,12 @@ export class ConcurrencyLimiter {
 
   /**
    * Called when a later stage has refused a request that holds a slot, because it gets too many. For a
-   * while, the namespace then gets only `slots`, by default those in use, so that its excess is refused here.
+   * while, the namespace then gets only `slots`, so that its excess is refused here. By default, each
+   * refusal leaves it one slot fewer than it was using.
    */
-  narrow(namespace: string, slots = this.taken.get(namespace) ?? 0): void {
-    this.load.of(namespace).narrow(slots);
+  narrow(namespace: string, slots?: number): void {
+    const load = this.load.of(namespace);
+    load.narrow(slots ?? Math.min(load.slotsMax, this.taken.get(namespace) ?? 0) - 1);
   }
 
   /**

@@ -107,10 +107,10 @@ export class SenderLoad {
     return now - this.exceededLimitAt < rateWindowMs;
   }
 
-  /** For a while, gives the sender fewer than `slots`, and fewer than it had. */
+  /** For a while, limits the sender to `slots`. */
   narrow(slots: number): void {
     this.narrowed = {
-      slots: Math.max(requestsMin, Math.min(this.slotsMax, slots) - 1),
+      slots: Math.max(requestsMin, slots),
       endsAt: this.clock.monotonic() + overloadMs,
     };
   }

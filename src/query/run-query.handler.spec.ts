@@ -229,7 +229,7 @@ describe('a burst of lists', () => {
     const { clock, fail, send } = listingNode();
     await send('flood', 150);
     await clock.advance(1_000);
-    await fail('OVERLOADED', 'listsMax');
-    expect(await send('flood', 500)).toBe(149);
+    for (let nth = 0; nth < 100; nth += 1) await fail('OVERLOADED', 'listsMax');
+    expect(await send('flood', 500)).toBe(150);
   });
 });
