@@ -106,6 +106,7 @@ export const OUTSIDE_GATE = [
   'test/system/guides/',
   'test/system/installed-root.spec.ts',
   'test/system/installed.spec.ts',
+  'test/system/production.spec.ts',
   // These need programs that the gate does not install.
   'test/system/backup-s3.spec.ts',
   'test/system/browser/',

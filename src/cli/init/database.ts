@@ -6,7 +6,7 @@ import type { Database, Setup } from './setup.js';
 
 /** The class `URL` cannot parse a list of hosts. */
 const DATABASE_URL =
-  /^postgres(?:ql)?:\/\/(?:([^/?]*)@)?([\w.:,[\]-]+)(?:\/([^?#]*))?(?:\?([^#]*))?$/;
+  /^postgres(?:ql)?:\/\/(?:([^/?]*)@)?([\w.:,[\]-]+)(?:\/([^?#@]*))?(?:\?([^#]*))?$/;
 /** PostgreSQL silently truncates a longer name. */
 const nameBytesMax = 63;
 const scramIterations = 4_096;
@@ -47,9 +47,9 @@ function decodeName(encoded: string): string {
   } catch {
     throw new UsageError('--database has an invalid escape; write a percent sign as %25');
   }
-  if (Buffer.byteLength(name) <= nameBytesMax && !/\p{Cc}/u.test(name)) return name;
+  if (Buffer.byteLength(name) <= nameBytesMax && !/[\p{Cc}?#@/]/u.test(name)) return name;
   throw new UsageError(
-    `a name in --database must have at most ${nameBytesMax} bytes and no control characters`,
+    `a name in --database must have at most ${nameBytesMax} bytes and no control characters, ?, #, @ or /`,
   );
 }
 
@@ -60,7 +60,8 @@ export function renderDatabaseUrl({ database, secrets }: Setup, caPath: string |
   const verifies = parameters.some((parameter) => parameter.startsWith('sslmode=verify-'));
   if (verifies && caPath !== null && !hasParameter(parameters, 'sslrootcert'))
     parameters.push(`sslrootcert=${caPath}`);
-  const [role, name] = [database.role, database.name].map(encodeURIComponent);
+  // The driver decodes the name of the database with `decodeURI`.
+  const [role, name] = [encodeURIComponent(database.role), encodeURI(database.name)];
   return `postgres://${role}:${secrets.databasePassword}@${database.hosts}/${name}?${parameters.join('&')}`;
 }
 

@@ -80,7 +80,7 @@ function renderSettingsFiles(setup: Setup, { name, host, httpPort }: NodeAddress
     NATS_URL: brokerUrls.join(','),
     NATS_NKEY: add('jobs.nk', secrets.nkeys.jobs.seed),
     NATS_TLS_CA: brokerCaPath,
-    BACKUP_PLACE: backupPlace,
+    METAD_BACKUP: backupPlace,
     METAD_BACKUP_STAGING: stagingDirectoryOf(setup),
   };
   add(`${name}.env`, renderEnvironmentFile(`Settings of node ${name}. ${REFERENCE}`, nodeSettings));
@@ -148,7 +148,7 @@ export function renderSystemdSamples(): SetupFile[] {
   };
   const jobSettings = {
     NATS_URL: brokerUrls.map((url) => url.replace('//', '//ops:change-me@')).join(','),
-    BACKUP_PLACE: '/mnt/backups/metad',
+    METAD_BACKUP: '/mnt/backups/metad',
   };
   return [
     ...renderUnits(''),

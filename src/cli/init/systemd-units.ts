@@ -67,7 +67,7 @@ const JOBS: readonly Job[] = [
     unit: 'metad-backup',
     description: 'Back up metad and verify the backup',
     time: '02:15',
-    commands: ['backup create ${BACKUP_PLACE}', 'backup verify ${BACKUP_PLACE}'],
+    commands: ['backup create', 'backup verify'],
   },
   {
     unit: 'metad-verify',

@@ -20,9 +20,9 @@ export const PLACEMENT_KIND = {
 
 /** The Go program in `probe`, which keeps its binary and its caches' files in `folder`. */
 export class GoProbe extends ProcessUnderTest {
-  constructor(folder: string, url: string, args: readonly string[]) {
+  constructor(folder: string, url: string, args: readonly string[], env = {}) {
     // The binary takes the place of Node, and its first flag takes the place of the script.
-    super(`-nats=${url}`, [`-folder=${folder}`, ...args], {}, join(folder, 'probe'));
+    super(`-nats=${url}`, [`-folder=${folder}`, ...args], env, join(folder, 'probe'));
   }
 
   static build(folder: string): Promise<void> {
