@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { ERROR_CODES, MetadError, type ErrorCode } from '@metad/contract';
+import { brokerSample } from './broker-sample.js';
 
 const page = (name: string): string =>
   readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8');
@@ -28,6 +29,10 @@ describe('the reference', () => {
     ]);
     for (const name of generated) expect(page(name)).toBe(readFileSync(join(folder, name), 'utf8'));
     rmSync(folder, { recursive: true });
+  });
+
+  it("includes the broker's sample configuration with the current roles", () => {
+    expect(page('../deploy/nats/metad.conf')).toBe(brokerSample());
   });
 
   it('has a row for every error, with its status and whether to retry', () => {

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
@@ -8,14 +8,10 @@ import { patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
 import { TestNode } from '../fixtures/cluster/test-node.js';
+import { samplePermissions } from '../fixtures/secured/sample-configuration.js';
 
-/** The deployed NATS configuration, which defines the permissions of nodes. */
-const deployed = readFileSync(new URL('../../deploy/nats/metad.conf', import.meta.url), 'utf8');
-const [permissions = ''] = /NODE = \{.*?\n {2}\}/s.exec(deployed) ?? [];
-
-const ACCOUNTS = `${permissions}
-accounts {
-  METAD { users: [ { user: node, password: node, permissions: $NODE } ]
+const ACCOUNTS = `accounts {
+  METAD { users: [ { user: node, password: node, permissions: ${samplePermissions('nkey')} } ]
     exports: [ { service: "metad.v1.cmd.prod.*" }, { service: "metad.v1.query.prod.*" } ] }
   PROD { users: [ { user: prod, password: prod } ]
     imports: [ { service: { account: METAD, subject: "metad.v1.cmd.prod.*" } }

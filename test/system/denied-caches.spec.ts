@@ -16,13 +16,13 @@ import { NatsServer } from '../cluster/process/nats-server.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
+import { samplePermissions } from '../fixtures/secured/sample-configuration.js';
 
 // A real broker enforces the router role of deploy/nats/metad.conf, with one mistake at a time. A
 // node's watch service runs in this process over a fake log, so that the test can skip its waits.
 
 const SUBJECT = 'metad.v1.watch.acme.tenant';
-const documented = readFileSync(new URL('../../deploy/nats/metad.conf', import.meta.url), 'utf8');
-const ROLE = /ROUTER = ({[^]*?\n {2}})\n/.exec(documented)![1].replace('.placement', '.tenant');
+const ROLE = samplePermissions('user: "router"').replace('.placement', '.tenant');
 const WITHOUT_RESPONSES = ROLE.replace(/allow_responses.*/, '');
 const WITHOUT_SUBJECT = ROLE.replace(`"${SUBJECT}",`, '');
 const WITHOUT_INBOX = ROLE.replace('_INBOX.acme.router', '_INBOX.acme.other');

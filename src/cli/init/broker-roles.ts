@@ -148,6 +148,8 @@ export const ADMIN_ROLE: BrokerRole = {
       cluster.commands,
       ...readSubjects('*', cluster),
       cluster.reveals,
+      // `import` and `secret rotate` send their requests to the leaders.
+      ...below(cluster.prefix, 'p.*.cmd', 'p.*.query'),
     ]),
   ],
   subscribe: ['_INBOX.>', `${production.prefix}.audit.>`],
@@ -160,6 +162,7 @@ export const JOBS_ROLE: BrokerRole = {
   publish: below(
     `${production.prefix}.admin.*`,
     'backup.*',
+    'bucket.list',
     'job.list',
     'job.show',
     'log.copies',

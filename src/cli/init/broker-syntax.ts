@@ -42,7 +42,8 @@ function renderPermission(
   const lines: string[] = [];
   for (const subject of subjects.split(' ')) {
     const last = lines.at(-1);
-    if (last === undefined || last.length + subject.length >= subjectColumnsMax) lines.push(subject);
+    if (last === undefined || last.length + subject.length >= subjectColumnsMax)
+      lines.push(subject);
     else lines[lines.length - 1] = `${last} ${subject}`;
   }
   return block(open, lines, close);
