@@ -10,6 +10,7 @@ import {
   type ClientOptions,
   type RequestOutcome,
 } from '@metad/client';
+import { INBOX_PREFIX, replyInboxPrefixForNamespace } from '@metad/contract';
 import { headers, type NatsConnection } from '@nats-io/transport-node';
 import { connectBroker, type BrokerAddress } from './broker-address.js';
 import { CliTimeoutError, NoRespondersError, NotPermitted } from './errors.js';
@@ -23,6 +24,8 @@ export interface JsonRequestClient {
   close(): Promise<void>;
 }
 
+const newInboxName = (): string => `metactl${randomBytes(12).toString('hex')}`;
+
 /**
  * Sends metactl's requests through the client library's NATS transport and converts failures into
  * CLI errors.
@@ -35,7 +38,7 @@ export class ServiceRequester implements JsonRequestClient {
     readonly connection: NatsConnection,
     private readonly inboxPrefix: string | undefined,
   ) {
-    const name = `metactl${randomBytes(12).toString('hex')}`;
+    const name = newInboxName();
     const prefix = inboxPrefix === undefined ? {} : { inboxPrefix };
     const said = headers();
     said.set('Metad-Actor', currentUserAtHost());
@@ -74,6 +77,20 @@ export class ServiceRequester implements JsonRequestClient {
     return reply;
   }
 
+  /** Returns the inboxes for replies in a namespace if the broker denies them, or else null. */
+  async findDeniedInboxes(namespace: string): Promise<string | null> {
+    const prefix = replyInboxPrefixForNamespace(this.inboxPrefix ?? INBOX_PREFIX, namespace);
+    const probe = this.connection.subscribe(`${prefix}.${newInboxName()}.*`, {
+      callback: () => undefined,
+    });
+    // A denial closes the subscription, and arrives before the broker confirms the flush. The flush
+    // fails if the connection is lost, which the caller's next request reports or outlasts.
+    await this.connection.flush().catch(() => undefined);
+    const isDenied = probe.isClosed();
+    probe.unsubscribe();
+    return isDenied ? `${prefix}.>` : null;
+  }
+
   /**
    * Creates a `MetadClient` that uses this NATS connection and is closed with it. By default the
    * client sends requests to any node, because the operator's NATS permissions may not allow
@@ -85,12 +102,15 @@ export class ServiceRequester implements JsonRequestClient {
     options: Partial<ClientOptions> = {},
   ): Promise<MetadClient> {
     const prefix = this.inboxPrefix === undefined ? {} : { inboxPrefix: this.inboxPrefix };
+    // Leaders reply to the inboxes of the client's own namespace, whichever one a request is for.
+    const isDirect =
+      options.routing === 'leader' && (await this.findDeniedInboxes(namespace)) === null;
     const client = await MetadClient.over(this.connection, {
       namespace,
       subjectPrefix,
-      routing: 'any' as const,
       ...prefix,
       ...options,
+      routing: isDirect ? 'leader' : 'any',
     });
     this.clients.push(client);
     return client;

@@ -60,6 +60,9 @@ async function post(who, route, request) {
 const ask = async (connection, subject, body = lookup) =>
   (await connection.request(subject, JSON.stringify(body), { timeout: patienceMs })).json();
 
+const revealAs = (user) =>
+  runMetactl(broker.urlOf(user), 'get customer ann --reveal -n acme'.split(' '));
+
 async function discoveredReveal() {
   const { endpoints } = await ask(await broker.connect('ops'), '$SRV.STATS.metad');
   return endpoints.find(({ name }) => name === 'reveal');
@@ -123,11 +126,16 @@ describeWith(missingNatsServer(), 'reveal', () => {
     expect((await post('ops', 'reveal/_all/customer', lookup)).status).toBe(400);
   });
 
-  it.each(['acme', 'ann', 'router', 'sites', 'ops'])('is denied to the user %s', async (user) => {
-    await expect(ask(await broker.connect(user), SUBJECT)).rejects.toThrow(/Permissions Violation/);
-  });
+  it.each(['acme', 'ann', 'router', 'sites', 'ops', 'jobs'])(
+    'is denied to the user %s',
+    async (user) => {
+      await expect(ask(await broker.connect(user), SUBJECT)).rejects.toThrow(
+        /Permissions Violation/,
+      );
+    },
+  );
 
-  it("answers the role MAILER, whose replies the namespace's service does not receive", async () => {
+  it("answers the user mailer, whose replies the namespace's service does not receive", async () => {
     const service = await broker.connect('acme');
     const received = [];
     service.subscribe('_INBOX.acme.>', {
@@ -144,6 +152,22 @@ describeWith(missingNatsServer(), 'reveal', () => {
       num_requests: 1,
     });
     expect(node.text).not.toContain('subscription failed');
+  });
+
+  it("answers metactl as admin, whose replies the namespace's service does not receive", async () => {
+    const service = await broker.connect('acme');
+    const received = [];
+    service.subscribe('_INBOX.acme.>', {
+      callback: (_, message) => received.push(message.string()),
+    });
+    await service.flush();
+    expect(await revealAs('admin')).toEqual({
+      code: 0,
+      out: expect.stringContaining(MARK),
+      err: '',
+    });
+    await service.flush();
+    expect(received).toEqual([]);
   });
 
   it("keeps a secret out of a bucket's conditions, and out of the audit row of that request", async () => {
@@ -173,13 +197,13 @@ describeWith(missingNatsServer(), 'reveal', () => {
       await broker.stop();
       const edit = (text) =>
         text
-          .replace('"metad.v1.admin.>", "$SRV.>" ]', (own) => `${publish}, ${own}`)
+          .replace('"$SRV.>" ]', (own) => `${publish}, ${own}`)
           .replace('subscribe: { allow: [ "_INBOX._all.>"', (own) => {
             return `allow_responses: true\n${[own, ...subscribe].join(', ')}`;
           });
       broker = await TenantBroker.start(folder, { edit });
       await restart();
-      return runMetactl(broker.env.NATS_URL.replace('//', '//ops:ops-password@'), ['secret', verb]);
+      return runMetactl(broker.urlOf('ops'), ['secret', verb]);
     };
     const scan = '"metad.v1.watch._all"';
     const service = '"metad.v1.cmd.acme.*", "metad.v1.query.acme.*", "metad.v1.watch.acme"';
@@ -187,17 +211,48 @@ describeWith(missingNatsServer(), 'reveal', () => {
     appendFileSync(join(folder, 'keys'), `\n${newKey.line}`);
 
     const rotated = await metactlWith(`${scan}, ${service}`, ['"_INBOX.acme.>"'], 'rotate');
-    expect(rotated).toMatchObject({ code: 0 });
+    expect(rotated).toMatchObject({ code: 0, err: expect.not.stringContaining('warning') });
     const { item } = (await post('reader', 'queries/acme/GetCustomer', lookup)).reply;
     expect(item.data.email).toContain(newKey.id);
     const status = await metactlWith(scan, [], 'status');
     expect(status).toMatchObject({ code: 0, out: expect.stringContaining(newKey.id) });
   });
 
+  it('answers metactl with a warning if its user is denied the private inboxes', async () => {
+    await node.stop();
+    await broker.stop();
+    const edit = (text) =>
+      text.replace('deny: [ "_INBOX.$node.>"', 'deny: [ "_INBOX.acme.reveal.>"');
+    broker = await TenantBroker.start(folder, { edit });
+    await restart();
+    expect(await revealAs('admin')).toEqual({
+      code: 0,
+      out: expect.stringContaining(MARK),
+      err: expect.stringMatching(/^warning: .* _INBOX\.acme\.reveal\.>/),
+    });
+  });
+
+  it.each(['acme', 'admin'])(
+    'is not needed by an import as %s, which prints no warning',
+    async (user) => {
+      const file = join(folder, `${user}.csv`);
+      writeFileSync(file, `tenantId,resourceId,node\nacme,${user},n1\n`);
+      const run = await runMetactl(broker.urlOf(user), [
+        'import',
+        file,
+        '--command',
+        'AssignResource',
+        '-n',
+        'acme',
+      ]);
+      expect(run).toMatchObject({ code: 0, err: expect.not.stringContaining('warning') });
+    },
+  );
+
   it("needs no new permission of the nodes' role on a node without a key file", async () => {
     await node.stop();
     await broker.stop();
-    const edit = (text) => text.replace('"metad.v1.reveal.*.*", ', '');
+    const edit = (text) => text.replace('"metad.v1.reveal.*.*",', '');
     broker = await TenantBroker.start(folder, { edit });
     await restart({ METAD_FIELD_KEYS_FILE: '' });
     expect(await discoveredReveal()).toBeUndefined();

@@ -1,6 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MetadClient } from '@metad/client';
-import { LEVEL_OF, MetadError, type CommandReply, type CommandRequest } from '@metad/contract';
+import {
+  ALL_NAMESPACES,
+  LEVEL_OF,
+  MetadError,
+  type CommandReply,
+  type CommandRequest,
+} from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { isTransientError } from '../../errors.js';
 import type { RecordReader } from '../../planner/trades.js';
@@ -32,9 +38,9 @@ export async function connectTarget(
   session: MetactlSession,
   { timeoutMs, wantsBrief, featureLevel = 0 }: TargetOptions,
 ): Promise<ImportTarget> {
-  // The client requires a namespace, but this one is never used: each line has its own.
+  // Each line has its own namespace, so the leaders reply to the operators' inboxes.
   const connect = (kinds: readonly KindDeclaration[]): Promise<MetadClient> =>
-    session.client({ namespace: 'metactl', routing: 'leader', kinds });
+    session.client({ namespace: ALL_NAMESPACES, routing: 'leader', kinds });
   const general = await connect([]);
   const isBrief = wantsBrief && featureLevel >= LEVEL_OF.briefReplies;
   // A client can send commands to the leaders in batches only if it has their kind's declaration.

@@ -41,7 +41,7 @@ export function connectSecretCluster(session: MetactlSession, timeoutMs: number)
   const clientFor = (kind: KindDeclaration): Promise<MetadClient> => {
     const client =
       clients.get(kind.kind) ??
-      session.client({ namespace: 'metactl', routing: 'leader', kinds: [kind], timeoutMs });
+      session.client({ namespace: ALL_NAMESPACES, routing: 'leader', kinds: [kind], timeoutMs });
     clients.set(kind.kind, client);
     return client;
   };
@@ -67,7 +67,7 @@ export function connectSecretCluster(session: MetactlSession, timeoutMs: number)
       return found.flatMap((kind) => (kind && secretFieldNames(kind).length > 0 ? [kind] : []));
     },
     async *scan(kind) {
-      yield* readSnapshot((await clientFor(kind)).in(ALL_NAMESPACES), kind.kind, timeoutMs);
+      yield* readSnapshot(await clientFor(kind), kind.kind, timeoutMs);
     },
     patch: async (kind, namespace, { data, expect }) => {
       const client = (await clientFor(kind)).in(namespace);

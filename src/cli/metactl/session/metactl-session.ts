@@ -117,8 +117,9 @@ export class MetactlSession {
   /** Runs a kind's lookup by key, and returns the record with the clear values of its secret fields. */
   async reveal(kind: string, request: object): Promise<QueryReply> {
     const subject = this.subjects.reveal(this.namespace, kind);
+    const inboxes = await this.chooseRevealInboxes();
     try {
-      const reply = await retryQuery(() => this.request(subject, request, this.namespace));
+      const reply = await retryQuery(() => this.request(subject, request, inboxes));
       return reply as unknown as QueryReply;
     } catch (error) {
       if (!(error instanceof NoRespondersError)) throw error;
@@ -126,6 +127,20 @@ export class MetactlSession {
         `no node answers on ${subject}: a node needs METAD_FIELD_KEYS_FILE, and the broker's permission to subscribe to that subject`,
       );
     }
+  }
+
+  /**
+   * Returns what replaces the namespace in the reply subject of `reveal`. A namespace's services may
+   * read all of its inboxes except those below `reveal`.
+   */
+  private async chooseRevealInboxes(): Promise<string> {
+    const inboxes = `${this.namespace}.reveal`;
+    const denied = await this.requester.findDeniedInboxes(inboxes);
+    if (denied === null) return inboxes;
+    this.printer.note(
+      `warning: the broker does not permit this user to subscribe to ${denied}, so other users of the namespace may receive the clear values`,
+    );
+    return this.namespace;
   }
 
   /** Sends an admin request to the named node, or to any node if `node` is `_any`. */
