@@ -132,6 +132,26 @@ describeWith(missingNatsServer(), "the broker's file of metad init", () => {
     await expect(send(await open({ user: 'own', pass: 'own' }))).rejects.toThrow(/no responders/i);
   });
 
+  it.each(['app', 'admin'])(
+    "carries %s's acknowledgements of a watch to the node",
+    async (user) => {
+      const { open, node } = await start();
+      const watcher = await open(user);
+      watcher.subscribe('_INBOX.prod.a', { callback: (_, message) => message.respond('received') });
+      await watcher.flush();
+      expect((await node.request('_INBOX.prod.a', '', patient)).string()).toBe('received');
+    },
+  );
+
+  it("carries the event feed to the clients' account", async () => {
+    const { open, node } = await start();
+    const app = await open('app');
+    const events = app.subscribe('metad.v1.evt.prod.>')[Symbol.asyncIterator]();
+    await app.flush();
+    node.publish('metad.v1.evt.prod.cell.eu-1', 'changed');
+    expect((await events.next()).value.string()).toBe('changed');
+  });
+
   it.each([null, 'APPS'])('confines each user (account %s)', async (clientAccount) => {
     const { open, node } = await start({ clientAccount });
     const denied = {

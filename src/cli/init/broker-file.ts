@@ -49,10 +49,10 @@ export function renderBrokerInclude(options: BrokerIncludeOptions): string {
     return renderFile(renderAccount(NODE_ACCOUNT, [...clusterUsers, ...application]));
   }
   validateName('account', clientAccount, NODE_ACCOUNT);
-  const { exported, imported } = renderSharedSubjects(service, clientAccount);
+  const { ofNodes, ofClients } = listSharedSubjects(service);
   return renderFile([
-    ...renderAccount(NODE_ACCOUNT, clusterUsers, exported),
-    ...renderAccount(clientAccount, application, imported),
+    ...renderAccount(NODE_ACCOUNT, clusterUsers, renderSharing(clientAccount, ofNodes, ofClients)),
+    ...renderAccount(clientAccount, application, renderSharing(NODE_ACCOUNT, ofClients, ofNodes)),
   ]);
 }
 
@@ -72,23 +72,31 @@ const renderAccount = (name: string, users: string[], shared: string[] = []): st
     '}',
   );
 
-/** Shares the subjects of `role`, and no others, between the nodes' account and `account`. */
-function renderSharedSubjects(
-  role: BrokerRole,
-  account: string,
-): { exported: string[]; imported: string[] } {
-  const shared = [
-    ...role.publish.map((subject) => ['service', quote(subject)] as const),
-    ...role.subscribe.map((subject) => ['stream', quote(subject)] as const),
-  ];
-  const exported = shared.map(
-    ([type, subject]) => `{ ${type}: ${subject}, accounts: [ ${quote(account)} ] }`,
-  );
-  const imported = shared.map(
-    ([type, subject]) => `{ ${type}: { account: ${quote(NODE_ACCOUNT)}, subject: ${subject} } }`,
-  );
+/** What one account exports to the other. */
+type SharedSubjects = readonly (readonly [type: 'service' | 'stream', subject: string])[];
+
+/**
+ * Shares the subjects of `role`, and no others. The clients export their inboxes as a service,
+ * because a stream from the nodes would not carry the acknowledgements of watches back.
+ */
+function listSharedSubjects(role: BrokerRole): Record<'ofNodes' | 'ofClients', SharedSubjects> {
+  const inboxes = role.subscribe.filter((subject) => subject.startsWith('_INBOX.'));
+  const events = role.subscribe.filter((subject) => !inboxes.includes(subject));
   return {
-    exported: block('exports: [', exported, ']'),
-    imported: block('imports: [', imported, ']'),
+    ofNodes: [
+      ...role.publish.map((subject) => ['service', subject] as const),
+      ...events.map((subject) => ['stream', subject] as const),
+    ],
+    ofClients: inboxes.map((subject) => ['service', subject]),
   };
+}
+
+function renderSharing(peer: string, exported: SharedSubjects, imported: SharedSubjects): string[] {
+  const exportLines = exported.map(
+    ([type, subject]) => `{ ${type}: ${quote(subject)}, accounts: [ ${quote(peer)} ] }`,
+  );
+  const importLines = imported.map(
+    ([type, subject]) => `{ ${type}: { account: ${quote(peer)}, subject: ${quote(subject)} } }`,
+  );
+  return [...block('exports: [', exportLines, ']'), ...block('imports: [', importLines, ']')];
 }
