@@ -54,7 +54,7 @@ type stream[T any] struct {
 	defaults kindDefaults
 	// silenceMax is the time without a message after which the cache is no longer live.
 	silenceMax time.Duration
-	// mayBeLive is false while the broker is suspected of denying the watch's acknowledgements.
+	// mayBeLive is false while the broker is suspected of denying or dropping the watch's acknowledgements.
 	mayBeLive bool
 
 	// snapshot holds the records of an incomplete snapshot, and is nil otherwise.
@@ -66,6 +66,8 @@ type stream[T any] struct {
 	heldPosition position
 	// received counts the messages other than heartbeats.
 	received int
+	// lastEvent is the type of the latest message, or "" before the first.
+	lastEvent string
 	// isCurrent is true if the cache has caught up with a node that is not stale.
 	isCurrent bool
 	// isStale is the node's latest report about itself, and wasStale is true after any such report.
@@ -103,6 +105,7 @@ func (s *stream[T]) accept(data []byte) error {
 	if m.Messages != nil && *m.Messages != s.received {
 		return errMessageLost
 	}
+	s.lastEvent = m.Event
 	if m.Event != "heartbeat" {
 		s.received++
 	}

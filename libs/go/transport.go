@@ -151,8 +151,12 @@ func (t *transport) handleReply(msg *nats.Msg) {
 	}
 }
 
+func isNoResponders(msg *nats.Msg) bool {
+	return len(msg.Data) == 0 && msg.Header.Get("Status") == "503"
+}
+
 func decodeReply(subject string, msg *nats.Msg, reply any) error {
-	if len(msg.Data) == 0 && msg.Header.Get("Status") == "503" {
+	if isNoResponders(msg) {
 		return unsentError{fmt.Errorf("no node serves %s: %w", subject, nats.ErrNoResponders)}
 	}
 	var failure struct{ Error *Error }

@@ -56,6 +56,10 @@ type watcher[T any] struct {
 	searchedAt time.Time
 	// isDenied is true from a denial until the broker has allowed an acknowledgement again.
 	isDenied bool
+	// lacksRoute is true while the node's heartbeats arrive, but no acknowledgement reaches it.
+	lacksRoute bool
+	// silentWatches counts the watches that nodes have accepted since the latest message.
+	silentWatches int
 	// The following fields count from the last time at which the cache was live.
 	failures, compactions, snapshots int
 	lastReport                       string
@@ -70,6 +74,7 @@ type openWatch struct {
 	// ackPrefix is the beginning of the subjects to which the watch's acknowledgements are sent.
 	ackPrefix  atomic.Pointer[string]
 	firstAckAt time.Time
+	acks       ackCounter
 	// reconnects is the connection's count of reconnections when the watch was opened.
 	reconnects uint64
 }
@@ -96,11 +101,7 @@ func (w *watcher[T]) run(ctx context.Context) error {
 		}
 		err = fmt.Errorf("the watch ended: %w%s", err, w.hintFor(err))
 		mayRetry := w.prepareRetry(err)
-		w.cache.update(func() { w.cache.watchErr, w.cache.liveFor = err, 0 })
-		if err.Error() != w.lastReport {
-			w.lastReport = err.Error()
-			w.cache.report(err)
-		}
+		w.recordFailure(w.findCause(err))
 		if !mayRetry {
 			return err
 		}
@@ -108,6 +109,27 @@ func (w *watcher[T]) run(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// recordFailure makes the cache not live, and reports err unless it repeats the previous report.
+func (w *watcher[T]) recordFailure(err error) {
+	w.cache.update(func() { w.cache.watchErr, w.cache.liveFor = err, 0 })
+	if err.Error() != w.lastReport {
+		w.lastReport = err.Error()
+		w.cache.report(err)
+	}
+}
+
+// findCause returns the missing route that has ended a watch with err, or else err.
+func (w *watcher[T]) findCause(err error) error {
+	var reset *resetError
+	switch {
+	case w.lacksRoute && errors.As(err, &reset) && reset.reason == "SLOW_CONSUMER":
+		return errNoRouteToNode
+	case w.silentWatches >= silentWatchesMax && errors.Is(err, errNodeSilent):
+		return errNoRouteToInbox
+	}
+	return err
 }
 
 // hintFor names the setting that is likely to be missing if a watch's subject does not work.
@@ -181,6 +203,7 @@ func (w *watcher[T]) watch(ctx context.Context) error {
 	// If this request is lost, the node ends the watch when it finds the inbox unsubscribed.
 	defer conn.Publish(w.subject, fmt.Appendf(nil, `{"close":%q,"inbox":%q}`, watchID, open.inbox))
 	open.node = reply.Node
+	w.silentWatches++
 	stream, err := newStream(w.cache, reply, w.needsSnapshot)
 	if err != nil {
 		return err
@@ -253,10 +276,15 @@ func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *strea
 		if err != nil {
 			return err
 		}
+		if isNoResponders(msg) {
+			open.acks.undelivered++
+			continue
+		}
+		w.silentWatches = 0
 		if w.isDenied && !open.firstAckAt.IsZero() && time.Since(open.firstAckAt) > denialDelay {
 			w.isDenied = false
 		}
-		stream.mayBeLive = !w.isDenied
+		stream.mayBeLive = !w.isDenied && !w.lacksRoute
 		// The acknowledgement comes first, so that the node encodes further messages meanwhile.
 		if err := open.acknowledge(msg); err != nil {
 			return err
@@ -267,6 +295,11 @@ func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *strea
 		w.needsSnapshot = stream.snapshot != nil
 		if stream.liveFor() > 0 {
 			w.failures, w.compactions, w.snapshots, w.lastReport = 0, 0, 0, ""
+		}
+		if stream.lastEvent == "heartbeat" {
+			if w.lacksRoute = open.acks.recordHeartbeat(w.lacksRoute); w.lacksRoute {
+				w.recordFailure(errNoRouteToNode)
+			}
 		}
 		if stream.isStale && w.findCurrentNode(ctx, open.node) {
 			return errNodeStale
@@ -310,7 +343,7 @@ func (o *openWatch) acknowledge(msg *nats.Msg) error {
 		prefix := msg.Reply[:strings.LastIndexByte(msg.Reply, '.')+1]
 		o.ackPrefix.Store(&prefix)
 	}
-	return msg.Respond(nil)
+	return o.acks.send(msg, o.inbox)
 }
 
 // explainDenial returns an error if the denial stops a watch, and nil otherwise. The error omits the

@@ -28,7 +28,7 @@ export interface RouterOptions {
    * `process.emitWarning`.
    */
   readonly onError?: (error: Error) => void;
-  /** If true, the router warns and keeps trying while the broker denies its watch. Default false. */
+  /** If true, the router warns and keeps trying as a watch with this option does. Default false. */
   readonly retryDenied?: boolean | undefined;
 }
 

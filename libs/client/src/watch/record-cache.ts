@@ -142,6 +142,9 @@ export class RecordCache<R extends RecordBody> {
   private fileStatus: 'unchecked' | 'foreign' | null = null;
   private readonly freezes: boolean;
   private failure: Error | null = null;
+  /** Why the cache is no longer updated, or null while it runs. */
+  private endReason: string | null = null;
+  private isClosed = false;
   private readonly waiting: { resolve: () => void; reject: (error: Error) => void }[] = [];
   private readonly running: Promise<void>;
 
@@ -242,6 +245,7 @@ export class RecordCache<R extends RecordBody> {
 
   /** Closes the watch. The records are no longer updated, but remain readable within `maxStaleMs`. */
   async close(): Promise<void> {
+    this.isClosed = true;
     this.watch.close();
     await this.running;
   }
@@ -253,16 +257,21 @@ export class RecordCache<R extends RecordBody> {
       throw new MetadError('POSITION_NOT_REACHED', message, { retryAfterMs: 100 });
     }
     this.stalenessBound?.check();
-    if (this.isLoaded) return;
-    this.warnOfMissingRecords(
+    if (this.isLoaded) {
+      if (this.endReason !== null && !this.isClosed)
+        this.warn('ended', `was read although it is no longer updated: ${this.endReason}`);
+      return;
+    }
+    this.warn(
       'read',
       'was read before it had loaded its records, so existing records seem absent; await ready(), or test standing().ready before a read',
     );
   }
 
-  private warnOfMissingRecords(cause: 'read' | 'failed', problem: string): void {
+  private warn(cause: 'read' | 'failed' | 'ended', problem: string): void {
     const name = `the cache of ${this.filter['kind'] as string} in ${this.namespace}`;
-    const warning = { code: 'CACHE_NOT_LOADED', message: `${name} ${problem}` };
+    const code = cause === 'ended' ? 'CACHE_ENDED' : 'CACHE_NOT_LOADED';
+    const warning = { code, message: `${name} ${problem}` };
     this.context?.warnOnce?.(warning, `${name} ${cause}`);
   }
 
@@ -301,12 +310,14 @@ export class RecordCache<R extends RecordBody> {
         this.receive(message);
         this.cacheSaver?.recordApplied(message);
       }
+      this.endReason = 'its client was closed';
       this.settle(new Error('the cache was closed before it finished loading its records'));
     } catch (error) {
       const failure = toError(error);
+      this.endReason = failure.message;
       if (this.isLoaded) this.report(failure);
       else if (this.waiting.length === 0)
-        this.warnOfMissingRecords('failed', `will never load its records: ${failure.message}`);
+        this.warn('failed', `will never load its records: ${failure.message}`);
       this.settle(failure);
     } finally {
       this.stalenessBound?.stop();

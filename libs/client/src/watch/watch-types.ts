@@ -132,8 +132,9 @@ export interface WatchOptions {
    */
   readonly watchDefaults?: boolean | undefined;
   /**
-   * If true, the watch warns and keeps trying while the broker denies its subject. By default, it
-   * fails with FORBIDDEN.
+   * If true, the watch warns and keeps trying while the broker denies its subject or has no route
+   * for it. A watch that has been open also outlives rejections by the nodes, as when the cluster
+   * lacks its kind. By default, the watch fails.
    */
   readonly retryDenied?: boolean | undefined;
   readonly signal?: AbortSignal;
@@ -152,7 +153,7 @@ export interface WatchStatus {
   /**
    * True while the watch is open on a node whose heartbeats arrive on time. False from the moment
    * at which that node reports that it is stale, until the watch has caught up on a current node.
-   * Also false while the broker denies the watch's acknowledgements.
+   * Also false while the broker denies the watch's acknowledgements, or cannot deliver them.
    */
   readonly live: boolean;
   /** Milliseconds since the last message other than a heartbeat. Null before the first. */
@@ -178,13 +179,17 @@ export interface WatchTransport {
     onMessage: (data: Uint8Array, reply: string) => void,
     onAnswerDenied?: () => void,
   ): WatchInbox;
-  answer(reply: string): void;
+  /** Acknowledges a message. If nobody receives that, the broker sends an empty message to `inbox`. */
+  answer(reply: string, inbox?: string): void;
   /** Sends the request that opens a watch. Resolves with the reply or throws a MetadError. */
   open(request: object): Promise<Plain>;
   /** Runs an attempt to open a new watch. It is delayed while the nodes get too many of them. */
   runInTurn?(attempt: () => Promise<void>): Promise<void>;
   /** Warns that the broker has denied a request whose error the consumer does not receive. */
   warnOfDenial?(): void;
+  warnOfNoRoute?(message: string): void;
+  /** Warns that a node has rejected a watch that keeps trying. */
+  warnOfRejection?(error: MetadError): void;
   /**
    * Asks all nodes which of them are running. Resolves with the first reply, or with null if none
    * arrives in time. The reply of a node of an earlier release names no node. `isStale` concerns

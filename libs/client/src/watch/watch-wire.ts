@@ -33,10 +33,16 @@ export function createWatchTransport(
     clock: core.clock,
     random: core.random,
     subscribe: (onMessage, onAnswerDenied) => subscribe(core, namespace, onMessage, onAnswerDenied),
-    answer: (reply) => publish(core, reply, ''),
+    answer: (reply, inbox) => publish(core, reply, '', inbox ? { reply: inbox } : undefined),
     open: (request) => open(core, namespace, subject, request),
     runInTurn: (attempt) => core.watchWindows.runInTurn(subject, attempt),
     warnOfDenial,
+    warnOfNoRoute: (message) => core.denialWarnings.routeMissing(message),
+    warnOfRejection: (error) => {
+      const name = `a watch or cache of ${(watched['kind'] as string | undefined) ?? 'all kinds'} in ${namespace}`;
+      const message = `${name} is not live, and keeps trying, because the cluster now rejects it: ${error.message}`;
+      core.warnOnce({ code: 'WATCH_REJECTED', message }, name);
+    },
     ping: (filter) => ping(core, namespace, subject, filter, warnOfDenial),
     // A node ignores a request without a reply subject, although nobody waits for this reply.
     close: (watchId) =>

@@ -3,6 +3,7 @@ import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
 import { AcknowledgementMonitor } from './acknowledgement-monitor.js';
 import { convertChange } from './convert-change.js';
+import { DeliveryMonitor } from './delivery-monitor.js';
 import { HeartbeatMonitor } from './heartbeat-monitor.js';
 import { copyFilter } from './record-filter.js';
 import { StalenessTracker } from './staleness-tracker.js';
@@ -94,6 +95,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private heartbeatMonitor: HeartbeatMonitor | null = null;
   private readonly stalenessTracker: StalenessTracker;
   private readonly acknowledgementMonitor: AcknowledgementMonitor;
+  private readonly deliveryMonitor: DeliveryMonitor;
+  /** True once the watch has a whole snapshot, a message outside a snapshot, or a saved position. */
+  private hasWorked = false;
   /**
    * True once a node has been silent or stale. The broker may keep passing requests to that node, so
    * every later request names a node that has answered a ping.
@@ -142,6 +146,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.filter = copyFilter(filter);
     this.stalenessTracker = new StalenessTracker(ports, this.filter, (node) => this.moveTo(node));
     this.acknowledgementMonitor = new AcknowledgementMonitor(ports);
+    this.deliveryMonitor = new DeliveryMonitor(ports);
     this.from = options.from ?? 'now';
     const { signal } = options;
     const onAbort = (): void => this.close();
@@ -161,7 +166,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const heardMs = heardAt === null ? null : now - heardAt;
     const { currentAt } = this.stalenessTracker;
     const staleMs = currentAt === null ? heardMs : Math.max(now - currentAt, heardMs ?? 0);
-    const live = this.isConnected && currentAt === null && !this.acknowledgementMonitor.isDenied;
+    const isBlocked = this.acknowledgementMonitor.isDenied || this.deliveryMonitor.isBlocked;
+    const live = this.isConnected && currentAt === null && !isBlocked;
     return { live, heardMs, staleMs, position: this.cursor.position() };
   }
 
@@ -193,6 +199,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   markResumed(position: string, ageMs: number, defaultsVersion?: DefaultsVersion): void {
     this.defaultsVersion = defaultsVersion ?? null;
     this.cursor.reach(position);
+    this.hasWorked = true;
     this.stalenessTracker.currentAt = this.ports.clock.monotonic() - ageMs;
   }
 
@@ -263,7 +270,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   /** Acknowledges a message, unless its reply subject is empty. */
   private answer(reply: string): void {
     if (reply === '') return;
-    this.ports.answer(reply);
+    const needsReport = this.deliveryMonitor.recordAcknowledgement(reply);
+    this.ports.answer(reply, needsReport ? this.session?.inbox.subject : undefined);
     this.acknowledgementMonitor.recordSent();
   }
 
@@ -293,6 +301,28 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private moveTo(node: string | undefined): void {
     this.choosesNode = true;
     this.reopen(node);
+  }
+
+  private leaveSilentNode(runningNode: string | undefined): void {
+    this.failIfUnusable(this.deliveryMonitor.recordSilence());
+    this.moveTo(runningNode);
+  }
+
+  /** A missing route ends only a watch that has never worked. Any other waits for the route. */
+  private failIfUnusable(error: MetadError | null): void {
+    if (error !== null && !this.hasWorked && this.options.retryDenied !== true) this.fail(error);
+  }
+
+  /**
+   * Throws the error of a request to open the watch, unless `retryDenied` applies to it. A node
+   * rejects a request that was valid before if its cluster lacks the kind or a filtered field.
+   */
+  private warnOrThrow(error: MetadError): void {
+    if (this.options.retryDenied !== true) throw error;
+    if (isDeniedByBroker(error)) return this.ports.warnOfDenial?.();
+    if (this.ended || (this.heardAt === null && !this.hasWorked)) throw error;
+    this.stalenessTracker.currentAt ??= this.heardAt;
+    this.ports.warnOfRejection?.(error);
   }
 
   private recoverLoss(): void {
@@ -342,9 +372,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
           continue;
         }
         if (this.from !== 'snapshot' && this.isLost(error.code)) this.restart(error.code);
-        else if (this.options.retryDenied === true && isDeniedByBroker(error))
-          this.ports.warnOfDenial?.();
-        else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) throw error;
+        else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) this.warnOrThrow(error);
         await this.ports.backoff(attempt, error);
         if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
         liveness = { heartbeat: true };
@@ -361,6 +389,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
     this.cursor.reopened();
+    this.deliveryMonitor.recordOpened();
     this.received = 0;
     const id = this.ports.newId();
     const early: [Uint8Array, string][] = [];
@@ -394,7 +423,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const { heartbeatMs } = reply;
     if (typeof heartbeatMs === 'number') {
       this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) =>
-        this.moveTo(node),
+        this.leaveSilentNode(node),
       );
     }
     this.node = reply['node'];
@@ -435,10 +464,17 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   private onMessage(data: Uint8Array, reply: string): void {
+    // Only the broker's "no responders" report has no body.
+    if (data.length === 0) return this.deliveryMonitor.recordUndelivered();
+    this.deliveryMonitor.recordMessage(reply);
     const now = this.ports.clock.monotonic();
     this.heartbeatMonitor?.recordMessage(now);
     const wire = parseWire(data);
-    if (wire.event === 'heartbeat') return this.stalenessTracker.recordReport(wire['staleMs']);
+    this.hasWorked ||= !this.inSnapshot || wire.event === 'snapshot-end';
+    if (wire.event === 'heartbeat') {
+      this.deliveryMonitor.recordHeartbeat();
+      return this.stalenessTracker.recordReport(wire['staleMs']);
+    }
     this.heardAt = now;
     // If the node has counted other messages than the client, one was lost.
     const { messages } = wire;
@@ -530,6 +566,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
 
   /** Handles the end of a stream. No node serves a position that is behind a retention horizon. */
   private onReset(reason: string, isBehindHorizon: boolean): void {
+    if (reason === 'SLOW_CONSUMER') this.failIfUnusable(this.deliveryMonitor.acknowledgementError);
+    if (this.ended) return;
     if (reason === 'MESSAGE_TOO_LARGE') {
       this.blockedSince ??= this.ports.clock.monotonic();
       if (!this.retriesLargeMessages) {

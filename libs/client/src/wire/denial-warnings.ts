@@ -24,6 +24,10 @@ export class DenialWarnings {
     );
   }
 
+  routeMissing(message: string): void {
+    this.warn(message, message);
+  }
+
   /** `mayNeedWatchKinds` is true if a watch of one kind has used the subject of its whole namespace. */
   watchRequestDenied(subject: string, mayNeedWatchKinds: boolean): void {
     const hint = mayNeedWatchKinds
