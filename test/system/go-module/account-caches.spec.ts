@@ -10,6 +10,7 @@ import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { testPort } from '../../fixtures/ports.js';
+import { whileStopped } from '../../fixtures/process-under-test.js';
 import { GoProbe, PLACEMENT_KIND } from './go-probe.js';
 
 // Each namespace has an account of the same name. Only `service` is configured correctly.
@@ -113,12 +114,8 @@ describeWith(missingGo() ?? missingNatsServer(), 'Go and Node caches in another 
       });
     };
     await expectToFollow('first');
-    for (const node of cluster.nodes) {
-      await cluster.kill(node);
-      await expectToFollow(`without-${node}`);
-      await cluster.start(node);
-      await cluster.settled();
-    }
+    for (const node of cluster.nodes)
+      await whileStopped([cluster.node(node).pid], () => expectToFollow(`without-${node}`));
     expect(warnings).toEqual([]);
     expect(go.text).not.toContain('permission denied');
     expect(await countWatches()).toBeGreaterThan(0);
