@@ -121,3 +121,14 @@ it.each([
     /^warning: .* 2 records of disk.*\n {2}a\/[xz]: the check grows .*\n {2}a\/[xz]: /;
   expect(session.notes.join('\n')).toMatch(count === 0 ? /^$/ : warning);
 });
+
+it.each(['created', 'changed', 'unchanged'])(
+  "prints the server's warning once for a kind that is %s",
+  async (outcome) => {
+    const planned = { kind: 'disk', outcome, changes: [], warnings: ['no namespace is gathered'] };
+    const session = sessionWith(...(outcome === 'changed' ? [before] : []), planned);
+    const [reviewed] = await new KindReviewer(session, {}).review([{ ...plan, planned }]);
+    await applyKind(session, reviewed);
+    expect(session.notes).toEqual(['warning: no namespace is gathered']);
+  },
+);

@@ -60,16 +60,8 @@ export class KindReviewer {
   /** Throws a `CliRejectedError` with all refusals, unless the option `records` asks for a report. */
   async review(plans: readonly KindPlan[]): Promise<readonly KindPlan[]> {
     const { noLoosening, records } = this.options;
-    if (records === undefined && plans.every(({ planned }) => planned.outcome !== 'changed'))
-      return plans;
-    const reviewed: KindPlan[] = [];
-    for (const plan of plans) {
-      const isRequired = noLoosening === true || records !== undefined;
-      const planned = await this.attempt(`the change of ${plan.planned.kind} was`, isRequired, () =>
-        this.reviewOne(plan, plans),
-      );
-      reviewed.push({ ...plan, planned: planned ?? plan.planned });
-    }
+    const hasChanges = plans.some(({ planned }) => planned.outcome === 'changed');
+    const reviewed = hasChanges || records !== undefined ? await this.reviewEach(plans) : plans;
     const loosened = reviewed.flatMap(({ planned: { kind, loosens = [] } }) =>
       loosens.map(({ field, effect }) => `${kind} loosens ${field}: ${effect}`),
     );
@@ -81,6 +73,18 @@ export class KindReviewer {
     for (const line of warnings) this.session.printer.note(`warning: ${line}`);
     for (const line of reviewed.flatMap(({ planned }) => describeUnpatchableRecords(planned)))
       this.session.printer.note(line);
+    return reviewed;
+  }
+
+  private async reviewEach(plans: readonly KindPlan[]): Promise<readonly KindPlan[]> {
+    const isRequired = this.options.noLoosening === true || this.options.records !== undefined;
+    const reviewed: KindPlan[] = [];
+    for (const plan of plans) {
+      const planned = await this.attempt(`the change of ${plan.planned.kind} was`, isRequired, () =>
+        this.reviewOne(plan, plans),
+      );
+      reviewed.push({ ...plan, planned: planned ?? plan.planned });
+    }
     return reviewed;
   }
 
