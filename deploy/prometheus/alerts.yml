@@ -79,15 +79,16 @@ groups:
           summary: '{{ $value | humanizePercentage }} of the commands of {{ $labels.cluster }} fail'
           runbook: docs/operations/runbook.md#metadcommandsfailing
       - alert: MetadRequestsRefused
-        # A counter appears with its first refusals, which `increase` cannot see.
+        # A counter appears with its first refusals, which `increase` cannot see. If the target has a
+        # label `namespace`, as on Kubernetes, Prometheus renames metad's to `exported_namespace`.
         expr: >-
-          sum by (cluster, namespace, share, limit) (
+          sum by (cluster, namespace, exported_namespace, share, limit) (
           (metad_refusals_total unless max_over_time(metad_refusals_total[1h] offset 5m))
           or increase(metad_refusals_total[5m])) > 1000
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: 'The limit {{ $labels.limit }} refused {{ $value | humanize }} {{ $labels.share }} of the namespace {{ $labels.namespace }} in five minutes'
+          summary: 'The limit {{ $labels.limit }} refused {{ $value | humanize }} {{ $labels.share }} of the namespace {{ or $labels.exported_namespace $labels.namespace }} in five minutes'
           runbook: docs/operations/runbook.md#metadrequestsrefused
       - alert: MetadCommandsSlow
         expr: >-

@@ -123,7 +123,7 @@ const shown = dashboard.panels.flatMap(({ title, targets = [] }) =>
 );
 
 /** `up` and the labels of a scrape are Prometheus' own. */
-const SCRAPED = ['up', 'job', 'instance'];
+const SCRAPED = ['up', 'job', 'instance', 'exported_namespace'];
 
 function unknownIn(expr: string, text: string): string[] {
   const { metrics, labels } = identifiersOf(expr);
