@@ -27,6 +27,8 @@ x-environment: &environment
   METAD_CLUSTER: metad
   METAD_MEMBERS: n1,n2,n3
   METAD_PARTITIONS: '8'
+  # An existing cluster keeps its layout, and warns if this differs. `none` spreads every namespace.
+  METAD_GATHERED_NAMESPACES: '${METAD_GATHERED_NAMESPACES:-*}'
   METAD_DATA_DIR: /data
   METAD_FIELD_KEYS_FILE: /etc/metad/field-keys
   METAD_HTTP_HOST: 0.0.0.0
@@ -49,7 +51,8 @@ x-nats: &nats
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
-  volumes: ['./deploy/nats/cluster.conf:/etc/nats/cluster.conf:ro']
+
+x-nats-config: &nats-config ./deploy/nats/cluster.conf:/etc/nats/cluster.conf:ro
 
 services:
   n1:
@@ -71,19 +74,23 @@ services:
     volumes: ['n3:/data', *tokens, *field-keys]
     ports: ['127.0.0.1:8083:8080']
 
+  # Only KV buckets need JetStream (-js) and its store directory (-sd).
   nats-1:
     <<: *nats
     hostname: nats-1
-    command: ['--config', '/etc/nats/cluster.conf', '--name', 'nats-1']
+    command: ['--config', '/etc/nats/cluster.conf', '--name', 'nats-1', '-js', '-sd', '/data']
+    volumes: ['nats-1:/data', *nats-config]
     ports: ['127.0.0.1:4222:4222']
   nats-2:
     <<: *nats
     hostname: nats-2
-    command: ['--config', '/etc/nats/cluster.conf', '--name', 'nats-2']
+    command: ['--config', '/etc/nats/cluster.conf', '--name', 'nats-2', '-js', '-sd', '/data']
+    volumes: ['nats-2:/data', *nats-config]
   nats-3:
     <<: *nats
     hostname: nats-3
-    command: ['--config', '/etc/nats/cluster.conf', '--name', 'nats-3']
+    command: ['--config', '/etc/nats/cluster.conf', '--name', 'nats-3', '-js', '-sd', '/data']
+    volumes: ['nats-3:/data', *nats-config]
 
   postgres:
     image: postgres:16-alpine
@@ -128,6 +135,9 @@ volumes:
   n1: {}
   n2: {}
   n3: {}
+  nats-1: {}
+  nats-2: {}
+  nats-3: {}
   postgres: {}
   prometheus: {}
   grafana: {}

@@ -1,5 +1,5 @@
 /**
- * Writes the manifests for `kubectl apply`: the Helm chart with its default values. Needs `helm`.
+ * Writes the manifests for `kubectl apply`: the Helm chart with gathered namespaces. Needs `helm`.
  *
  *     node tools/packages/manifests.mjs [folder]
  */
@@ -12,7 +12,7 @@ const MANIFESTS = {
   'metad.yaml': {
     about: `# Runs three metad nodes on three machines. NATS and PostgreSQL are not included. First create
 # the Secret with their addresses and credentials (see README.md in this folder).`,
-    flags: [],
+    flags: ['--set', 'gatheredNamespaces={*}'],
   },
   'backup.yaml': {
     about: `# Takes a nightly backup to a separate volume (see docs/operations/backup-and-recovery.md).
