@@ -44,6 +44,7 @@ metadata:
 data:
   METAD_CLUSTER: metad
   METAD_DATA_DIR: /data
+  METAD_GATHERED_NAMESPACES: '*'
   METAD_HTTP_HOST: 0.0.0.0
   METAD_HTTP_PORT: "8080"
   METAD_HTTP_TLS_CERT: /etc/metad-tls/tls.crt
@@ -107,7 +108,7 @@ spec:
       labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
       annotations:
         # A change to the settings triggers a rolling restart.
-        checksum/settings: f584414f6485e0097c434b6a68ebc544f33de17f2020a1602f7f53df9153570a
+        checksum/settings: 3f710db938b90c534197b3b3c7e9cf02ec51fed98a3c89a4a89c54d5cfeccffc
     spec:
       # This must be longer than a node takes to drain.
       terminationGracePeriodSeconds: 60

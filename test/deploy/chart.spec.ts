@@ -42,6 +42,7 @@ const everything = [
   'monitors.enabled=true',
   'monitors.labels.release=prometheus',
   'backup.enabled=true',
+  'verification.enabled=true',
   'backup.settings.AWS_REGION=eu-1',
   'settings.METAD_LOG_LEVEL=debug',
 ];
@@ -171,7 +172,7 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
   });
 
   it('keeps the user of existing volumes, also on OpenShift and with the values of 0.5', () => {
-    const absent = 'backup.enabled=true,assignedUser=null,databaseCa=null,extraCa=null';
+    const absent = 'backup.enabled=true,assignedUser=null,databaseCa=null,extraCa=null,nats.login=null,secrets.tlsWithoutCa=null,verification=null';
     const args = ['template', 'east', chart, '--api-versions=security.openshift.io/v1'];
     for (const values of ['backup.enabled=true', absent]) {
       const text = execFileSync(helm, [...args, '--set', values], {
@@ -282,6 +283,7 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     ['podAnnotations.checksum/settings=x', /which the chart sets/],
     ['databaseCa.secret=a,databaseCa.configMap=b', /databaseCa takes .* not both/],
     ['extraCa.secrte=a', /'secrte' not allowed/],
+    ['nats.login=nkey,buckets.url=tls://kv', /needs buckets.ownCredentials/],
     ['nats.url=', /nats\/url/],
   ])('rejects %s and names the invalid value', (value, said) => {
     expect(template(value)).toMatch(said);

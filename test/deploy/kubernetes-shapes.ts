@@ -111,9 +111,9 @@ const podSpec = pod.extend({
   volumes: z.array(volume),
 });
 const jobSpec = pod.extend({
-  hostname: z.string(),
+  hostname: z.string().optional(),
   serviceAccountName: z.string().optional(),
-  restartPolicy: z.literal('OnFailure'),
+  restartPolicy: z.enum(['OnFailure', 'Never']),
   containers: z.tuple([command]),
   volumes: z.array(volume),
 });
@@ -221,7 +221,7 @@ const object = z.discriminatedUnion('kind', [
           scheme: z.enum(['https', 'http']),
           authorization: z.strictObject({ credentials: keyRef }),
           tlsConfig: z
-            .strictObject({ serverName: z.string(), ca: z.strictObject({ secret: keyRef }) })
+            .strictObject({ serverName: z.string(), ca: z.partialRecord(z.enum(['secret', 'configMap']), keyRef).optional() })
             .optional(),
         }),
       ),

@@ -52,7 +52,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'tools/demo/': /control-plane-trace/,
   'tools/packages/': /installed|client-package|publish/,
   'package.json': /installed|cli-prepare/,
-  'deploy/': /chart|broker-files|topology|permissions|observability|publish/,
+  'deploy/': /chart|broker-files|shipped|topology|permissions|observability|publish/,
   'docs/': /guides|client-package|examples\//,
   'examples/cells/': /guides/,
   'examples/kinds/': /guides|applied-kinds/,

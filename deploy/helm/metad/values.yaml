@@ -29,7 +29,7 @@ resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
 
-# These select the machines for the pods of the nodes and of the backup job.
+# These select the machines for the pods of the nodes and of the jobs.
 nodeSelector: {}
 tolerations: []
 
@@ -38,11 +38,14 @@ tolerations: []
 # belong to its user.
 assignedUser: false
 
-# Further annotations of the nodes' pods.
+# Further annotations of the nodes' pods. Labels and annotations must be strings, so pass a value
+# such as `true` with --set-string.
 podAnnotations: {}
 
 nats:
   url: tls://nats-0.nats:4222,tls://nats-1.nats:4222,tls://nats-2.nats:4222
+  # With `nkey`, the Secrets hold the seeds nats.nk and operator.nk instead of the two .creds files.
+  login: creds
 
 # The broker, JetStream domain and account of the KV buckets, if they differ from those of the nodes;
 # see docs/reference/buckets.md.
@@ -58,13 +61,15 @@ secrets:
   node: metad
   # Contains tls.crt, tls.key and ca.crt for HTTP and the broker. If empty, neither uses TLS.
   tls: metad-tls
+  # If true, that Secret has no ca.crt and is used only for HTTP. The monitors then trust `extraCa`.
+  tlsWithoutCa: false
   # Contains field-keys, the key file of secret fields. If empty, no kind can have a secret field.
   fieldKeys: ''
 
 # The authority that signed PostgreSQL's certificate, from either a Secret or a ConfigMap. Unless the
 # database's URL has an `sslmode`, the nodes then require TLS and verify the host name too.
 databaseCa: { secret: '', configMap: '', key: ca.crt }
-# Further authorities that the nodes and the backup job trust, such as those of an OpenID provider
+# Further authorities that the nodes and the jobs trust, such as those of an OpenID provider
 # or an S3 service.
 extraCa: { secret: '', configMap: '', key: ca.crt }
 
@@ -119,3 +124,9 @@ backup:
   podAnnotations: {}
   # Further environment variables, such as AWS_REGION.
   settings: {}
+
+# Creates a nightly job that verifies the tables and compares the replicas. It uses `backup.secret`,
+# `backup.podAnnotations` and `backup.settings`.
+verification:
+  enabled: false
+  schedule: '15 3 * * *'

@@ -57,3 +57,11 @@ configMap: { name: {{ quote .configMap }}, {{ $items }} }
 {{- end }}
 {{- end }}
 {{- end }}
+{{- /* Returns the name of the TLS Secret if it has the broker's authority, or nothing. */}}
+{{- define "metad.tlsCa" -}}
+{{- if not .Values.secrets.tlsWithoutCa }}{{ .Values.secrets.tls | default "" }}{{ end }}
+{{- end }}
+{{- /* Returns a non-empty text if the pods log in to the broker with NKey seeds. */}}
+{{- define "metad.usesNkey" -}}
+{{- if eq (.Values.nats.login | default "creds") "nkey" }}true{{ end }}
+{{- end }}

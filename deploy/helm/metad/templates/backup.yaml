@@ -1,6 +1,5 @@
 {{- if .Values.backup.enabled }}
 {{- $isS3 := hasPrefix "s3://" .Values.backup.place }}
-{{- $extraCa := include "metad.authority" (list .Values "extraCa") }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -49,20 +48,10 @@ spec:
               command: [sh, -c, 'metactl backup create{{ with .Values.backup.keep }} --keep {{ . }}{{ end }} && metactl backup verify']
               env:
                 - { name: METAD_BACKUP, value: {{ .Values.backup.place | quote }} }
-                - { name: NATS_URL, value: {{ .Values.nats.url | quote }} }
-                - { name: NATS_CREDS, value: /etc/metad/operator.creds }
-                {{- if .Values.secrets.tls }}
-                - { name: NATS_TLS_CA, value: /etc/metad-tls/ca.crt }
-                {{- end }}
-                {{- if and $extraCa (not .Values.backup.settings.NODE_EXTRA_CA_CERTS) }}
-                - { name: NODE_EXTRA_CA_CERTS, value: /etc/metad-extra-ca/ca.crt }
-                {{- end }}
                 {{- if and $isS3 (not .Values.backup.settings.METAD_BACKUP_STAGING) }}
                 - { name: METAD_BACKUP_STAGING, value: /backup/staging }
                 {{- end }}
-                {{- range $name, $value := .Values.backup.settings }}
-                - { name: {{ quote $name }}, value: {{ quote $value }} }
-                {{- end }}
+                {{- include "metad.jobEnv" . | nindent 16 }}
               resources:
                 requests: { cpu: 100m, memory: 256Mi }
                 limits: { memory: 1Gi }
@@ -73,13 +62,7 @@ spec:
                 # The verification downloads the backup into a temporary directory.
                 - { name: tmp, mountPath: /tmp }
                 {{- end }}
-                - { name: secrets, mountPath: /etc/metad, readOnly: true }
-                {{- if .Values.secrets.tls }}
-                - { name: tls, mountPath: /etc/metad-tls, readOnly: true }
-                {{- end }}
-                {{- if $extraCa }}
-                - { name: extra-ca, mountPath: /etc/metad-extra-ca, readOnly: true }
-                {{- end }}
+                {{- include "metad.jobMounts" . | nindent 16 }}
           volumes:
             - name: backup
               persistentVolumeClaim: { claimName: {{ .Release.Name }}-backup }
@@ -87,14 +70,5 @@ spec:
             - name: tmp
               emptyDir: {}
             {{- end }}
-            - name: secrets
-              secret: { secretName: {{ quote .Values.backup.secret }} }
-            {{- with .Values.secrets.tls }}
-            - name: tls
-              secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] }
-            {{- end }}
-            {{- with $extraCa }}
-            - name: extra-ca
-              {{ . }}
-            {{- end }}
+            {{- include "metad.jobVolumes" . | nindent 12 }}
 {{- end }}

@@ -19,7 +19,12 @@ spec:
       {{- with .Values.secrets.tls }}
       tlsConfig:
         serverName: {{ $.Release.Name }}-http
+        {{- if include "metad.tlsCa" $ }}
         ca: { secret: { name: {{ quote . }}, key: ca.crt } }
+        {{- else if include "metad.authority" (list $.Values "extraCa") }}
+        {{- $ca := $.Values.extraCa }}
+        ca: { {{ if $ca.secret }}secret{{ else }}configMap{{ end }}: { name: {{ or $ca.secret $ca.configMap | quote }}, key: {{ $ca.key | default "ca.crt" | quote }} } }
+        {{- end }}
       {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1

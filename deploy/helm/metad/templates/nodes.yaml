@@ -111,7 +111,11 @@ spec:
             secretName: {{ quote .Values.secrets.node }}
             defaultMode: 288 # 0440
             items:
+              {{- if include "metad.usesNkey" . }}
+              - { key: nats.nk, path: nats.nk }
+              {{- else }}
               - { key: nats.creds, path: nats.creds }
+              {{- end }}
               - { key: tokens.yml, path: tokens.yml }
               {{- if (.Values.buckets | default dict).ownCredentials }}
               - { key: buckets.creds, path: buckets.creds }
@@ -124,7 +128,9 @@ spec:
             items:
               - { key: tls.crt, path: tls.crt }
               - { key: tls.key, path: tls.key }
+              {{- if include "metad.tlsCa" $ }}
               - { key: ca.crt, path: ca.crt }
+              {{- end }}
         {{- end }}
         {{- with .Values.secrets.fieldKeys }}
         - name: field-keys

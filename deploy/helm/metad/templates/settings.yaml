@@ -17,6 +17,8 @@ METAD_HTTP_TOKENS_FILE: /etc/metad/tokens.yml
 {{- if .Values.secrets.tls }}
 METAD_HTTP_TLS_CERT: /etc/metad-tls/tls.crt
 METAD_HTTP_TLS_KEY: /etc/metad-tls/tls.key
+{{- end }}
+{{- if include "metad.tlsCa" . }}
 NATS_TLS_CA: /etc/metad-tls/ca.crt
 {{- end }}
 {{- if .Values.secrets.fieldKeys }}
@@ -53,8 +55,15 @@ PGSSLMODE: verify-full
 NODE_EXTRA_CA_CERTS: /etc/metad-extra-ca/ca.crt
 {{- end }}
 NATS_URL: {{ quote .Values.nats.url }}
-NATS_CREDS: /etc/metad/nats.creds
 {{- $buckets := .Values.buckets | default dict }}
+{{- if include "metad.usesNkey" . }}
+NATS_NKEY: /etc/metad/nats.nk
+{{- if and $buckets.url (not $buckets.ownCredentials) }}
+{{- fail "buckets.url needs buckets.ownCredentials if nats.login is nkey" }}
+{{- end }}
+{{- else }}
+NATS_CREDS: /etc/metad/nats.creds
+{{- end }}
 {{- with $buckets.url }}
 METAD_BUCKET_NATS_URL: {{ quote . }}
 {{- end }}
