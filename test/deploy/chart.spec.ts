@@ -172,7 +172,8 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
   });
 
   it('keeps the user of existing volumes, also on OpenShift and with the values of 0.5', () => {
-    const absent = 'backup.enabled=true,assignedUser=null,databaseCa=null,extraCa=null,nats.login=null,secrets.tlsWithoutCa=null,verification=null';
+    const absent =
+      'backup.enabled=true,assignedUser=null,databaseCa=null,extraCa=null,nats.login=null,secrets.tlsWithoutCa=null,verification=null';
     const args = ['template', 'east', chart, '--api-versions=security.openshift.io/v1'];
     for (const values of ['backup.enabled=true', absent]) {
       const text = execFileSync(helm, [...args, '--set', values], {

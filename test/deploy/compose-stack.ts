@@ -63,7 +63,10 @@ export class ComposeStack {
     await Promise.all(this.nodes.map((node) => node.stop()));
     this.nodes = nodeNames.map((name) => {
       const { environment } = services[name];
-      const settings = Object.entries(environment).map(([key, value]) => [key, this.hostPath(name, value)]);
+      const settings = Object.entries(environment).map(([key, value]) => [
+        key,
+        this.hostPath(name, value),
+      ]);
       const hosts = environment.NATS_URL.split(',').map((url) => new URL(url).hostname);
       return new TestNode(this.folder, {
         ...Object.fromEntries(settings),

@@ -221,7 +221,10 @@ const object = z.discriminatedUnion('kind', [
           scheme: z.enum(['https', 'http']),
           authorization: z.strictObject({ credentials: keyRef }),
           tlsConfig: z
-            .strictObject({ serverName: z.string(), ca: z.partialRecord(z.enum(['secret', 'configMap']), keyRef).optional() })
+            .strictObject({
+              serverName: z.string(),
+              ca: z.partialRecord(z.enum(['secret', 'configMap']), keyRef).optional(),
+            })
             .optional(),
         }),
       ),

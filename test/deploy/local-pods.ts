@@ -35,14 +35,18 @@ export class LocalPods {
   /** Returns the environment of each node. */
   nodes(): Record<string, string>[] {
     const { metadata, spec } = oneOf(this.manifests, 'StatefulSet');
-    return Array.from({ length: spec.replicas }, (_, at) => this.prepare(`${metadata.name}-${at}`, spec.template.spec));
+    return Array.from({ length: spec.replicas }, (_, at) =>
+      this.prepare(`${metadata.name}-${at}`, spec.template.spec),
+    );
   }
 
   jobs() {
-    return this.manifests.filter((one) => one.kind === 'CronJob').map(({ metadata, spec }) => {
-      const pod = spec.jobTemplate.spec.template.spec;
-      return { command: pod.containers[0].command, env: this.prepare(metadata.name, pod) };
-    });
+    return this.manifests
+      .filter((one) => one.kind === 'CronJob')
+      .map(({ metadata, spec }) => {
+        const pod = spec.jobTemplate.spec.template.spec;
+        return { command: pod.containers[0].command, env: this.prepare(metadata.name, pod) };
+      });
   }
 
   secretValue({ name, key }: { name: string; key: string }): string {
@@ -58,16 +62,21 @@ export class LocalPods {
     const mounted = container.volumeMounts.map(({ mountPath }) => mountPath).join('|');
     const mountedPath = new RegExp(`(?<=^|=)(${mounted})(?=/|$)`);
     const variables = this.variablesOf(podName, container);
-    return Object.fromEntries(variables.map(([name, value]) => [name, value.replace(mountedPath, `${root}$1`)]));
+    return Object.fromEntries(
+      variables.map(([name, value]) => [name, value.replace(mountedPath, `${root}$1`)]),
+    );
   }
 
   private mount(folder: string, secret): void {
     mkdirSync(folder, { recursive: true });
     if (!secret) return;
     const name = secret.secretName;
-    const items = secret.items ?? Object.keys(this.secrets[name]).map((key) => ({ key, path: key }));
+    const items =
+      secret.items ?? Object.keys(this.secrets[name]).map((key) => ({ key, path: key }));
     for (const { key, path } of items)
-      writeFileSync(join(folder, path), this.secretValue({ name, key }), { mode: secret.defaultMode });
+      writeFileSync(join(folder, path), this.secretValue({ name, key }), {
+        mode: secret.defaultMode,
+      });
   }
 
   private variablesOf(podName: string, { envFrom = [], env }): [string, string][] {
@@ -77,7 +86,9 @@ export class LocalPods {
       return fieldRef.fieldPath === 'metadata.name' ? podName : '';
     };
     return [
-      ...envFrom.flatMap(({ configMapRef }) => Object.entries(maps.find(({ metadata }) => metadata.name === configMapRef.name).data)),
+      ...envFrom.flatMap(({ configMapRef }) =>
+        Object.entries(maps.find(({ metadata }) => metadata.name === configMapRef.name).data),
+      ),
       ...env.map(({ name, value, valueFrom }) => [name, value ?? resolve(valueFrom)]),
     ];
   }

@@ -23,9 +23,11 @@ function withFile(content: object, check: (file: string) => string): string {
 }
 
 /** Does not open the files that the configuration names, whose paths are those of another machine. */
-export const checkPrometheusConfig = (file: string): string => promtool('check', 'config', '--syntax-only', file);
+export const checkPrometheusConfig = (file: string): string =>
+  promtool('check', 'config', '--syntax-only', file);
 
-export const checkRules = (file: string): string => promtool('check', 'rules', '--lint-fatal', file);
+export const checkRules = (file: string): string =>
+  promtool('check', 'rules', '--lint-fatal', file);
 
 export function checkExpressions(expressions: readonly string[]): string {
   const rules = expressions.map((expr, at) => ({ record: `expression_${at}`, expr }));

@@ -6,6 +6,9 @@ import { join } from 'node:path';
 export function writeServiceCertificate(cwd: string): void {
   const key = '-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout tls.key';
   const names = '-subj /CN=metad -addext subjectAltName=DNS:metad-http,IP:127.0.0.1';
-  execFileSync('openssl', `req -x509 ${key} ${names} -out tls.crt`.split(' '), { cwd, stdio: 'pipe' });
+  execFileSync('openssl', `req -x509 ${key} ${names} -out tls.crt`.split(' '), {
+    cwd,
+    stdio: 'pipe',
+  });
   copyFileSync(join(cwd, 'tls.crt'), join(cwd, 'ca.crt'));
 }

@@ -23,7 +23,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/auth/': /secured|sign-in|two-tenants/,
   'src/backup/': /backup|restore|recover\.|placed-history|migrate|operators/,
   'src/bucket/': /bucket/,
-  'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health|secrets\//,
+  'src/cli/': /cli-|init-|import|export|mirror|undo|guides|closed-output|image-health|secrets\//,
   'src/command/':
     /once-only|transactions|leader-moves|busy-cluster|overload|coordination|conformance\/contract/,
   'src/common/': /node-start|going-away|closed-output/,
@@ -52,7 +52,8 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'tools/demo/': /control-plane-trace/,
   'tools/packages/': /installed|client-package|publish/,
   'package.json': /installed|cli-prepare/,
-  'deploy/': /chart|broker-files|shipped|topology|permissions|observability|publish/,
+  'deploy/': /chart|shipped|broker-files|deployments|topology|permissions|observability|publish/,
+  'docker-compose.yml': /shipped-compose|topology|deployments/,
   'docs/': /guides|client-package|examples\//,
   'examples/cells/': /guides/,
   'examples/kinds/': /guides|applied-kinds/,

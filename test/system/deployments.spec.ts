@@ -38,8 +38,13 @@ function commandOf(page: string, start: string): string {
   return lines.find((line) => line.startsWith(`    ${start}`)).trim();
 }
 
-const withPath = (env: object) => ({ PATH: [join(folder, 'bin'), process.env['PATH']].join(delimiter), HOME: folder, ...env });
-const run = ([program, ...args]: string[], env = {}) => promisify(execFile)(program, args, { cwd: folder, env: withPath(env) });
+const withPath = (env: object) => ({
+  PATH: [join(folder, 'bin'), process.env['PATH']].join(delimiter),
+  HOME: folder,
+  ...env,
+});
+const run = ([program, ...args]: string[], env = {}) =>
+  promisify(execFile)(program, args, { cwd: folder, env: withPath(env) });
 const sh = (command: string, env = {}) => run(['sh', '-c', command], env);
 
 async function installReader(): Promise<void> {
@@ -64,16 +69,25 @@ async function expectReadmeOutput(env: object): Promise<void> {
 }
 
 async function startBroker(clientPort: number, settings = ''): Promise<string> {
-  const broker = await NatsServer.start({ name: 'broker', directory: folder, clientPort, settings });
+  const broker = await NatsServer.start({
+    name: 'broker',
+    directory: folder,
+    clientPort,
+    settings,
+  });
   cleanups.push(() => broker.stop());
   return broker.url;
 }
 
-const tlsSettings = () => `tls { cert_file: "${folder}/tls.crt", key_file: "${folder}/tls.key", timeout: 60 }`;
+const tlsSettings = () =>
+  `tls { cert_file: "${folder}/tls.crt", key_file: "${folder}/tls.key", timeout: 60 }`;
 
 async function startNodes(environments: object[], overrides = {}): Promise<void> {
   const addresses = { METAD_HTTP_HOST: '127.0.0.1', METAD_HTTP_PORT: '0', METAD_PROBE_PORT: '0' };
-  const nodes = environments.map((env) => new TestNode(folder, { METAD_PARTITIONS: undefined, ...env, ...addresses, ...overrides }));
+  const nodes = environments.map(
+    (env) =>
+      new TestNode(folder, { METAD_PARTITIONS: undefined, ...env, ...addresses, ...overrides }),
+  );
   cleanups.push(() => Promise.all(nodes.map((node) => node.stop())));
   await Promise.all(nodes.map((node) => node.ready()));
 }
@@ -93,7 +107,10 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
     folder = new GuideFolder().path;
     const database = await openTestDatabase();
     DATABASE_URL = database.url;
-    cleanups.push(() => rmSync(folder, { recursive: true }), () => database.close());
+    cleanups.push(
+      () => rmSync(folder, { recursive: true }),
+      () => database.close(),
+    );
     writeServiceCertificate(folder);
   });
 
@@ -107,13 +124,18 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
     const env = { NATS_URL: stack.url };
     await expectReadmeOutput(env);
     await expectReaderOutput(env);
-    await eventually('JetStream has a leader and accepts the bucket', () => sh('metactl bucket set placements --kind placement -n prod --replicas 3', env));
-    await eventually('the bucket equals the records', () => sh('metactl bucket verify placements', env));
+    await eventually('JetStream has a leader and accepts the bucket', () =>
+      sh('metactl bucket set placements --kind placement -n prod --replicas 3', env),
+    );
+    await eventually('the bucket equals the records', () =>
+      sh('metactl bucket verify placements', env),
+    );
   });
 
   it('gets a warning on a spread cluster, which keeps its records under the new Compose file', async () => {
     const stack = await startComposeBrokers();
-    const metactl = (args: string) => sh(`metactl ${args}`, { NATS_URL: stack.url, METAD_NAMESPACE: 'prod' });
+    const metactl = (args: string) =>
+      sh(`metactl ${args}`, { NATS_URL: stack.url, METAD_NAMESPACE: 'prod' });
     const apply = () => metactl('kind apply -f examples/kinds/placement.yaml');
     const warning = /^warning: the kind placement .* every namespace of this cluster is spread/m;
     await stack.startNodes({ DATABASE_URL, METAD_GATHERED_NAMESPACES: undefined });
@@ -123,7 +145,9 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
     await stack.startNodes({ DATABASE_URL });
     await stack.nodes[0].says(/the cluster keeps its value 'none'/);
     for (const cell of ['a', 'b'])
-      expect((await metactl(`cmd PatchCell --set cell=${cell} slots=2`)).stdout).toContain('CellChanged');
+      expect((await metactl(`cmd PatchCell --set cell=${cell} slots=2`)).stdout).toContain(
+        'CellChanged',
+      );
     expect((await apply()).stderr).toMatch(warning);
   });
 
@@ -131,7 +155,9 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
     const flags = commandOf(DEPLOY, 'docker run').matchAll(/--env '?(\w+)=([^\s']+)/g);
     const NATS_URL = await startBroker(await testPort());
     const local = { NATS_URL, DATABASE_URL };
-    await startNodes([Object.fromEntries([...flags].map(([, name, value]) => [name, local[name] ?? value]))]);
+    await startNodes([
+      Object.fromEntries([...flags].map(([, name, value]) => [name, local[name] ?? value])),
+    ]);
     await expectReadmeOutput({ NATS_URL });
     await expectReaderOutput({ NATS_URL });
   });
@@ -140,7 +166,9 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
     const [port, { configuration, credentials }] = [await testPort(), makeAccount()];
     await startBroker(port, `${tlsSettings()}\n${configuration}`);
     const NATS_URL = `tls://127.0.0.1:${port}`;
-    const manifests = ['metad.yaml', 'backup.yaml'].flatMap((file) => manifestsIn(read(repository, 'deploy/kubernetes', file)));
+    const manifests = ['metad.yaml', 'backup.yaml'].flatMap((file) =>
+      manifestsIn(read(repository, 'deploy/kubernetes', file)),
+    );
     const pods = new LocalPods(folder, manifests, {
       metad: {
         'node-secret': 'from-the-secret-32-bytes-or-more',
@@ -148,7 +176,9 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
         'nats.creds': credentials,
         'tokens.yml': read(repository, 'deploy/compose/tokens.yml'),
       },
-      'metad-tls': Object.fromEntries(['tls.crt', 'tls.key', 'ca.crt'].map((key) => [key, read(folder, key)])),
+      'metad-tls': Object.fromEntries(
+        ['tls.crt', 'tls.key', 'ca.crt'].map((key) => [key, read(folder, key)]),
+      ),
       'metad-operator': { 'operator.creds': credentials },
     });
     await startNodes(pods.nodes(), { NATS_URL });
@@ -159,17 +189,30 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
 
   it("runs on the chart with the manual's commands, and its jobs then succeed", async () => {
     const port = await testPort();
-    await sh(commandOf(DEPLOY, 'metad init setup --kubernetes').replace('nats-1:4222', `127.0.0.1:${port}`));
+    await sh(
+      commandOf(DEPLOY, 'metad init setup --kubernetes').replace(
+        'nats-1:4222',
+        `127.0.0.1:${port}`,
+      ),
+    );
     await startBroker(port, `${tlsSettings()}\ninclude setup/broker.conf`);
     const template = `template metad '${repository}/deploy/helm/metad'`;
-    const { stdout } = await sh(commandOf(DEPLOY, 'helm install').replace(/install metad \S+/, template));
-    const secrets = readSecrets(join(folder, commandOf(DEPLOY, 'kubectl create --').split(' ').at(-1)));
+    const { stdout } = await sh(
+      commandOf(DEPLOY, 'helm install').replace(/install metad \S+/, template),
+    );
+    const secrets = readSecrets(
+      join(folder, commandOf(DEPLOY, 'kubectl create --').split(' ').at(-1)),
+    );
     const pods = new LocalPods(folder, manifestsIn(stdout), secrets);
     await startNodes(pods.nodes(), { DATABASE_URL });
 
     const admin = JSON.parse(read(folder, 'setup/admin/metad.json'));
     await expectReadmeOutput({ NATS_URL: admin.url, NATS_NKEY: admin.nkey, NATS_TLS_CA: admin.ca });
-    await expectReaderOutput({ ...parseEnv(read(folder, 'setup/application.env')), NODE_EXTRA_CA_CERTS: admin.ca });
-    for (const { command, env } of pods.jobs()) expect((await run(command, env)).stderr).not.toMatch(/warning|denied/);
+    await expectReaderOutput({
+      ...parseEnv(read(folder, 'setup/application.env')),
+      NODE_EXTRA_CA_CERTS: admin.ca,
+    });
+    for (const { command, env } of pods.jobs())
+      expect((await run(command, env)).stderr).not.toMatch(/warning|denied/);
   });
 });

@@ -33,7 +33,11 @@ function install(flags: object) {
   const { folder, warnings } = init(flags);
   const args = ['template', 'metad', chart, '--values', join(folder, 'kubernetes/values.yaml')];
   const manifests = manifestsIn(execFileSync('helm', args, { encoding: 'utf8', stdio: 'pipe' }));
-  const pods = new LocalPods(folder, manifests, readSecrets(join(folder, 'kubernetes/secrets.yaml')));
+  const pods = new LocalPods(
+    folder,
+    manifests,
+    readSecrets(join(folder, 'kubernetes/secrets.yaml')),
+  );
   return { pods, warnings, monitor: oneOf(manifests, 'ServiceMonitor').spec.endpoints[0] };
 }
 
@@ -53,7 +57,10 @@ describeWith(missingProgram('helm'), 'metad init --kubernetes', () => {
     const [ca, isHttps] = ['ca' in flags ? read(CA.ca) : undefined, 'https-cert' in flags];
     expect([nodes.length, jobs.length, warnings.length]).toEqual([5, 2, isHttps ? 0 : 1]);
     for (const env of [...nodes, ...jobs]) {
-      expect([read(env.NATS_NKEY), env.NATS_CREDS]).toEqual([expect.stringMatching(/^SU/), undefined]);
+      expect([read(env.NATS_NKEY), env.NATS_CREDS]).toEqual([
+        expect.stringMatching(/^SU/),
+        undefined,
+      ]);
       expect(env.NATS_TLS_CA && read(env.NATS_TLS_CA)).toBe(ca);
     }
     const { members, gatheredNamespaces, fieldKeysFile, http } = readConfiguration(nodes[4]);
@@ -73,7 +80,11 @@ describeWith(missingProgram('helm'), 'metad init --kubernetes', () => {
     const backup = `s3://backups/{{.Values}}#"it's",\\é`;
     const { pods } = install({ ...CA, ...HTTPS, broker: 'nats://nats-1', backup });
     const [[node], [{ env: job }]] = [pods.nodes(), pods.jobs()];
-    expect([node.NATS_TLS_CA, job.NATS_TLS_CA, job.METAD_BACKUP]).toEqual([undefined, undefined, backup]);
+    expect([node.NATS_TLS_CA, job.NATS_TLS_CA, job.METAD_BACKUP]).toEqual([
+      undefined,
+      undefined,
+      backup,
+    ]);
   });
 
   it('keeps the secrets in a private file', () => {
@@ -93,6 +104,10 @@ describeWith(missingProgram('helm'), 'metad init --kubernetes', () => {
     [{ root: '/srv' }, /--root/],
   ])('rejects %j and writes nothing', (flags, message) => {
     const { isDone, text, folder } = init(flags);
-    expect([isDone, text, readdirSync(folder)]).toEqual([false, expect.stringMatching(message), []]);
+    expect([isDone, text, readdirSync(folder)]).toEqual([
+      false,
+      expect.stringMatching(message),
+      [],
+    ]);
   });
 });

@@ -1,7 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { checkExpressions, checkPrometheusConfig, checkRules, testRules } from '../deploy/promtool.js';
+import {
+  checkExpressions,
+  checkPrometheusConfig,
+  checkRules,
+  testRules,
+} from '../deploy/promtool.js';
 import { describeWith, missingProgram } from '../fixtures/needs.js';
 
 const deploy = join(import.meta.dirname, '../../deploy');
@@ -15,7 +20,9 @@ const queries: string[] = dashboard.panels
   .map(({ expr }) => expr.replaceAll('$__rate_interval', '5m').replaceAll('$cluster', 'east'));
 
 const selector = (labels: Record<string, string>) =>
-  `{${Object.entries(labels).map(([name, value]) => `${name}="${value}"`).join(',')}}`;
+  `{${Object.entries(labels)
+    .map(([name, value]) => `${name}="${value}"`)
+    .join(',')}}`;
 
 describeWith(missingProgram('promtool'), 'promtool', () => {
   it('accepts the configuration and the alerts', () => {
@@ -32,33 +39,38 @@ describeWith(missingProgram('promtool'), 'promtool', () => {
   it.each([
     ['a static target', { namespace: 'prod' }],
     ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],
-  ])('names the namespace of refusals whose counter appears at 7,000, under %s', (_, namespaces) => {
-    const refused = { share: 'commands', limit: 'rate' };
-    const labels = { cluster: 'east', ...refused, ...namespaces };
-    const firing = {
-      exp_labels: { ...labels, severity: 'ticket' },
-      exp_annotations: {
-        summary: 'The limit rate refused 7k commands of the namespace prod in five minutes',
-        runbook: 'docs/operations/runbook.md#metadrequestsrefused',
-      },
-    };
-    const alertname = 'MetadRequestsRefused';
-    const result = testRules(alerts, {
-      interval: '1m',
-      input_series: [{ series: `metad_refusals_total${selector(labels)}`, values: '_x10 7000+0x20' }],
-      alert_rule_test: [
-        { alertname, eval_time: '9m', exp_alerts: [] },
-        { alertname, eval_time: '12m', exp_alerts: [firing] },
-        { alertname, eval_time: '20m', exp_alerts: [] },
-      ],
-      promql_expr_test: [
-        {
-          expr: queries.find((query) => query.includes('metad_refusals_total')),
-          eval_time: '10m',
-          exp_samples: [{ labels: selector({ ...refused, namespace: 'prod' }), value: 7_000 }],
+  ])(
+    'names the namespace of refusals whose counter appears at 7,000, under %s',
+    (_, namespaces) => {
+      const refused = { share: 'commands', limit: 'rate' };
+      const labels = { cluster: 'east', ...refused, ...namespaces };
+      const firing = {
+        exp_labels: { ...labels, severity: 'ticket' },
+        exp_annotations: {
+          summary: 'The limit rate refused 7k commands of the namespace prod in five minutes',
+          runbook: 'docs/operations/runbook.md#metadrequestsrefused',
         },
-      ],
-    });
-    expect(result).toContain('SUCCESS');
-  });
+      };
+      const alertname = 'MetadRequestsRefused';
+      const result = testRules(alerts, {
+        interval: '1m',
+        input_series: [
+          { series: `metad_refusals_total${selector(labels)}`, values: '_x10 7000+0x20' },
+        ],
+        alert_rule_test: [
+          { alertname, eval_time: '9m', exp_alerts: [] },
+          { alertname, eval_time: '12m', exp_alerts: [firing] },
+          { alertname, eval_time: '20m', exp_alerts: [] },
+        ],
+        promql_expr_test: [
+          {
+            expr: queries.find((query) => query.includes('metad_refusals_total')),
+            eval_time: '10m',
+            exp_samples: [{ labels: selector({ ...refused, namespace: 'prod' }), value: 7_000 }],
+          },
+        ],
+      });
+      expect(result).toContain('SUCCESS');
+    },
+  );
 });

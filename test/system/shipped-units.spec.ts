@@ -18,7 +18,10 @@ describeWith(missingProgram('systemd-analyze'), 'systemd-analyze', () => {
     ['.bin/metad', '.bin/missing'],
   ])('would report %s misspelt as %s', (right, wrong) => {
     const folder = mkdtempSync(join(tmpdir(), 'metad-wrong-unit-'));
-    writeFileSync(join(folder, NODE), readFileSync(join(units, NODE), 'utf8').replaceAll(right, wrong));
+    writeFileSync(
+      join(folder, NODE),
+      readFileSync(join(units, NODE), 'utf8').replaceAll(right, wrong),
+    );
     expect(() => verifyUnits(folder)).toThrow(wrong);
     rmSync(folder, { recursive: true });
   });

@@ -35,7 +35,10 @@ describeWith(missingNatsServer(), 'the compose file', () => {
 
   it('gives brokers their names and limits', async () => {
     for (const name of stack.brokers.keys()) {
-      expect(await stack.monitor(name, 'varz')).toMatchObject({ server_name: name, max_payload: 1024 * 1024 });
+      expect(await stack.monitor(name, 'varz')).toMatchObject({
+        server_name: name,
+        max_payload: 1024 * 1024,
+      });
     }
   });
 

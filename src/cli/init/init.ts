@@ -10,6 +10,7 @@ import { UsageError } from '../errors.js';
 import { renderBrokerInclude } from './broker-file.js';
 import { renderClientFiles } from './client-files.js';
 import { renderDatabaseScript } from './database.js';
+import { renderKubernetesFiles } from './kubernetes-files.js';
 import { renderMonitoringFiles } from './monitoring-files.js';
 import { INIT_USAGE, parseSetupOptions } from './options.js';
 import { generateSecrets } from './secrets.js';
@@ -64,8 +65,9 @@ function renderFiles(setup: Setup): SetupFile[] {
     secretFile('database.sql', renderDatabaseScript(setup)),
     secretFile('broker.conf', broker),
     ...renderClientFiles(setup),
-    ...renderSystemdFiles(setup),
-    ...renderMonitoringFiles(setup),
+    ...(setup.target === 'kubernetes'
+      ? renderKubernetesFiles(setup)
+      : [...renderSystemdFiles(setup), ...renderMonitoringFiles(setup)]),
   ];
 }
 
@@ -84,7 +86,7 @@ function writeFiles(folder: string, files: readonly SetupFile[]): void {
   }
 }
 
-function describeFolder({ folder }: Setup, files: readonly SetupFile[]): string {
+function describeFolder({ folder, target }: Setup, files: readonly SetupFile[]): string {
   const lines = Object.entries(CONTENTS)
     .filter(([entry]) => files.some(({ path }) => path.startsWith(entry)))
     .map(([entry, purpose]) => `  ${entry.padEnd(16)} ${purpose}\n`);
@@ -93,7 +95,7 @@ function describeFolder({ folder }: Setup, files: readonly SetupFile[]): string 
 ${lines.join('')}
 Keep a copy of this folder in a safe place, apart from the backups. It has all
 secrets, and a restore needs its field key. Continue with
-docs/operations/production.md.`;
+docs/operations/${target === 'kubernetes' ? 'deploy' : 'production'}.md.`;
 }
 
 function findWarnings({ nodes, brokerUrls, target, https }: Setup): string[] {
@@ -106,5 +108,7 @@ function findWarnings({ nodes, brokerUrls, target, https }: Setup): string[] {
     warnings.push(
       "without --https-cert, only a node's own machine can reach its dashboard and metrics",
     );
+  if (target === 'kubernetes' && https === null)
+    warnings.push('without --https-cert, HTTP tokens and records travel unencrypted between pods');
   return warnings;
 }

@@ -24,7 +24,9 @@ export function renderKubernetesFiles(setup: Setup): SetupFile[] {
   const documents: string[] = [];
   /** Adds a Secret, and returns its name. */
   const addSecret = (name: string, stringData: Record<string, string>): string => {
-    documents.push(formatYaml({ apiVersion: 'v1', kind: 'Secret', metadata: { name }, stringData }));
+    documents.push(
+      formatYaml({ apiVersion: 'v1', kind: 'Secret', metadata: { name }, stringData }),
+    );
     return name;
   };
   const brokerCa = ca !== null && requiresTls(brokerUrls) && { settings: { NATS_TLS_CA: CA_PATH } };
@@ -67,9 +69,12 @@ export function renderKubernetesFiles(setup: Setup): SetupFile[] {
 
 function checkBackupPlace(place: string): string {
   // The chart rejects spaces, and Kubernetes would expand `$(NAME)` and `$$`.
-  if (/[\s$]/.test(place)) throw new UsageError('with --kubernetes, --backup must have no space or dollar sign');
+  if (/[\s$]/.test(place))
+    throw new UsageError('with --kubernetes, --backup must have no space or dollar sign');
   if (place.startsWith('s3://')) return place;
   const path = posix.normalize(place);
   if (/^\/backup\/./.test(path)) return path;
-  throw new UsageError("with --kubernetes, --backup must be a folder of the job's volume, such as /backup/prod, or s3://bucket/prefix");
+  throw new UsageError(
+    "with --kubernetes, --backup must be a folder of the job's volume, such as /backup/prod, or s3://bucket/prefix",
+  );
 }

@@ -6,6 +6,7 @@ import { isBrokerUrl, splitBrokerUrls } from '@metad/foundation';
 import { UsageError } from '../errors.js';
 import { readAuthorities, readHttpsFiles } from './certificates.js';
 import { parseDatabaseUrl } from './database.js';
+import { HTTP_SERVICE } from './kubernetes-files.js';
 import type { NodeAddress, SetupOptions } from './setup.js';
 
 export const INIT_USAGE = `metad init <folder> --nodes … --namespace … --broker … --database … --backup …
@@ -58,9 +59,15 @@ const REQUIRED = ['nodes', 'namespace', 'broker', 'database', 'backup'] as const
 export function parseSetupOptions(args: readonly string[]): SetupOptions {
   const { folder, flags } = parseFlags(args);
   const target = flags.kubernetes ? 'kubernetes' : 'systemd';
+  if (flags.kubernetes && !/^\d{1,4}$/.test(flags.nodes))
+    throw new UsageError(
+      'with --kubernetes, --nodes must be a number, because the chart names the nodes',
+    );
+  if (flags.kubernetes && flags.root !== undefined)
+    throw new UsageError('--root cannot be used with --kubernetes');
   const nodes = parseNodes(flags.nodes);
   const account = flags['client-account'];
-  const certifiedHosts = target === 'systemd' ? nodes.map(({ host }) => host) : [];
+  const certifiedHosts = target === 'systemd' ? nodes.map(({ host }) => host) : [HTTP_SERVICE];
   return {
     folder: resolve(folder),
     target,
