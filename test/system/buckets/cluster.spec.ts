@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { MetadClient } from '@metad/client';
@@ -193,8 +194,11 @@ describeWith(missingNatsServer() ?? missingGo(), 'buckets of a cluster', () => {
   it('follow a new default and a renamed field', async () => {
     const apply = async (fields: object, more = {}) => {
       const written = { ...SITE, fields: { cell: SITE.fields.cell, ...fields }, ...more };
-      expect(await cluster.admin('_any', 'kind.apply', { written })).toMatchObject({
-        outcome: 'changed',
+      await cluster.admin('_any', 'kind.apply', { written });
+      // On a busy machine, the reply comes before the change has ended.
+      await eventually('the declaration is in effect', async () => {
+        const shown = await cluster.admin('_any', 'kind.show', { kind: SITE.kind });
+        return shown.state === 'ready' && isDeepStrictEqual(shown.written, written);
       });
       await cluster.jobsEnded();
       await expectCopiesToEqualRecords();
