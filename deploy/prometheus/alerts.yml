@@ -57,6 +57,25 @@ groups:
         annotations:
           summary: 'the newest backup of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old'
           runbook: docs/operations/runbook.md#metadnorecentbackup
+      - alert: MetadBackupDamaged
+        expr: max by (cluster, place) (metad_backup_damaged) == 1
+        labels: { severity: ticket }
+        annotations:
+          summary: 'the backup {{ $labels.place }} of {{ $labels.cluster }} failed its verification'
+          runbook: docs/operations/runbook.md#metadbackupdamaged
+      - alert: MetadSecretsUnreadable
+        expr: metad_unreadable_secrets > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.node }} lacks the field keys of {{ $value }} secret values'
+          runbook: docs/operations/runbook.md#metadsecretsunreadable
+      - alert: MetadSampleSecret
+        expr: metad_sample_secrets > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.node }} uses a public secret from the samples'
+          runbook: docs/operations/runbook.md#metadsamplesecret
       - alert: MetadStorageFull
         expr: metad_log_storage_full == 1
         labels: { severity: page }

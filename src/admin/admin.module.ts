@@ -10,6 +10,8 @@ import { ClusterOperations } from './cluster.operations.js';
 import { KindAdministration } from './kind-administration.js';
 import { KindOperations } from './kind.operations.js';
 import { LogLevelOperations } from './log-level.operations.js';
+import { FindingsModule } from './health/findings.module.js';
+import { BackupVerificationOperations } from './log/backup-verification.operations.js';
 import { BackupOperations } from './log/backup.operations.js';
 import { HistoryReplicaRouter } from './log/history-replica-router.js';
 import { EntryStreamOperations } from './log/entry-stream.operations.js';
@@ -50,7 +52,7 @@ import { SecretOperations } from './secrets/secret.operations.js';
 
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
 @Module({
-  imports: [DiscoveryModule, CommandModule, FieldKeysModule, ProjectionModule],
+  imports: [FindingsModule, DiscoveryModule, CommandModule, FieldKeysModule, ProjectionModule],
   controllers: [AdminController],
   providers: [
     AdminRequestHandler,
@@ -65,6 +67,7 @@ import { SecretOperations } from './secrets/secret.operations.js';
     HistoryReplicaRouter,
     LogLevelOperations,
     BackupOperations,
+    BackupVerificationOperations,
     ClusterOperations,
     ClusterRecords,
     NodeOperations,

@@ -9,20 +9,20 @@ import { readNodeSecret } from '../config/secrets.js';
  */
 export function watchNodeSecretFile(
   { nodeSecretFile: file }: Configuration,
-  logger: Logger,
+  logger: Logger | null,
   take: (secrets: readonly string[]) => void,
 ): () => void {
   if (file === null) return () => undefined;
   return pollFileForChanges(file, () => {
     try {
       const text = readNodeSecret(file, (reason) =>
-        logger.warn({ variable: 'METAD_NODE_SECRET_FILE', reason }, 'configuration warning'),
+        logger?.warn({ variable: 'METAD_NODE_SECRET_FILE', reason }, 'configuration warning'),
       );
       const secrets = environmentSchema.shape.METAD_NODE_SECRET.parse(text) ?? [];
       take(secrets);
-      logger.info({ file, count: secrets.length }, 'reloaded the node secrets');
+      logger?.info({ file, count: secrets.length }, 'reloaded the node secrets');
     } catch (error) {
-      logger.error(
+      logger?.error(
         { file, reason: (error as Error).message },
         'failed to reload the node secrets; the previous ones are still in use',
       );

@@ -1,5 +1,6 @@
 import { Module } from '@nestjs/common';
 import { DiskUsageModule } from '../admin/disk-usage/disk-usage.module.js';
+import { FindingsModule } from '../admin/health/findings.module.js';
 import { CommandModule } from '../command/command.module.js';
 import { HttpModule } from '../http/http.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
@@ -19,7 +20,7 @@ import { DashboardStreamController } from './serving/dashboard-stream.controller
  * price of more requests on the first visit.
  */
 @Module({
-  imports: [CommandModule, DiskUsageModule, HttpModule, ProjectionModule],
+  imports: [CommandModule, DiskUsageModule, FindingsModule, HttpModule, ProjectionModule],
   controllers: [DashboardStreamController, PageController],
   providers: [NodeReporter, NodeReportOperations, ClusterStatusCollector, WaitMonitor],
 })

@@ -32,12 +32,13 @@ const GOLDEN_FILE_OF = {
   markedRewrites: 'capacity-uses',
   buckets: 'buckets',
   secretFields: 'secret-fields',
+  backupVerifications: 'backup-verifications',
 };
 
 const featuresUpTo = (last: number) =>
   Object.entries(LEVEL_OF).filter(([, level]) => level <= last);
 
-it.each([5, 6, 7])('neither moves a feature of level %i nor adds one to it', async (level) => {
+it.each([5, 6, 7, 8])('neither moves a feature of level %i nor adds one to it', async (level) => {
   const features = Object.fromEntries(featuresUpTo(level));
   expect(features).toEqual(await readGoldenJson('features', level, () => features));
 });

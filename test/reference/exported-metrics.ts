@@ -1,6 +1,9 @@
 import { memoryMetrics } from '../../src/limits/memory/memory-metrics.js';
 import { verificationMetrics } from '../../src/projection/jobs/verification-metrics.js';
 import { retentionMetrics } from '../../src/admin/disk-usage/retention-metrics.js';
+import { backupVerificationMetrics } from '../../src/admin/health/backup-verification-store.js';
+import { sampleSecretMetrics } from '../../src/admin/health/sample-secret-monitor.js';
+import { sealedValueMetrics } from '../../src/admin/health/sealed-value-monitor.js';
 import { eventDeliveryMetrics } from '../../src/application/event-delivery-metrics.js';
 import { auditMetrics } from '../../src/audit/audit-metrics.js';
 import { bucketMetrics } from '../../src/bucket/bucket-metrics.js';
@@ -60,6 +63,9 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(retentionMetrics(unread, unread));
   metrics.expose(memoryMetrics(part));
   metrics.expose(stateMachineMetrics(part, part, part, part));
+  metrics.expose(backupVerificationMetrics(unread));
+  metrics.expose(sealedValueMetrics(unread));
+  metrics.expose(sampleSecretMetrics(unread));
   metrics.expose(
     new NamespaceLimiters({ of: unread }, systemClock, new NodeLoad(systemClock)).metrics,
   );

@@ -24,6 +24,7 @@ import { verifyBackup } from '../../src/backup/read/verify-backup.js';
 import { resolveStagingDirectory } from '../../src/backup/s3/s3-backup-location.js';
 import { S3ObjectClient } from '../../src/backup/s3/s3-object-client.js';
 import { InMemoryBackupSource } from '../../src/backup/testing/in-memory-backup-source.js';
+import { TrackedBackup } from '../../src/backup/tracked-backup.js';
 import { describeWith } from '../fixtures/needs.js';
 import {
   missingS3Server,
@@ -306,6 +307,22 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
       code: 'BACKUP_UNREACHABLE',
       message: expect.stringContaining(`cannot read ${place()}backup.json`),
     });
+  });
+
+  it('replaces an object that a verification has found damaged', async () => {
+    const first = await make();
+    await put(archiveOf(first), Buffer.alloc(first.files[archiveOf(first)].bytes));
+    const options = { secret, clock: cluster.clock, onWarning: () => undefined };
+    const backup = new TrackedBackup(place(), { ...options, cluster: null });
+    await expect(backup.verify()).rejects.toThrow('its checksum differs');
+    expect((await backup.status()).damage).toContain(archiveOf(first));
+    const { manifest, damage } = await backup.update({
+      ...stagingOf('one'),
+      ...options,
+      source: cluster,
+    });
+    expect(damage).toBeNull();
+    expect(await storedNames()).toEqual(namesOf(manifest));
   });
 
   it('reports damaged objects, invalid addresses and invalid credentials', async () => {

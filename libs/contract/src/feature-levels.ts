@@ -117,4 +117,7 @@ export const LEVEL_OF = {
   buckets: 7,
   /** A text field may be `secret`, and partition 0 stores the id of the active key. */
   secretFields: 7,
+
+  /** Partition 0 records the verifications of backups. */
+  backupVerifications: 8,
 } as const;

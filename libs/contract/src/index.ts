@@ -118,3 +118,9 @@ export type {
 } from './admin/retention-replies.js';
 export { groupBySchema, isSameSchema, type NodeSchema } from './admin/schema-groups.js';
 export { LEVEL_OF } from './feature-levels.js';
+export {
+  BACKUP_TEXT_CHARS_MAX,
+  supersedesVerification,
+  type BackupVerification,
+  type BackupVerificationResult,
+} from './backup-verification.js';

@@ -87,6 +87,7 @@ export {
 export { declaredBucketsOf } from './system/bucket-rules.js';
 export type { BucketDeclaration } from './system/bucket-rules.js';
 export { decideKindCommand } from './system/kind-rules.js';
+export { withBackupVerification } from './system/backup-verification-rules.js';
 export { decideSystemCommand, newestBackupTime } from './system/system-rules.js';
 export { WILDCARD_NAMESPACE, effectiveQuotas } from './system/quota-rules.js';
 export type { KindDeclarationCommand } from './system/kind-rules.js';

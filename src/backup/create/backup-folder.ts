@@ -35,6 +35,8 @@ export interface BackupFolderOptions {
   readonly secret?: string;
   readonly fileSystem?: FileSystem;
   readonly remote?: Pick<S3BackupLocation, 'address' | 'fetch'> | null;
+  /** True to find damaged files by their checksums, and not only by their sizes. */
+  readonly checksContent?: boolean;
 }
 
 /**
@@ -111,14 +113,20 @@ export class BackupFolder {
     this.release();
   }
 
-  /** Deletes backup files that have the wrong size, so that their content is fetched again. */
+  /** Deletes damaged backup files, so that their content is fetched again. */
   private dropDamaged(): void {
+    const { fileSystem, directory, options } = this;
+    // A store may have an intact copy of a staged file, so the upload compares those.
+    const checksContent = options.checksContent === true && !options.remote;
     for (const [path, file] of Object.entries(this.last?.files ?? {})) {
-      if (this.bytesOf(path) !== file.bytes) this.fileSystem.remove(`${this.directory}/${path}`);
+      const isDamaged =
+        this.bytesOf(path) !== file.bytes ||
+        (checksContent && hashFile(fileSystem, `${directory}/${path}`).sha256 !== file.sha256);
+      if (isDamaged) fileSystem.remove(`${directory}/${path}`);
     }
   }
 
-  /** Returns the files of the previous backup that were missing or had the wrong size. */
+  /** Returns the files of the previous backup that were missing or damaged. */
   lostFiles(): readonly string[] {
     return Object.keys(this.last?.files ?? {}).filter((path) => !this.known.has(path));
   }

@@ -1,6 +1,5 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
-import { SimulatedDisk } from '@metad/raft/testing';
 import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { backUpContinuously } from './continuous-backup.js';
 
@@ -10,11 +9,7 @@ async function follow(rounds: number) {
   const stop = new AbortController();
   const listeners: number[] = [];
   let pauses = 0;
-  source.write(1);
   await backUpContinuously({
-    directory: '/backups/prod',
-    source,
-    fileSystem: new SimulatedDisk({ clock: source.clock, seed: 1 }),
     clock: {
       ...source.clock,
       after: (ms, callback) => {
@@ -24,7 +19,7 @@ async function follow(rounds: number) {
     },
     everyMs: 10_000,
     signal: stop.signal,
-    onMade: () => {
+    update: async () => {
       listeners.push(getEventListeners(stop.signal, 'abort').length);
       if (listeners.length === rounds) stop.abort();
     },

@@ -1,12 +1,12 @@
 import type { Clock } from '@metad/foundation';
-import { BackupFault, type BackupErrorCode, type BackupManifest } from '../manifest.js';
-import { makeBackup, type MakeBackupOptions } from './make-backup.js';
+import { BackupFault, type BackupErrorCode } from '../manifest.js';
 
-interface FollowOptions extends MakeBackupOptions {
+interface FollowOptions {
+  readonly clock: Clock;
   readonly everyMs: number;
   /** Stops the continuous backup, at the latest before its next request to the cluster. */
   readonly signal: AbortSignal;
-  readonly onMade: (manifest: BackupManifest) => void | Promise<void>;
+  readonly update: () => Promise<void>;
   /** Called when a backup run fails. The next run continues from the data already copied. */
   readonly onTrouble: (fault: Error) => void;
 }
@@ -18,11 +18,11 @@ const PERMANENT_ERROR_CODES: readonly BackupErrorCode[] = ['BACKUP_DAMAGED', 'BA
  * permanently unusable.
  */
 export async function backUpContinuously(options: FollowOptions): Promise<void> {
-  const { clock, everyMs, signal, onMade, onTrouble } = options;
+  const { clock, everyMs, signal, update, onTrouble } = options;
   while (!signal.aborted) {
     const beganAt = clock.monotonic();
     try {
-      await onMade(await makeBackup(options));
+      await update();
     } catch (fault) {
       if (signal.aborted) return;
       if (fault instanceof BackupFault && PERMANENT_ERROR_CODES.includes(fault.code)) throw fault;

@@ -200,11 +200,11 @@ export class PartitionCopier {
     // A slow node may still have entries that precede the horizon, including erased values. A new
     // backup does not copy them.
     const isTrimmed = base ? base.meta.index <= horizon : false;
-    const wantsWholeLog = previousLast === 0 && options.withHistory !== false && !isTrimmed;
+    const latestStart = this.previousRanges(partition).at(-1)?.after ?? 0;
+    const wantsWholeLog = latestStart === 0 && options.withHistory !== false && !isTrimmed;
     const hasFirstEntry = folder.entriesOf(partition).some(({ first }) => first === 1);
     if (wantsWholeLog || hasFirstEntry || points.size + offered.length === 0) points.add(0);
     // A gap is never filled later, for the same reason.
-    const latestStart = this.previousRanges(partition).at(-1)?.after ?? 0;
     for (const point of points) if (point < latestStart) points.delete(point);
     // An earlier snapshot of the node would bring expired entries back into the backup. It is the
     // last resort, for a backup that has lost files.

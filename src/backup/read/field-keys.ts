@@ -54,7 +54,8 @@ async function* readContent(
   name: string,
 ): AsyncGenerator<Uint8Array> {
   const snapshot = parseSnapshotFileName(name);
-  if (snapshot) yield* snapshots.read(asPartitionId(snapshot.partition), asLogIndex(snapshot.index));
+  if (snapshot)
+    yield* snapshots.read(asPartitionId(snapshot.partition), asLogIndex(snapshot.index));
   const file = parseArchiveFileName(name);
   if (!file) return;
   const runs = archive.read(asPartitionId(file.partition), asLogIndex(file.first));
@@ -68,7 +69,11 @@ async function findKeyIds(chunks: AsyncIterable<Uint8Array>): Promise<string[]> 
   for await (const chunk of chunks) {
     // A text can begin in the previous chunk.
     bytes = Buffer.concat([bytes.subarray(-sealedBytesMin), chunk]);
-    for (let at = bytes.indexOf(SEALED_PREFIX); at >= 0; at = bytes.indexOf(SEALED_PREFIX, at + 1)) {
+    for (
+      let at = bytes.indexOf(SEALED_PREFIX);
+      at >= 0;
+      at = bytes.indexOf(SEALED_PREFIX, at + 1)
+    ) {
       const text = bytes.toString('latin1', at, at + sealedBytesMin);
       if (isSealedText(text) && ids.size < keysPerFileMax) ids.add(keyIdOfSealedText(text));
     }

@@ -5,10 +5,13 @@ import { readBackup, type OpenedBackup, type ReadBackupOptions } from './open-ba
 import { replayBackup, type BackupReplayOptions } from './replay.js';
 import { openBackupStores } from './stores.js';
 
-interface VerifyOptions extends ReadBackupOptions, Pick<BackupReplayOptions, 'clock' | 'program'> {
+export interface VerifyOptions
+  extends ReadBackupOptions, Pick<BackupReplayOptions, 'clock' | 'program'> {
   /** True to also replay every entry and compare the resulting state with the snapshots. */
   readonly withReplay?: boolean;
   readonly onReplay?: (entries: number, total: number) => void;
+  /** Runs when all checks except the replay have passed. */
+  readonly beforeReplay?: (opened: OpenedBackup) => Promise<void>;
 }
 
 /**
@@ -20,6 +23,7 @@ export function verifyBackup(place: string, options: VerifyOptions): Promise<Bac
   return readBackup(place, options, async (opened) => {
     await verifyBlockChecksums(opened, options);
     await verifyCuts(opened, options);
+    await options.beforeReplay?.(opened);
     const replay = { ...options, ...(onReplay && { onProgress: onReplay }) };
     if (withReplay === true) await replayBackup(opened, replay);
     return opened.manifest;

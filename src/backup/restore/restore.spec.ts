@@ -157,7 +157,7 @@ describe('a restored cluster', () => {
       clusterId: 'c1',
       incarnation: result.incarnation,
       former: ['i1'],
-      featureLevel: 7,
+      featureLevel: 8,
       began: { disks: { n1: own }, partitions: 1 },
       forgotten: { n1: 'd1' },
       members: ['n1', 'n2', 'n3'].map((node) => ({ node, disk: node === 'n1' ? own : null })),

@@ -120,9 +120,10 @@ export class S3BackupLocation {
   /**
    * Uploads the files of a directory that the store lacks, including files of earlier runs that
    * have disappeared from it. Writes the manifest only after the store has listed every file with
-   * the right size. Finally deletes the remote files that the manifest does not list.
+   * the right size. Finally deletes the remote files that the manifest does not list. With
+   * `checksContent`, also reads the stored files and replaces the damaged ones.
    */
-  async send(folder: string): Promise<void> {
+  async send(folder: string, checksContent = false): Promise<void> {
     const objects = await this.objects();
     await this.requireUnchangedManifest();
     const held = this.seen === null ? {} : verifyAndParseManifest(this.seen, this.secret).files;
@@ -131,7 +132,9 @@ export class S3BackupLocation {
     const before = await this.listFileSizes();
     for (const [name, file] of Object.entries(files)) {
       const isStored = held[name]?.sha256 === file.sha256 && before.get(name) === file.bytes;
-      if (!isStored) await this.upload(name, join(folder, name), file);
+      const path = join(folder, name);
+      const isSound = isStored && (!checksContent || (await this.isIntact(name, path, file)));
+      if (!isSound) await this.upload(name, path, file);
     }
     const stored = await this.listFileSizes();
     for (const [name, { bytes }] of Object.entries(files)) {
@@ -144,6 +147,16 @@ export class S3BackupLocation {
     this.seen = sealed;
     for (const name of stored.keys()) {
       if (!Object.hasOwn(files, name)) await objects.remove(name);
+    }
+  }
+
+  private async isIntact(name: string, path: string, file: FileSizeAndChecksum): Promise<boolean> {
+    try {
+      await this.download(name, path, file);
+      return true;
+    } catch (error) {
+      if (error instanceof BackupFault && error.code === 'BACKUP_DAMAGED') return false;
+      throw error;
     }
   }
 
@@ -178,7 +191,7 @@ export class S3BackupLocation {
   }
 
   /** Loads the AWS SDK on first use, so that programs that do not use S3 never load it. */
-  private async objects(): Promise<S3ObjectClient> {
+  async objects(): Promise<S3ObjectClient> {
     const { S3ObjectClient } = await import('./s3-object-client.js');
     return (this.client ??= new S3ObjectClient(this.bucket, this.prefix));
   }

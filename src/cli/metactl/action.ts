@@ -37,9 +37,10 @@ const OUTPUT = {
     'o',
   ),
 };
+export const CONTEXT_FLAG = stringFlag('<name>', 'connect with this context of the nats CLI');
 const CONNECTION = {
   ...OUTPUT,
-  context: stringFlag('<name>', 'connect with this context of the nats CLI'),
+  context: CONTEXT_FLAG,
 };
 
 /** Defines a subcommand that does not connect to the cluster. */

@@ -446,13 +446,18 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'verify [place]',
-        'read a whole backup and verify its checksums',
+        'read a whole backup, verify its checksums, and report the result to the cluster if it is reachable',
         from(backup, 'runBackupVerification'),
       ],
       [
         'status [place]',
         'show the time range that a backup can restore',
         from(backup, 'showBackupStatus'),
+      ],
+      [
+        'forget [place]',
+        'make the cluster forget the verification of a backup that is no longer used',
+        from(backup, 'forgetBackup'),
       ],
     ],
   ],
@@ -500,7 +505,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     [
       [
         'health',
-        'check that all nodes are up and have the active field key, every partition has a leader and healthy replicas, no projection or verification has failed, and no transaction, job, erasure or bucket is stuck; warn of slow nodes',
+        'check that all nodes are up and have the active field key, every partition has a leader and healthy replicas, no projection or verification has failed, and no transaction, job, erasure or bucket is stuck; warn of slow nodes, damaged backups, unreadable secrets and sample secrets',
         from(check, 'checkHealth'),
       ],
       [

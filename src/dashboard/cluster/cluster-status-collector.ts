@@ -16,6 +16,7 @@ import type { Configuration } from '../../config/configuration.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { NodeReporter } from '../node/node-reporter.js';
 import { mergeRecentCommands } from '../page/data/newest-commands.js';
+import { FindingsCollector } from './findings-collector.js';
 import { buildProjectionViews } from './projection-views.js';
 import type { ClusterStatusSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
 
@@ -47,6 +48,7 @@ export class ClusterStatusCollector {
   /** The latest reply to `cluster.placement`, or null if the latest request failed. */
   private placementReply: ClusterReplicasReply | null = null;
   private isAskingForPlacement = false;
+  private findings: FindingsCollector | null = null;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN)
@@ -74,6 +76,7 @@ export class ClusterStatusCollector {
     const committed = partitions.reduce((sum, { commit }) => sum + commit, 0);
     // Nodes that share a PostgreSQL schema report the same projection jobs. Keep one copy of each.
     const jobs = new Map(reports.flatMap((report) => report.jobs.map((job) => [job.jobId, job])));
+    this.findings ??= new FindingsCollector(this.peers, this.clock);
     return {
       at: this.clock.now(),
       by: this.own.node,
@@ -81,6 +84,7 @@ export class ClusterStatusCollector {
       nodes: heard.map(({ view }) => view),
       comers: this.comers(members ?? []),
       partitions,
+      findings: this.findings.collect({ reports, partitions }),
       placement: this.placement(reports),
       projections: buildProjectionViews(reports, (node, name, absorbed) =>
         this.rate(`${node} ${name}`, absorbed),
@@ -134,6 +138,7 @@ export class ClusterStatusCollector {
   forget(): void {
     this.known.clear();
     this.measured.clear();
+    this.findings = null;
     this.placementReply = null;
   }
 

@@ -5,6 +5,7 @@ import type {
   ProjectionSummary,
 } from '@metad/contract/node-report';
 import type { ClusterPlacementView, PartitionView } from '@metad/contract/status';
+import type { Findings } from '../../admin/health/findings.js';
 
 /** The state of the cluster as one node sees it at one moment. The dashboard displays it. */
 export interface ClusterStatusSnapshot {
@@ -21,6 +22,8 @@ export interface ClusterStatusSnapshot {
   readonly comers: readonly JoiningNodeView[];
   readonly projections: readonly ProjectionView[];
   readonly jobs: readonly JobSummary[];
+  /** The findings of `metactl check health`. They are incomplete until its requests have ended once. */
+  readonly findings: Findings & { readonly isComplete: boolean };
   /** Entries committed per second in all partitions; null before it can be measured. */
   readonly committedRate: number | null;
   readonly partitions: readonly PartitionView[];

@@ -14,6 +14,9 @@ import type { Clock } from '@metad/foundation';
 import { formatGatheredNamespaces } from '@metad/contract';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
+import { BackupVerificationStore } from '../../admin/health/backup-verification-store.js';
+import { SampleSecretMonitor } from '../../admin/health/sample-secret-monitor.js';
+import { SealedValueMonitor } from '../../admin/health/sealed-value-monitor.js';
 import type { Configuration } from '../../config/configuration.js';
 import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
 import { LinkMonitor } from '../../transport/nats/queue-group/link-monitor.js';
@@ -71,6 +74,9 @@ export class NodeReporter {
     private readonly transactionDriver: TransactionDriver,
     private readonly waitMonitor: WaitMonitor,
     private readonly links: LinkMonitor,
+    private readonly backupVerifications: BackupVerificationStore,
+    private readonly sealedValues: SealedValueMonitor,
+    private readonly sampleSecrets: SampleSecretMonitor,
   ) {}
 
   report(ageMsMax: number): NodeReport {
@@ -98,6 +104,9 @@ export class NodeReporter {
         leaderZones: this.configuration.leaderZones,
         gathered: gathered && formatGatheredNamespaces(gathered),
         waits: this.waitMonitor.reports(),
+        backupVerifications: this.backupVerifications.list(),
+        fieldKeysInUse: this.sealedValues.keysInUse(),
+        sampleSecrets: this.sampleSecrets.settings(),
       },
       ...this.replicas(),
       ...reportTransactions(this.machines, this.clock.now(), this.transactionDriver),

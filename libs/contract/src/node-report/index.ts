@@ -62,6 +62,14 @@ const figures = z.object({
    * is no backup, null if unknown.
    */
   backedUpUntil: count.nullable().default(null),
+  /** See `BackupVerification`. Older releases send none. */
+  backupVerifications: z
+    .array(z.object({ place: id, at: count, fault: id.nullable(), replayed: z.boolean() }))
+    .default([]),
+  /** The ids of the keys that seal current values on the node, or null until it has found them all. */
+  fieldKeysInUse: z.array(name).nullable().default([]),
+  /** The settings that contain a secret from metad's samples. Older releases send none. */
+  sampleSecrets: names.default([]),
   /** The number of nodes that have the least replicated log entry, or null if it is unknown. */
   history: z.object({ copies: count, wanted: count }).nullable().default(null),
   /** The size and growth of the node's files and of the SQL history. Older releases send none. */

@@ -1,3 +1,4 @@
+import type { BackupVerification } from '../backup-verification.js';
 import type { NodeMetricsReport } from '../node-report/index.js';
 
 /**
@@ -9,3 +10,11 @@ export const latestReportedBackupTime = (
   nodes
     .map((figures) => figures?.backedUpUntil ?? null)
     .reduce((a, b) => (a === null || b === null ? (a ?? b) : Math.max(a, b)), null);
+
+/** Returns the latest verification that any node reports for each place. */
+export function latestBackupVerifications(
+  nodes: readonly (Pick<NodeMetricsReport, 'backupVerifications'> | null)[],
+): BackupVerification[] {
+  const all = nodes.flatMap((figures) => figures?.backupVerifications ?? []);
+  return [...new Map(all.sort((a, b) => a.at - b.at).map((one) => [one.place, one])).values()];
+}

@@ -25,6 +25,7 @@ import {
   setReplicationFactor,
   settleMove,
 } from './placement-rules.js';
+import { noteBackupVerification } from './backup-verification-rules.js';
 import { setQuota } from './quota-rules.js';
 import { setRetention } from './retention-rules.js';
 import type { ClusterMember, SystemCommand, SystemState } from './system-state.js';
@@ -61,6 +62,8 @@ function applyRule(state: SystemState | null, command: SystemCommand): SystemCom
       return setMemberFingerprintAndZone(state, command);
     case 'NoteBackup':
       return noteBackup(state, command);
+    case 'NoteBackupVerification':
+      return noteBackupVerification(state, command);
     case 'SetQuota':
       return setQuota(state, command);
     case 'SetRetention':

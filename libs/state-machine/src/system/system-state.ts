@@ -1,6 +1,6 @@
 import type { DynamicKindsDiff, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode } from '@metad/raft';
-import type { BucketSettings, Layout } from '@metad/contract';
+import type { BackupVerification, BucketSettings, Layout } from '@metad/contract';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
 import type { RetentionPolicy, RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import type { ClusterBusinessRulesFingerprints, BusinessRulesFingerprint } from './active-rules.js';
@@ -69,6 +69,8 @@ export interface SystemState {
    * restored or recovered.
    */
   readonly backedUpUntil?: number;
+  /** The verifications of this incarnation's backups, oldest first, from feature level 8 on. */
+  readonly backupVerifications?: readonly BackupVerification[];
   /** Quota overrides set by operators, from feature level 2 on. Absent if there are none. */
   readonly quotas?: QuotaOverrides;
   /** The retention policy of the user partitions. Absent until an operator sets one. */
@@ -180,6 +182,12 @@ export type SystemCommand =
     }
   /** Records that a backup was created or extended up to the time `until`. */
   | { readonly type: 'NoteBackup'; readonly until: number }
+  /** Records the verification of a backup. Null forgets the place. */
+  | {
+      readonly type: 'NoteBackupVerification';
+      readonly place: string;
+      readonly result: Omit<BackupVerification, 'place'> | null;
+    }
   /** Sets the quota of one namespace, or of all (`WILDCARD_NAMESPACE`). Null removes the override. */
   | {
       readonly type: 'SetQuota';

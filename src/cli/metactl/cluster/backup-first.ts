@@ -1,3 +1,4 @@
+import { CheckFailedError } from '../../errors.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { resolveBackupLocation } from './backup-location.js';
@@ -20,6 +21,10 @@ export async function backUpBeforeChange(
   const hint = 'This change cannot be undone: pass --backup <place> or --no-backup, or';
   const place = resolveBackupLocation(backup, hint);
   const { backUpWithProgress: makeIn } = await import('./backup.js');
-  await makeIn(session, place);
+  const { damage } = await makeIn(session, place);
+  if (damage !== null)
+    throw new CheckFailedError(
+      `nothing was changed, because the backup ${place} is damaged: ${damage}`,
+    );
   session.printer.note(`backed up in ${place}`);
 }

@@ -4,17 +4,15 @@ import {
   BackupFault,
   restorableTimeRange,
   type BackupErrorCode,
-  type BackupManifest,
 } from '../../../backup/manifest.js';
 import { backUpContinuously } from '../../../backup/create/continuous-backup.js';
 import { resolveStagingDirectory } from '../../../backup/s3/s3-backup-location.js';
-import { makeBackup } from '../../../backup/create/make-backup.js';
-import { readManifest } from '../../../backup/read/open-backup.js';
-import { verifyBackup } from '../../../backup/read/verify-backup.js';
+import { TrackedBackup, type BackupStatus } from '../../../backup/tracked-backup.js';
 import { durationSchema } from '../../../config/configuration.js';
 import { systemClock } from '@metad/client';
 import { CheckFailedError, CliTimeoutError, CliRejectedError, UsageError } from '../../errors.js';
 import {
+  CONTEXT_FLAG,
   NODE_FLAG,
   subcommandWithClusterConnection,
   offlineSubcommand,
@@ -24,8 +22,9 @@ import { booleanFlag, type FlagDefinition } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import { ProgressBar } from '../output/progress-bar.js';
 import type { OutputTableRow } from '../output/table.js';
-import type { MetactlSession } from '../session/metactl-session.js';
+import { MetactlSession } from '../session/metactl-session.js';
 import { resolveBackupLocation } from './backup-location.js';
+import { ClusterVerificationRecord } from './cluster-verification-record.js';
 
 const durationFlag = (about: string, examples: string): FlagDefinition<number> => ({
   value: '<time>',
@@ -90,16 +89,46 @@ function buildBackupOptions(
   };
 }
 
+const trackBackup = (
+  place: string,
+  printer: Printer,
+  cluster: ClusterVerificationRecord | null,
+): TrackedBackup =>
+  new TrackedBackup(place, {
+    ...readBackupSecret(),
+    clock: systemClock,
+    cluster,
+    onWarning: (message) => printer.note(message),
+  });
+
+const recordInSession = (place: string, session: MetactlSession): ClusterVerificationRecord =>
+  new ClusterVerificationRecord(place, (use) => use(session));
+
+/** Tracks a backup for a subcommand that also works without a broker, and so connects only briefly. */
+function trackOffline(
+  place: string,
+  printer: Printer,
+  flags: { readonly context?: string },
+): TrackedBackup {
+  const cluster = new ClusterVerificationRecord(place, (use) =>
+    MetactlSession.runBriefly(flags, use),
+  );
+  return trackBackup(place, printer, cluster);
+}
+
 /** Creates or updates a backup and displays its progress. */
 export function backUpWithProgress(
   session: MetactlSession,
   place: string,
   values: BackupSettings = {},
-): Promise<BackupManifest> {
+): Promise<BackupStatus> {
   const progress = new ProgressBar('backup', 'entries');
   const onProgress = (done: number, total: number): void => progress.update(done, total);
   const making = buildBackupOptions(session, place, values);
-  return makeBackup({ ...making, onProgress })
+  // A cluster that is being recovered has no majority, so it can record nothing.
+  const cluster = values.survivors ? null : recordInSession(place, session);
+  return trackBackup(place, session.printer, cluster)
+    .update({ ...making, onProgress })
     .finally(() => progress.end())
     .catch(throwAsCliError);
 }
@@ -111,7 +140,7 @@ export function backUpWithProgress(
 export const createBackup = subcommandWithClusterConnection(
   CREATE_FLAGS,
   async (session, values, place) =>
-    printManifest(
+    printStatus(
       session.printer,
       resolveBackupLocation(place),
       await backUpWithProgress(session, resolveBackupLocation(place), values),
@@ -123,15 +152,17 @@ const every = durationFlag('interval between backups (default: 10s)', '10s or 5m
 /** `metactl backup follow /backups/prod --every 10s` keeps a backup up to date until Ctrl-C. */
 export const runContinuousBackup = subcommandWithClusterConnection(
   { ...CREATE_FLAGS, every },
-  async (session, values, place) => {
+  async (session, values, given) => {
     const { printer } = session;
+    const place = resolveBackupLocation(given);
+    const backup = trackBackup(place, printer, recordInSession(place, session));
     const signal = createInterruptSignal();
-    const making = buildBackupOptions(session, resolveBackupLocation(place), values, signal);
+    const making = buildBackupOptions(session, place, values, signal);
     await backUpContinuously({
-      ...making,
+      clock: systemClock,
       signal,
       everyMs: values.every ?? followEveryMs,
-      onMade: (made) => printManifest(printer, resolveBackupLocation(place), made),
+      update: async () => printStatus(printer, place, await backup.update(making)),
       onTrouble: (fault) => printer.note(`the backup failed and will be retried: ${fault.message}`),
     }).catch(throwAsCliError);
   },
@@ -139,18 +170,21 @@ export const runContinuousBackup = subcommandWithClusterConnection(
 
 /** `metactl backup status /backups/prod` prints the time ranges that a backup can restore. */
 export const showBackupStatus = offlineSubcommand(
-  { verbose: booleanFlag('show details for each partition') },
+  { verbose: booleanFlag('show details for each partition'), context: CONTEXT_FLAG },
   async (printer, values, place) =>
-    printManifest(
+    printStatus(
       printer,
       resolveBackupLocation(place),
-      await readManifest(resolveBackupLocation(place), readBackupSecret()).catch(throwAsCliError),
+      await trackOffline(resolveBackupLocation(place), printer, values)
+        .status()
+        .catch(throwAsCliError),
       values.verbose,
     ),
 );
 
 const VERIFY_FLAGS = {
   replay: booleanFlag('also replay every log entry and compare the resulting state'),
+  context: CONTEXT_FLAG,
 };
 
 /**
@@ -158,39 +192,55 @@ const VERIFY_FLAGS = {
  */
 export const runBackupVerification = offlineSubcommand(
   VERIFY_FLAGS,
-  async (printer, { replay }, place) => {
+  async (printer, values, place) => {
     const checking = new ProgressBar('checksums', 'bytes');
     const replaying = new ProgressBar('replay', 'entries');
-    const verified = await verifyBackup(resolveBackupLocation(place), {
-      ...readBackupSecret(),
-      clock: systemClock,
-      withReplay: replay === true,
-      onProgress: (done, total) => checking.update(done, total),
-      onReplay: (done, total) => replaying.update(done, total),
-    })
+    const verified = await trackOffline(resolveBackupLocation(place), printer, values)
+      .verify({
+        withReplay: values.replay === true,
+        onProgress: (done, total) => checking.update(done, total),
+        onReplay: (done, total) => replaying.update(done, total),
+      })
       .finally(() => [checking, replaying].forEach((progress) => progress.end()))
       .catch(throwAsCliError);
-    printManifest(printer, resolveBackupLocation(place), verified);
+    printStatus(printer, resolveBackupLocation(place), verified);
   },
 );
 
-function printManifest(
+/** `metactl backup forget /backups/old` ends the warnings about a backup that was given up. */
+export const forgetBackup = subcommandWithClusterConnection({}, async (session, _values, given) => {
+  const { printer } = session;
+  const place = resolveBackupLocation(given);
+  await recordInSession(place, session).forget();
+  if (printer.format !== 'table') printer.value({ place });
+  else printer.text(`The cluster has forgotten the verification of ${place}. No file was changed.`);
+});
+
+function printStatus(
   printer: Printer,
   place: string,
-  made: BackupManifest,
+  { manifest: made, damage, fieldKeys }: BackupStatus,
   isVerbose = false,
 ): void {
   const { files, partitions, ...facts } = made;
   const { from, until } = restorableTimeRange(made);
   const ranges = allRestorableTimeRanges(made);
   if (printer.format !== 'table')
-    return printer.value({ place, ...facts, from, until, ranges, partitions });
+    return printer.value({ place, ...facts, from, until, ranges, partitions, damage, fieldKeys });
+  if (damage !== null) {
+    printer.text(`${place} failed its verification: ${damage}`);
+    return printer.text('  if metactl backup create does not repair it, back up to a new place');
+  }
   const range =
     from <= until ? `from ${from} to ${until}` : `only to its latest state, of ${until}`;
   printer.text(`${place} can restore cluster ${facts.cluster} ${range}`);
   for (const earlier of ranges.filter((one) => one.from < from).reverse()) {
     printer.text(`  and, before a gap, from ${earlier.from} to ${earlier.until}`);
   }
+  if (fieldKeys === null)
+    printer.text('  metactl backup verify names the field keys that it needs');
+  else if (fieldKeys.length > 0)
+    printer.text(`  its secret values need these field keys: ${fieldKeys.join(', ')}`);
   if (!isVerbose) return;
   printer.rows(
     partitions.flatMap(({ partition, earlier = [], ...latest }) =>

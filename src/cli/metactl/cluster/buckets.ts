@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MetadError, type BucketComparison, type BucketReply } from '@metad/contract';
+import type { BucketComparison, BucketReply } from '@metad/contract';
+import { describeState } from '../../../admin/health/bucket-problems.js';
 import { CheckFailedError, isTransientError, NoRespondersError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, integerFlag, keyValueFlag, stringFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { formatDuration } from '../output/progress-bar.js';
 import {
   fieldColumn,
   fieldColumns,
@@ -17,8 +17,6 @@ import { replyItemsToTableRows, type MetactlSession } from '../session/metactl-s
 /** The default timeout of the subcommands that read or write a whole bucket. */
 const wholeBucketMs = 300_000;
 const pollMs = 200;
-/** `check health` fails if a bucket has not been confirmed for this long. */
-const unconfirmedMsMax = 30_000;
 
 const COLUMNS = [
   ...fieldColumns('name', 'namespace', 'kind', 'node', 'state', 'keys'),
@@ -144,31 +142,3 @@ export const removeBucket = subcommandWithRequestTimeout({}, async (session, _fl
     `metad no longer writes the bucket ${name}. Its keys remain; nats kv del ${name} deletes them.`,
   );
 });
-
-const describeState = ({ state, reason }: BucketReply): string =>
-  reason === null ? `it is ${state}` : `it is ${state}: ${reason}`;
-
-/** Lists the buckets that have not been confirmed for too long. */
-export const findBucketProblems = (buckets: readonly BucketReply[]): string[] =>
-  buckets
-    .filter(({ unconfirmedMs }) => unconfirmedMs > unconfirmedMsMax)
-    .map(
-      (bucket) =>
-        `bucket ${bucket.name} has not been confirmed for ${formatDuration(bucket.unconfirmedMs)}, and ${describeState(bucket)}`,
-    );
-
-/** Checks the buckets for `check health`. A failed request is only a warning. */
-export async function checkBuckets(
-  session: MetactlSession,
-  leader: string | null,
-): Promise<{ faults: string[]; warnings: string[] }> {
-  try {
-    // The health check reports a missing leader by itself.
-    const items = leader === null ? [] : (await session.admin(leader, 'bucket', 'list')).items;
-    return { faults: findBucketProblems(items), warnings: [] };
-  } catch (error) {
-    const isEarlierRelease = error instanceof MetadError && error.code === 'UNKNOWN_COMMAND';
-    const warning = `the buckets were not checked: ${(error as Error).message}`;
-    return { faults: [], warnings: isEarlierRelease ? [] : [warning] };
-  }
-}

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { findHealthProblems, findJobProblems } from './check.js';
+import { findJobProblems } from '../../../admin/health/stuck-work.js';
+import { findHealthProblems } from './check.js';
 
 describe('metactl check health', () => {
   it('reports each stuck job and blocked erasure once', () => {

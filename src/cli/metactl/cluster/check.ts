@@ -1,27 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { HistoryCopies, JobReply } from '@metad/contract';
-import {
-  buildOpenTransactionViews,
-  describeSlowness,
-  type OpenTransactionView,
-  type PartitionView,
-  maxReplicaLag,
-} from '@metad/contract/status';
+import type { HistoryCopies } from '@metad/contract';
+import { describeSlowness, type PartitionView, maxReplicaLag } from '@metad/contract/status';
+import { deriveFindings, fetchFindings } from '../../../admin/health/cluster-findings.js';
+import { mergeFindings } from '../../../admin/health/findings.js';
+import { fetchTableReports, findTableProblems } from '../../../admin/health/table-problems.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
-import { integerFlag, timeSpanFlag } from '../flags.js';
-import { formatDuration } from '../output/progress-bar.js';
-import { checkFieldKeys } from '../secrets/key-usage.js';
+import { booleanFlag, integerFlag, timeSpanFlag } from '../flags.js';
 import type { MetactlSession } from '../session/metactl-session.js';
-import { checkBuckets } from './buckets.js';
-import { findCutLinks, findDistantLeaders } from './link-problems.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
-import {
-  fetchTableReports,
-  findProjectionFailures,
-  findTableProblems,
-  findViewWaits,
-} from './table-problems.js';
 
 /**
  * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there
@@ -76,78 +63,19 @@ export function findHealthProblems({
 export const findHealthWarnings = (reports: ClusterOverview['reports']): string[] =>
   reports.flatMap(({ node, facts }) => describeSlowness(facts).map((text) => `${node} ${text}`));
 
-/** Twice the time after which a coordinator gives up on a transaction that makes no progress. */
-const transactionOpenMsMax = 10_000;
-
-/** Describes the oldest of the overdue transactions that wait for the same partitions. */
-export function findTransactionProblems(oldestFirst: readonly OpenTransactionView[]): string[] {
-  const problems = new Map<string, string>();
-  for (const { commandId, namespace, ageMs, waitingFor } of oldestFirst) {
-    const partitions = waitingFor.join(', ');
-    if (ageMs <= transactionOpenMsMax || problems.has(partitions)) continue;
-    problems.set(
-      partitions,
-      `transaction ${commandId} in ${namespace} has been open for ${formatDuration(ageMs)} and waits for partition ${partitions}`,
+export const checkHealth = subcommandWithRequestTimeout(
+  { strict: booleanFlag('also fail if there is a warning') },
+  async (session, { strict }) => {
+    const overview = await fetchClusterOverview(session);
+    const { faults, warnings } = mergeFindings(
+      { faults: findHealthProblems(overview), warnings: findHealthWarnings(overview.reports) },
+      deriveFindings(overview),
+      await fetchFindings(session, overview),
     );
-  }
-  return [...problems.values()];
-}
-
-interface JobList {
-  readonly items?: readonly Pick<JobReply, 'jobId' | 'node' | 'projection' | 'state'>[];
-  readonly erasureBlockers?: readonly string[] | undefined;
-}
-
-/** Lists the unfinished jobs whose node is not among `reachable`, and the blocked erasures. */
-export function findJobProblems(lists: readonly JobList[], reachable: readonly string[]): string[] {
-  const problems = lists.flatMap(({ items = [], erasureBlockers = [] }) => [
-    ...items
-      .filter(
-        ({ node, state }) => ['running', 'paused'].includes(state) && !reachable.includes(node),
-      )
-      .map(
-        ({ jobId, projection, node }) =>
-          `job ${jobId} of ${projection} is stuck: start ${node} or cancel the job`,
-      ),
-    ...erasureBlockers.map((blocker) => `an erasure is blocked: ${blocker}`),
-  ]);
-  // Nodes that share their tables report the same jobs.
-  return [...new Set(problems)];
-}
-
-export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
-  const overview = await fetchClusterOverview(session);
-  const nodes = overview.reports.map(({ node }) => node);
-  // The health check ignores failed requests for table status, which `check tables` reports. The
-  // cluster serves commands without its database, and older releases do not report verifications.
-  const listJobs = (node: string): Promise<JobList> =>
-    session.admin(node, 'job', 'list').catch(() => ({}));
-  const withDatabase = overview.reports.filter(({ facts }) => facts.withdrawal === null);
-  const leader = overview.partitions.find(({ partition }) => partition === 0)?.leader ?? '';
-  const reachableLeader = nodes.find((node) => node === leader) ?? null;
-  const [tables, jobs, buckets, fieldKeys] = await Promise.all([
-    fetchTableReports(session, nodes),
-    Promise.all(withDatabase.map(({ node }) => listJobs(node))),
-    checkBuckets(session, reachableLeader),
-    checkFieldKeys(session, reachableLeader),
-  ]);
-  const faults = [
-    ...findHealthProblems(overview),
-    ...findCutLinks(overview.reports),
-    ...findTransactionProblems(buildOpenTransactionViews(overview.reports, overview.partitions)),
-    ...findProjectionFailures(tables),
-    ...findJobProblems(jobs, nodes),
-    ...buckets.faults,
-    ...fieldKeys.faults,
-  ];
-  printCheckResult(session, 'health', faults, [
-    ...findHealthWarnings(overview.reports),
-    ...findDistantLeaders(overview.reports, overview.partitions),
-    ...findViewWaits(tables),
-    ...buckets.warnings,
-    ...fieldKeys.warnings,
-  ]);
-});
+    if (strict) printCheckResult(session, 'health', [...faults, ...warnings]);
+    else printCheckResult(session, 'health', faults, warnings);
+  },
+);
 
 export const checkTables = subcommandWithRequestTimeout(
   {

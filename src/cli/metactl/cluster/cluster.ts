@@ -9,9 +9,10 @@ import {
   withFirstReleaseNodeFields,
   withFirstReleasePartitionFields,
 } from '../../../compat/cli/status-fields.js';
+import { findDamagedBackups } from '../../../admin/health/cluster-findings.js';
 import { EXIT_CODES } from '../../errors.js';
 import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';
-import { formatDuration } from '../output/progress-bar.js';
+import { formatDuration } from '../../../common/format-duration.js';
 import {
   fieldColumn,
   fieldColumns,
@@ -135,6 +136,7 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
       if (openTransactions.length > transactionRowsMax) printer.text('more transactions are open');
     }
   }
+  for (const warning of findDamagedBackups(reports)) printer.note(`warning: ${warning}`);
   const leaderless = groups.filter(({ leader }) => leader === null);
   if (away.length > 0) printer.note(`not reachable: ${away.join(', ')}`);
   if (leaderless.length > 0) {

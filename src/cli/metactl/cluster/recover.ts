@@ -219,7 +219,7 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
     }
     const { printer } = session;
     const survivors = new Map(now.partitions.map(({ partition, node }) => [partition, node]));
-    const manifest = await backUpWithProgress(session, place, { ...values, survivors });
+    const { manifest } = await backUpWithProgress(session, place, { ...values, survivors });
     const writtenDuringCopy = await findWrittenPartitions(
       now,
       await survey(session, values.node),

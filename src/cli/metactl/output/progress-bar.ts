@@ -1,3 +1,4 @@
+import { formatDuration } from '../../../common/format-duration.js';
 import { escapeControlCharacters } from '@metad/foundation';
 
 const barCells = 24;
@@ -94,11 +95,4 @@ export function formatRateAndEta(
 
 export function formatRate(rate: number): string {
   return rate >= 100 ? Math.round(rate).toLocaleString('en-US') : rate.toFixed(1);
-}
-
-export function formatDuration(ms: number): string {
-  const seconds = Math.round(ms / 1_000);
-  if (seconds < 60) return `${seconds} s`;
-  if (seconds < 3_600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
-  return `${Math.floor(seconds / 3_600)} h ${Math.floor((seconds % 3_600) / 60)} min`;
 }

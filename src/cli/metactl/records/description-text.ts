@@ -12,7 +12,7 @@ import {
   type lastErrorOf,
   type Wait,
 } from '@metad/kinds';
-import { formatDuration } from '../output/progress-bar.js';
+import { formatDuration } from '../../../common/format-duration.js';
 import { formatChangeHeading } from '../output/record-text.js';
 import type { OutputTableRow } from '../output/table.js';
 

@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { NotPermitted } from '../../errors.js';
-import { checkFieldKeys, countValues, findMissingKeys } from './key-usage.js';
+import { checkFieldKeys, findMissingKeys } from '../../../admin/health/field-key-problems.js';
+import { countValues } from './key-usage.js';
 
 const [older, newer] = ['aaaaaaaa', 'bbbbbbbb'];
 const members = [

@@ -4,7 +4,8 @@ import { subcommandWithRequestTimeout } from '../action.js';
 import { integerFlag } from '../flags.js';
 import { ProgressBar } from '../output/progress-bar.js';
 import { fieldColumns } from '../output/table.js';
-import { countValues, findMissingKeys, formatValueCount } from './key-usage.js';
+import { findMissingKeys, formatValueCount } from '../../../admin/health/field-key-problems.js';
+import { countValues } from './key-usage.js';
 import { rotateSecrets, type RotationOptions } from './rotation.js';
 import { connectSecretCluster } from './secret-cluster.js';
 

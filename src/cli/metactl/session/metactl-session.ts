@@ -91,6 +91,16 @@ export class MetactlSession {
     }
   }
 
+  /** Like `run`, for a few requests whose failure the caller handles. It never ends the process. */
+  static async runBriefly<Result>(
+    values: SessionValues,
+    body: (session: MetactlSession) => Promise<Result>,
+  ): Promise<Result> {
+    const { broker } = resolveConnectionSettings(values.context, process.env);
+    const requester = await ServiceRequester.open(broker, 'metactl');
+    return body(new MetactlSession(requester, values, null)).finally(() => requester.close());
+  }
+
   get namespace(): string {
     if (this.namespaceOrNull !== null)
       return validateSubjectToken('namespace', this.namespaceOrNull);
@@ -163,6 +173,12 @@ export class MetactlSession {
     }
   }
 
+  /** Sends a read-only admin request to any node, and repeats it in case that node is frozen. */
+  adminOfAny(noun: string, verb: string, body: object = {}): Promise<OutputTableRow> {
+    const { timeout = defaultRequestTimeoutMs } = this.values;
+    return firstReply(systemClock, timeout, () => this.admin('_any', noun, verb, body));
+  }
+
   private warnOfUnconfirmedKinds(): void {
     if (this.hasWarnedOfKinds) return;
     this.hasWarnedOfKinds = true;
@@ -194,9 +210,8 @@ export class MetactlSession {
    * the node to ask; by default any node answers.
    */
   async nodes(by = '_any'): Promise<string[]> {
-    const { timeout = defaultRequestTimeoutMs } = this.values;
-    const ask = () => this.admin(by, 'partition', 'describe', { partition: 0 });
-    const reply = await (by === '_any' ? firstReply(systemClock, timeout, ask) : ask());
+    const request = ['partition', 'describe', { partition: 0 }] as const;
+    const reply = await (by === '_any' ? this.adminOfAny(...request) : this.admin(by, ...request));
     const [system] = replyItemsToTableRows(reply);
     const { voters = [], learners = [] } = (system ?? {}) as Readonly<Record<string, string[]>>;
     return [...new Set([...voters, ...learners])].sort();

@@ -38,15 +38,24 @@ interface ClusterProblem {
 }
 
 /** Returns all problems in the cluster that need attention, most severe first. */
-export const findClusterProblems = ({ nodes, comers, partitions, placement, projections }: DashboardState): ClusterProblem[] =>
+export const findClusterProblems = ({ nodes, comers, partitions, placement, projections, findings }: DashboardState): ClusterProblem[] =>
   [
     ...comers.map(joiningNodeProblem),
     ...partitionProblems(partitions),
     ...nodes.flatMap(nodeProblems),
     ...historyProblems(nodes, placement !== null),
     ...projections.flatMap(projectionProblems),
+    ...findings.faults.map((text) => findingProblem('bad', text, nodes)),
+    ...findings.warnings.map((text) => findingProblem('warn', text, nodes)),
     ...findStuckRecords(nodes).map((stuck) => ({ ...stuck, tone: 'warn' as const })),
   ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
+
+/** Turns a finding into a sentence. The name of a node keeps its case. */
+function findingProblem(tone: ClusterProblem['tone'], text: string, nodes: readonly NodeView[]): ClusterProblem {
+  const [firstWord] = text.split(/[ :]/, 1);
+  const initial = nodes.some(({ node }) => node === firstWord) ? text.charAt(0) : text.charAt(0).toUpperCase();
+  return { tone, text: `${initial}${text.slice(1)}.`, href: '#/overview' };
+}
 
 function partitionProblems(partitions: readonly PartitionView[]): ClusterProblem[] {
   return (Object.keys(PARTITION_PROBLEM_LABELS) as PartitionProblem[]).flatMap((problem) => {
@@ -125,7 +134,7 @@ export function clusterHealthHeadline(seen: DashboardState): string {
   const words = {
     bad: 'Something is wrong',
     warn: findStuckRecords(seen.nodes).length > 0 ? 'Serving, with stuck records' : 'Serving, with warnings',
-    ok: whyWaitsAreUnchecked(seen.nodes) === null ? 'Everything is in order' : 'Serving',
+    ok: seen.findings.isComplete && whyWaitsAreUnchecked(seen.nodes) === null ? 'Everything is in order' : 'Serving',
   };
   return words[worstOf(findClusterProblems(seen).map(({ tone }) => tone))];
 }

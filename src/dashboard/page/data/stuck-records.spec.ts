@@ -8,6 +8,7 @@ const healthy = { state: 'serving', broker: true, cleaningFault: null, slowness:
 
 const clusterWith = (reports) => ({
   comers: [], partitions: [], projections: [], placement: null,
+  findings: { faults: [], warnings: [], isComplete: true },
   nodes: reports.map((report) => ({
     state: 'up',
     figures: { ...healthy, waits: [{ kind: 'project', oldest: null, failing: null, unchecked: null, ...report }] },
@@ -23,6 +24,15 @@ describe('the overview', () => {
     [[waited(1_000), waited(360_000), unchecked], 'Serving, with stuck records'],
   ])('summarizes %j as "%s"', (reports, headline) => {
     expect(clusterHealthHeadline(clusterWith(reports))).toBe(headline);
+  });
+
+  it.each([
+    [{ isComplete: false }, 'Serving'],
+    [{ warnings: ['the backup failed its verification'] }, 'Serving, with warnings'],
+    [{ faults: ['the link between n1 and n2 is cut'] }, 'Something is wrong'],
+  ])('summarizes the findings %j as "%s"', (findings, headline) => {
+    const cluster = clusterWith([{}]);
+    expect(clusterHealthHeadline({ ...cluster, findings: { ...cluster.findings, ...findings } })).toBe(headline);
   });
 
   it('names a slow node and the cause', () => {

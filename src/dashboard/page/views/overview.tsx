@@ -1,6 +1,10 @@
 import type { ComponentChildren } from 'preact';
 import type { NodeMetricsReport } from '@metad/contract/node-report';
-import { latestReportedBackupTime, maxReplicaLag } from '@metad/contract/status';
+import {
+  latestBackupVerifications,
+  latestReportedBackupTime,
+  maxReplicaLag,
+} from '@metad/contract/status';
 import type { NodeView } from '../../cluster/snapshot.js';
 import {
   clusterHealthHeadline,
@@ -158,10 +162,15 @@ function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Ti
             `${formatDuration(at - until)} old`,
             `The newest backup contains all changes up to ${formatDateTime(until)}.`,
           ];
-  const open = (): void => openBackupDialog(cluster, words);
+  const verifications = latestBackupVerifications(nodes.map(({ figures }) => figures));
+  const results = verifications.map(
+    ({ place, fault, at: time }) =>
+      `${place} ${fault === null ? 'passed' : 'failed'} its verification at ${formatDateTime(time)}.`,
+  );
+  const open = (): void => openBackupDialog(cluster, [words, ...results].join(' '));
   return [
     'Backup',
-    value,
+    verifications.some(({ fault }) => fault !== null) ? 'damaged' : value,
     <Button label="Back up the cluster" look="plain" onClick={open}>
       Back up…
     </Button>,

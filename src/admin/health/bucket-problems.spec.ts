@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
-import { checkBuckets } from './buckets.js';
+import { checkBuckets } from './bucket-problems.js';
 
 const check = (admin: () => Promise<object>) => checkBuckets({ admin }, 'n1');
 

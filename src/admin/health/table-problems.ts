@@ -1,5 +1,5 @@
 import type { ProjectionStatusReply, VerificationStatusReply } from '@metad/contract';
-import { nodeRepliesToTableRows, type MetactlSession } from '../session/metactl-session.js';
+import type { AdminRequester } from './findings.js';
 
 type OnNode<Item> = Item & { readonly node: string };
 
@@ -12,7 +12,7 @@ export interface TableReports {
 }
 
 export async function fetchTableReports(
-  session: MetactlSession,
+  requester: AdminRequester,
   nodes: readonly string[],
 ): Promise<TableReports> {
   const errors = new Set<string>();
@@ -20,14 +20,15 @@ export async function fetchTableReports(
     const answers = await Promise.all(
       nodes.map(async (node) => {
         try {
-          return [{ node, reply: await session.admin(node, 'projection', verb), error: null }];
+          const { items } = (await requester.admin(node, 'projection', verb)) as { items: Item[] };
+          return items.map((item) => ({ node, ...item }));
         } catch (error) {
           errors.add(`${node}: ${(error as Error).message}`);
           return [];
         }
       }),
     );
-    return nodeRepliesToTableRows(answers.flat()) as OnNode<Item>[];
+    return answers.flat();
   };
   const [projections, verifications] = await Promise.all([
     ask<ProjectionStatusReply>('list'),

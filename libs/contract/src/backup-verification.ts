@@ -1,0 +1,22 @@
+/** The latest verification of the backup in one place. */
+export interface BackupVerification {
+  /** An absolute path or `s3://bucket/prefix`. */
+  readonly place: string;
+  /** When the result was reported, in milliseconds since 1970. */
+  readonly at: number;
+  /** Why the verification failed, or null if it succeeded. */
+  readonly fault: string | null;
+  /** True if the verification reached the replay of the log. */
+  readonly replayed: boolean;
+}
+
+export type BackupVerificationResult = Pick<BackupVerification, 'fault' | 'replayed'>;
+
+/** Maximum length of a place and of a fault. `metactl` shortens longer ones. */
+export const BACKUP_TEXT_CHARS_MAX = 1_000;
+
+/** A fault that only a replay could find stays until a replay succeeds. */
+export const supersedesVerification = (
+  result: BackupVerificationResult,
+  earlier: BackupVerificationResult | null | undefined,
+): boolean => result.replayed || !earlier?.replayed || earlier.fault === null;

@@ -1,0 +1,45 @@
+import { Injectable, type OnModuleInit } from '@nestjs/common';
+import type { BackupVerification } from '@metad/contract';
+import { withBackupVerification } from '@metad/state-machine';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
+
+export const backupVerificationMetrics = (
+  list: () => readonly BackupVerification[],
+): MetricDefinitions => ({
+  'metad_backup_damaged{place}': [
+    'Whether the latest verification of a backup failed: 1 or 0.',
+    () => list().map(({ place, fault }) => [place, Number(fault !== null)] as const),
+  ],
+  'metad_backup_verified_timestamp_seconds{place}': [
+    'Time of the latest verification of a backup; 0 if it failed.',
+    () => list().map(({ place, fault, at }) => [place, fault === null ? at / 1_000 : 0] as const),
+  ],
+});
+
+/**
+ * The verifications of backups that this node knows. Partition 0 cannot store them below feature
+ * level 8, so each node then keeps them in memory.
+ */
+@Injectable()
+export class BackupVerificationStore implements OnModuleInit {
+  private inMemory: readonly BackupVerification[] = [];
+
+  constructor(
+    private readonly machines: PartitionStateMachines,
+    private readonly metrics: MetricsRegistry,
+  ) {}
+
+  onModuleInit(): void {
+    this.metrics.expose(backupVerificationMetrics(() => this.list()));
+  }
+
+  list(): BackupVerification[] {
+    const stored = this.machines.system.state()?.backupVerifications ?? [];
+    return [...new Map([...this.inMemory, ...stored].map((one) => [one.place, one])).values()];
+  }
+
+  setInMemory(place: string, result: Omit<BackupVerification, 'place'> | null): void {
+    this.inMemory = withBackupVerification(this.inMemory, { place, result });
+  }
+}

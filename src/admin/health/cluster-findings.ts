@@ -1,0 +1,79 @@
+/**
+ * The findings that `metactl check health` and the dashboard share. Add a new check here, so that
+ * both show it. Each of them describes only the states of nodes and partitions in its own words.
+ */
+import type { NodeReport } from '@metad/contract/node-report';
+import {
+  buildOpenTransactionViews,
+  latestBackupVerifications,
+  type PartitionView,
+} from '@metad/contract/status';
+import { checkBuckets } from './bucket-problems.js';
+import { checkFieldKeys } from './field-key-problems.js';
+import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
+import { findCutLinks, findDistantLeaders } from './link-problems.js';
+import { findJobProblems, findTransactionProblems, type JobList } from './stuck-work.js';
+import { fetchTableReports, findProjectionFailures, findViewWaits } from './table-problems.js';
+
+export interface ClusterReports {
+  readonly reports: readonly NodeReport[];
+  readonly partitions: readonly PartitionView[];
+}
+
+/** Returns the findings that follow from the nodes' reports alone. */
+export const deriveFindings = ({ reports, partitions }: ClusterReports): Findings => ({
+  faults: [
+    ...findCutLinks(reports),
+    ...findTransactionProblems(buildOpenTransactionViews(reports, partitions)),
+  ],
+  warnings: [
+    ...findDistantLeaders(reports, partitions),
+    ...findDamagedBackups(reports),
+    ...findSampleSecrets(reports),
+    ...reports
+      .filter(({ facts }) => facts.fieldKeysInUse === null && facts.state !== 'starting')
+      .map(({ node }) => `${node} is still checking that its secret values are readable`),
+  ],
+});
+
+/** Returns the findings that need further requests. A failed request does not reject the promise. */
+export async function fetchFindings(
+  requester: AdminRequester,
+  { reports, partitions }: ClusterReports,
+): Promise<Findings> {
+  const nodes = reports.map(({ node }) => node);
+  // The health check ignores failed requests for table status, which `check tables` reports. The
+  // cluster serves commands without its database, and older releases do not report verifications.
+  const listJobs = (node: string): Promise<JobList> =>
+    requester.admin(node, 'job', 'list').catch(() => ({}));
+  const withDatabase = reports.filter(({ facts }) => facts.withdrawal === null);
+  const leader = partitions.find(({ partition }) => partition === 0)?.leader ?? '';
+  const reachableLeader = nodes.find((node) => node === leader) ?? null;
+  const [tables, jobs, buckets, fieldKeys] = await Promise.all([
+    fetchTableReports(requester, nodes),
+    Promise.all(withDatabase.map(({ node }) => listJobs(node))),
+    checkBuckets(requester, reachableLeader),
+    checkFieldKeys(
+      requester,
+      reachableLeader,
+      reports.flatMap(({ facts }) => facts.fieldKeysInUse ?? []),
+    ),
+  ]);
+  const faults = [...findProjectionFailures(tables), ...findJobProblems(jobs, nodes)];
+  return mergeFindings({ faults, warnings: findViewWaits(tables) }, buckets, fieldKeys);
+}
+
+export const findDamagedBackups = (reports: readonly NodeReport[]): string[] =>
+  latestBackupVerifications(reports.map(({ facts }) => facts)).flatMap(({ place, fault }) =>
+    fault === null ? [] : `the backup ${place} failed its verification: ${fault}`,
+  );
+
+function findSampleSecrets(reports: readonly NodeReport[]): string[] {
+  const settings = new Set(reports.flatMap(({ facts }) => facts.sampleSecrets));
+  return [...settings].map((setting) => {
+    const nodes = reports
+      .filter(({ facts }) => facts.sampleSecrets.includes(setting))
+      .map(({ node }) => node);
+    return `${setting} on ${nodes.join(', ')} contains a public secret from metad's samples`;
+  });
+}

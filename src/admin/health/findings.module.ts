@@ -1,0 +1,11 @@
+import { Module } from '@nestjs/common';
+import { FieldKeysModule } from '../../secrets/field-keys.module.js';
+import { BackupVerificationStore } from './backup-verification-store.js';
+import { SampleSecretMonitor } from './sample-secret-monitor.js';
+import { SealedValueMonitor } from './sealed-value-monitor.js';
+
+const providers = [BackupVerificationStore, SampleSecretMonitor, SealedValueMonitor];
+
+/** Provides what a node knows about its backups and secrets, for its report and its metrics. */
+@Module({ imports: [FieldKeysModule], providers, exports: providers })
+export class FindingsModule {}

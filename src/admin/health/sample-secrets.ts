@@ -1,0 +1,27 @@
+// The secrets that any release has published in its samples or its manual. Never remove one.
+import { FieldKey } from '@metad/kinds/rules';
+import { hashToken, type TokenEntry } from '../../auth/tokens/tokens-file.js';
+
+const PLACEHOLDER = /^change-me/i;
+const NODE_SECRETS = ['development-secret-of-the-compose-file'];
+const PASSWORDS = ['metad', 'secret'];
+const FIELD_KEY_ID = new FieldKey(Buffer.from('public key for development only.')).id;
+const TOKEN_HASHES = [
+  'metad_development_token_of_prometheus_0001',
+  'metad_development_token_of_an_operator_01',
+].map(hashToken);
+
+export const isSampleNodeSecret = (secret: string): boolean =>
+  PLACEHOLDER.test(secret) || NODE_SECRETS.includes(secret);
+
+export const isSampleFieldKey = ({ id }: FieldKey): boolean => id === FIELD_KEY_ID;
+
+export const isSampleToken = ({ hash }: TokenEntry): boolean =>
+  TOKEN_HASHES.some((sample) => sample.equals(hash));
+
+/** `URL` cannot parse the address, because it may list several hosts. */
+export function hasSamplePassword(url: string): boolean {
+  const [, password = ''] =
+    /[?&]password=([^&]*)/.exec(url) ?? /\/\/[^:/]*:([^/]*)@/.exec(url) ?? [];
+  return PLACEHOLDER.test(password) || PASSWORDS.includes(password);
+}

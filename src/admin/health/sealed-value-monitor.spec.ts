@@ -1,0 +1,53 @@
+import { expect, it } from '@jest/globals';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
+import { SealedValueMonitor } from './sealed-value-monitor.js';
+
+it('counts in slices, and again only after a change and a pause or new keys', () => {
+  const written = {
+    kind: 'user',
+    about: 'Users',
+    key: ['name'],
+    fields: { email: { type: 'text', secret: true } },
+  };
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
+  log.kinds({ type: 'ApplyKind', written }, 7);
+  const sealAll = (id) => {
+    for (const name of 'abcdefghij')
+      log.send('PutUser', { name, email: `sealed:${id}:${'A'.repeat(22)}` });
+  };
+  let now = 0;
+  const timers = [];
+  const after = (_ms, run) => {
+    timers.push(run);
+    return () => undefined;
+  };
+  const store = { keys: [], find: (id) => store.keys.find((key) => key.id === id) };
+  const machines = { localPartitions: () => [1], has: () => true, user: () => log.machine };
+  const monitor = new SealedValueMonitor(
+    machines,
+    { declarations: [written] },
+    store,
+    { state: 'serving' },
+    null,
+    { monotonic: () => (now += 1), after },
+  );
+  const settled = () => {
+    monitor.keysInUse();
+    while (timers.length > 0) timers.shift()();
+    return [monitor.keysInUse(), monitor.countUnreadable()];
+  };
+
+  sealAll('aaaaaaaa');
+  expect(monitor.keysInUse()).toBeNull();
+  expect(settled()).toEqual([['aaaaaaaa'], 10]);
+  sealAll('bbbbbbbb');
+  expect(settled()).toEqual([['aaaaaaaa'], 10]);
+  store.keys = [{ id: 'bbbbbbbb' }];
+  expect(settled()).toEqual([['bbbbbbbb'], 0]);
+  now += 60_000;
+  monitor.keysInUse();
+  expect(timers).toEqual([]);
+  sealAll('cccccccc');
+  expect(settled()).toEqual([['cccccccc'], 10]);
+});

@@ -1,0 +1,69 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { BACKUP_TEXT_CHARS_MAX, LEVEL_OF, MetadError } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import { CLOCK } from '../../common/tokens.js';
+import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import {
+  EMPTY_BODY_SCHEMA,
+  MutatingAdminOperation,
+  PeerOperation,
+  ReadOnlyAdminOperation,
+} from '../admin-operation.js';
+import { BackupVerificationStore } from '../health/backup-verification-store.js';
+import { SystemLeaderRouter } from '../system-leader-router.js';
+
+const text = z.string().min(1).max(BACKUP_TEXT_CHARS_MAX);
+/** A null result forgets the place. */
+const noteBody = z.strictObject({
+  place: text,
+  result: z.strictObject({ fault: text.nullable(), replayed: z.boolean() }).nullable(),
+});
+type NoteBody = z.infer<typeof noteBody>;
+
+const noteMs = 5_000;
+
+/** The operations through which `metactl` reports and reads the verifications of backups. */
+@Injectable()
+export class BackupVerificationOperations {
+  constructor(
+    private readonly store: BackupVerificationStore,
+    private readonly directory: PartitionDirectory,
+    private readonly membership: MembershipReconciler,
+    private readonly leader: SystemLeaderRouter,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  @ReadOnlyAdminOperation('backup.verifications', EMPTY_BODY_SCHEMA)
+  list(): object {
+    return { items: this.store.list() };
+  }
+
+  /** The caller sends this to every member; see `BackupVerificationStore`. */
+  @MutatingAdminOperation('backup.note-verification', noteBody)
+  async note(body: NoteBody): Promise<object> {
+    const isStored = this.directory.cluster().featureLevel >= LEVEL_OF.backupVerifications;
+    if (isStored) {
+      const request = ['backup', 'store-verification', body] as const;
+      await this.leader.runOnLeader(request, noteMs, () => this.propose(body));
+      await this.leader.caughtUp();
+    }
+    this.store.setInMemory(body.place, isStored ? null : this.timedResult(body));
+    return {};
+  }
+
+  @PeerOperation('backup.store-verification', noteBody)
+  propose(body: NoteBody): Promise<object> {
+    return this.leader.runIfLeader(async () => {
+      const note = { place: body.place, result: this.timedResult(body) };
+      const outcome = await this.membership.propose({ type: 'NoteBackupVerification', ...note });
+      if (outcome.accepted) return {};
+      throw new MetadError('RULE_VIOLATED', outcome.message, { rule: outcome.rule });
+    });
+  }
+
+  private timedResult({ result }: NoteBody) {
+    return result && { ...result, at: Math.floor(this.clock.now()) };
+  }
+}
