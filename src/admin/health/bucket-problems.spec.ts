@@ -5,6 +5,15 @@ import { checkBuckets } from './bucket-problems.js';
 const check = (admin: () => Promise<object>) => checkBuckets({ admin }, 'n1');
 
 describe('the health check of buckets', () => {
+  it('gives readers no reason', async () => {
+    const items = [{ name: 'b', state: 'held', reason: 'it was restored', unconfirmedMs: 31_000 }];
+    const { faults } = await checkBuckets(
+      { admin: async () => ({ items }), isForReaders: true },
+      'n1',
+    );
+    expect(faults).toEqual(['bucket b has not been confirmed for 31 s, and it is held']);
+  });
+
   it('fails after 30 seconds without a confirmation', async () => {
     const items = [
       { name: 'a', state: 'failing', reason: 'a timeout', unconfirmedMs: 30_000 },

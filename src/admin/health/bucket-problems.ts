@@ -25,7 +25,8 @@ export async function checkBuckets(
   try {
     // The health check reports a missing leader by itself.
     const items = leader === null ? [] : (await requester.admin(leader, 'bucket', 'list')).items;
-    return { faults: findBucketProblems(items), warnings: [] };
+    const visible = requester.isForReaders ? items.map((one) => ({ ...one, reason: null })) : items;
+    return { faults: findBucketProblems(visible), warnings: [] };
   } catch (error) {
     const isEarlierRelease = error instanceof MetadError && error.code === 'UNKNOWN_COMMAND';
     const warning = `the buckets were not checked: ${(error as Error).message}`;

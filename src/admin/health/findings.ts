@@ -8,6 +8,8 @@ export interface Findings {
 
 /** Sends administrative requests, from `metactl` or from a node. */
 export interface AdminRequester {
+  /** True if the findings are shown to readers, who may not see why a bucket fails. */
+  readonly isForReaders?: boolean;
   admin<Noun extends string, Verb extends string>(
     node: string,
     noun: Noun,

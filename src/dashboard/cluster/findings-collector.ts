@@ -21,7 +21,10 @@ export class FindingsCollector {
     peers: Pick<PeerAdminClient, 'ask'>,
     private readonly clock: Clock,
   ) {
-    this.requester = { admin: (node, noun, verb) => peers.ask(node, noun, verb, {}, timeoutMs) };
+    this.requester = {
+      isForReaders: true,
+      admin: (node, noun, verb) => peers.ask(node, noun, verb, {}, timeoutMs),
+    };
   }
 
   collect(cluster: ClusterReports): ClusterStatusSnapshot['findings'] {
