@@ -23,15 +23,16 @@ const USAGE = `metad — run one node of a metad cluster
 
   metad init <folder> --nodes … (see metad init --help)
   metad serve [--node n1] [--members n1,n2,n3] [--nats-url nats://…] …
-  metad restore <backup> [--at <time>] --node n1 [--members …] [--data-dir …]
-                [--keep-partial-transactions]
+  metad restore <backup> <target> [--at <time>] [--keep-partial-transactions]
                 [--partitions <n>] [--gather <namespaces>|none] [--drop-history]
-  metad migrate <old directory>… --node n1 [--members …] --data-dir <new directory>
+  metad migrate <old directory>… <target>
   metad config print [--output table|json] [flags of serve]
   metad schema print [--schema metad] [--role metad_node] [--upgrade]
   metad token create --role reader|writer|operator [--namespace prod] …
   metad --version
 
+<target> is the node's environment file, as in --settings /etc/metad/n1.env,
+or --node n1 [--members …] --data-dir <new directory>.
 Every setting is an environment variable or a flag of the same name; see
 docs/reference/configuration.md.
 To run a whole cluster on this machine: metad start

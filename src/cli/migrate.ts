@@ -14,14 +14,13 @@ import {
 import { checkMigrationTarget } from '../compat/migrate/target.js';
 import { UnknownFlagError } from '../config/command-line.js';
 import {
-  readNodeIdentityAndDataDirectory,
   readNonEmptyEnvVariable,
 } from '../config/configuration.js';
-import { mergeSettingsFromAllSources } from '../config/sources.js';
 import { ProgressBar } from './metactl/output/progress-bar.js';
+import { readTargetNode } from './target-node.js';
 
 /** Options of `metad migrate`, parsed from its arguments and environment. */
-interface MigrateArgs extends Pick<MigrationOptions, 'directory' | 'node' | 'cluster'> {
+interface MigrateArgs extends Pick<MigrationOptions, 'directory' | 'owner' | 'node' | 'cluster'> {
   /** The data directories of release 0.1. */
   readonly sources: readonly string[];
   /** The members of the migrated cluster, or null if METAD_MEMBERS is not set. */
@@ -45,11 +44,11 @@ export function parseMigrateArgs(args: readonly string[], process: NodeJS.Proces
       'name the old data directory of each node: metad migrate <old directory>… --node n1 --data-dir <new directory>',
     );
   }
-  const { environment } = mergeSettingsFromAllSources(flags, process);
-  const { node, members, dataDir } = readNodeIdentityAndDataDirectory(environment);
+  const { node, members, dataDir, owner, environment } = readTargetNode(flags, process);
   return {
     sources,
     directory: dataDir,
+    owner,
     node,
     members: readNonEmptyEnvVariable(environment, 'METAD_MEMBERS') === undefined ? null : members,
     cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,

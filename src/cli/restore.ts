@@ -1,3 +1,5 @@
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import { formatGatheredNamespaces, parseGatheredNamespaces, type Layout } from '@metad/contract';
 import { BackupFault } from '../backup/manifest.js';
 import { restoreDataDirectoryFromBackup, type RestoreOptions } from '../backup/restore/restore.js';
@@ -6,16 +8,16 @@ import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
-import { UnknownFlagError, flagsToEnvironment } from '../config/command-line.js';
+import { UnknownFlagError } from '../config/command-line.js';
 import {
   readNonEmptyEnvVariable,
-  readNodeIdentityAndDataDirectory,
   NEW_CLUSTER_PARTITIONS_MAX,
 } from '../config/configuration.js';
-import { mergeSettingsFromAllSources } from '../config/sources.js';
 import { systemClock } from '@metad/client';
 import { ProgressBar } from './metactl/output/progress-bar.js';
 import type { LayoutChange } from '../backup/restore/change-layout.js';
+import { readKeyFile } from '../secrets/key-file.js';
+import { readTargetNode } from './target-node.js';
 
 /** Options of `metad restore`, parsed from its arguments and environment. */
 type RestoreArgs = Pick<
@@ -24,6 +26,7 @@ type RestoreArgs = Pick<
   | 'secret'
   | 'moment'
   | 'directory'
+  | 'owner'
   | 'node'
   | 'expected'
   | 'cluster'
@@ -32,6 +35,8 @@ type RestoreArgs = Pick<
 > & {
   /** The value of `--partitions` without `--drop-history`, which earlier releases ignored too. */
   readonly ignoredPartitions?: string;
+  /** Null if the node is known to have no key file, and undefined if its settings may be incomplete. */
+  readonly fieldKeysFile: string | null | undefined;
 };
 
 /**
@@ -49,7 +54,7 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
   const backup = named ?? process['METAD_BACKUP'] ?? '';
   if (backup === '') {
     throw new UnknownFlagError(
-      'no backup location was given: run metad restore <backup> --node …, or set METAD_BACKUP',
+      'no backup location was given: run metad restore <backup> --settings <file>, or set METAD_BACKUP',
     );
   }
   const at = flags.indexOf('--at');
@@ -61,20 +66,21 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     );
   }
   const settings = flags.map((flag) => flag.replace(/^--gather(?==|$)/, '--gathered-namespaces'));
+  const { node, members, dataDir, owner, environment, explicit, hasSettingsFile } = readTargetNode(settings, process);
   const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } =
-    flagsToEnvironment(settings);
+    explicit;
   if (gathered !== undefined && !dropsHistory) {
     throw new UnknownFlagError(
       '--gather ends the history of all records, also in SQL: dump what you need, and add --drop-history',
     );
   }
-  const { environment } = mergeSettingsFromAllSources(settings, process);
-  const { node, members, dataDir } = readNodeIdentityAndDataDirectory(environment);
   return {
     backup,
-    secret: process['METAD_BACKUP_SECRET'] ?? '',
+    secret: process['METAD_BACKUP_SECRET'] ?? environment['METAD_BACKUP_SECRET'] ?? '',
     moment: moment as LogTime | null,
     directory: dataDir,
+    owner,
+    fieldKeysFile: readNonEmptyEnvVariable(environment, 'METAD_FIELD_KEYS_FILE') ?? (hasSettingsFile ? null : undefined),
     node,
     expected: members.filter((member) => member !== node),
     cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,
@@ -127,6 +133,33 @@ function describeLeaseWait(longestMs: number): string[] {
   ];
 }
 
+function describeFieldKeys({ fieldKeysFile }: RestoreArgs, needed: readonly string[]): string[] {
+  if (needed.length === 0) return [];
+  const lines = [`every node needs these field keys: ${needed.join(', ')}`];
+  const problem = fieldKeysFile === undefined ? null : checkKeyFile(fieldKeysFile, needed);
+  if (problem === null) return lines;
+  return [...lines, `warning: ${problem}; secret values stay unreadable until the nodes have their keys`];
+}
+
+function checkKeyFile(file: string | null, needed: readonly string[]): string | null {
+  if (file === null) return 'the settings file does not set METAD_FIELD_KEYS_FILE';
+  try {
+    const present = readKeyFile(file).map(({ id }) => id);
+    const missing = needed.filter((id) => !present.includes(id));
+    return missing.length === 0 ? null : `the key file ${file} lacks ${missing.join(', ')}`;
+  } catch (error) {
+    return `the key file ${file} cannot be used: ${(error as Error).message}`;
+  }
+}
+
+function describeOwner(directory: string): string[] {
+  if (process.getuid?.() !== 0) return [];
+  const { uid } = statSync(join(directory, 'metad.stamp'));
+  return [
+    `the files belong to ${uid === 0 ? 'root' : `user ${uid}`}; if the node runs as another user, change their owner with chown -R`,
+  ];
+}
+
 /** Restores a backup and returns whether it succeeded, with the message to print. */
 export async function restoreBackup(
   wanted: RestoreArgs,
@@ -149,7 +182,9 @@ export async function restoreBackup(
       `restored ${made.records} records of cluster ${made.cluster}, as of ${formatIsoTime(made.moment)}`,
       ...made.notes,
       ...describeLayout(wanted, made.layout),
+      ...describeFieldKeys(wanted, made.fieldKeys),
       ...describeLeaseWait(made.longestLeaseMs),
+      ...describeOwner(directory),
       `start ${node} with the data directory ${directory}; the restored cluster has incarnation id ${made.incarnation}`,
     ];
     if (expected.length > 0)

@@ -70,6 +70,7 @@ export const environmentSchema = z.object({
   METAD_MEMBERS: list.pipe(z.array(token).min(1).max(15)).optional(),
   METAD_ZONE: token.optional(),
   METAD_DATA_DIR: optional,
+  METAD_IGNORE_RESTORE: onOrOff.default('off'),
   METAD_PARTITIONS: integer(1, PARTITIONS_MAX).default(DEFAULT_PARTITIONS),
   METAD_GATHERED_NAMESPACES: gatheredNamespaces.optional(),
   METAD_REPLICAS: z
@@ -344,6 +345,7 @@ function toConfiguration(env: Environment) {
   const schema = env.DATABASE_SCHEMA ?? defaultDatabaseSchema(tableSharing(env), place.node);
   return {
     ...place,
+    ignoresRestore: env.METAD_IGNORE_RESTORE === 'on',
     zone: env.METAD_ZONE ?? null,
     partitions: env.METAD_PARTITIONS,
     /** The valid text of the setting for a new cluster, or null if it is not set. */

@@ -39,6 +39,8 @@ import type { MemoryPressureDetector } from '../limits/memory/memory-pressure-de
 import { ArchiveReader } from './log/archive-reader.js';
 import type { RaftNodeResources } from './raft-node-resources.js';
 import type { PeerAdminClient } from './membership/peer-admin-client.js';
+import { rejectFoundingNearRestore } from './membership/nearby-restore.js';
+import { findServingNode } from './membership/peer-handshake.js';
 import { PeerLogReader, type LogSource } from './log/peer-log-reader.js';
 import type { PartitionStateMachines } from './partition-state-machines.js';
 import { isHolder } from './replica-holders.js';
@@ -75,6 +77,7 @@ interface OpenRaftOptions {
 export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeResources> {
   const { configuration, connection, machines, clock, logger, peers, onFatal } = options;
   const { dataDir: directory, cluster, node: self } = configuration;
+  await rejectFoundingNearRestore(configuration, () => findServingNode(peers, cluster));
   const found = FileDiskIdentity.read(directory);
   const isArchiving = configuration.archive !== 'off';
   // With archiving off, the archive is opened only to delete the files of an earlier setting.

@@ -53,6 +53,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
       'Directory of the log, the snapshots and the archive. The node locks it against other processes.',
     otherwise: '`./data/<node>`',
   },
+  METAD_IGNORE_RESTORE: {
+    meaning:
+      '`on` lets the node found a new cluster [near a restore](backups.md#a-restore-in-the-wrong-directory) that has never been started.',
+  },
   METAD_PARTITIONS: {
     meaning:
       'Number of user partitions of a new cluster, 1 to 4,096. An existing cluster keeps its number, and accepts a value of up to 16,384.',

@@ -68,9 +68,14 @@ describe('a cluster that has lost its majority', () => {
 
     await cluster.stop('n1');
     await rename(cluster.disk('n1'), join(cluster.folder, 'n1-old'));
-    const directory = ['--data-dir', cluster.disk('n1'), '--cluster', cluster.broker.cluster];
-    const restoring = new ProcessUnderTest(metad, ['restore', ...typed, ...directory], {});
+    expect(typed.pop()).toBe('/etc/metad/n1.env');
+    const settings = join(cluster.folder, 'n1.env');
+    await writeFile(settings, `METAD_DATA_DIR=${cluster.disk('n1')}\n`);
+    const restoring = new ProcessUnderTest(metad, ['restore', ...typed, settings], {});
     expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringMatching(/n1/)]);
+    const misplaced = cluster.launch('n1', { env: { METAD_DATA_DIR: join(cluster.disk('n1'), 'n1') } });
+    await misplaced.says(/would found a new, empty cluster.*Restore again.*METAD_IGNORE_RESTORE=on/);
+    expect(await misplaced.exited()).toBe(1);
     cluster.launch('n1');
     await cluster.ready('n1');
     for (let at = 0; at < count; at += 1) expect(await cellOf(`t-${at}`)).toBe('eu-1');

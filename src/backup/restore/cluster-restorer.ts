@@ -25,6 +25,7 @@ import { findBackedUpLogRange, type BackedUpLogRange } from '../read/history.js'
 import type { LogAndSnapshotStores } from '../read/stores.js';
 import { RestoreMarkerEntryEncoder, buildBeginIncarnationCommand } from './begin-incarnation.js';
 import { createIncarnationId, incarnationStartTime } from './incarnation-id.js';
+import { findNeededFieldKeys } from './needed-field-keys.js';
 import { OverruledDecisions } from './overruled-decisions.js';
 import { PartialTransactions } from './partial-transactions.js';
 import { recomputeClaims } from './recompute-claims.js';
@@ -92,6 +93,8 @@ export class ClusterRestorer {
   records = 0;
   /** The longest time to live of a lock or an owner's lease in the replayed entries and records. */
   longestLeaseMs = 0;
+  /** The ids of the active field key and of the keys that seal the restored records. */
+  readonly fieldKeys = new Set<string>();
   notes: string[] = [];
   /** The index of the last entry that each partition took from the backup. */
   private readonly lastIndexes: number[] = [];
@@ -131,6 +134,7 @@ export class ClusterRestorer {
       throw new RestoreRefused('the cluster had not been initialized at the requested time');
     const { expected, program } = options;
     checkCluster(state, manifest, program.fingerprint);
+    if (state.activeFieldKey !== undefined) this.fieldKeys.add(state.activeFieldKey);
     const layout = options.layoutChange && resolveLayout(state.began, options.layoutChange);
     const { snapshots } = this.stores.users;
     const map = PartitionMap.fromLayout(state.began);
@@ -257,6 +261,7 @@ export class ClusterRestorer {
     this.progress.push(machine.progress());
     this.records += machine.records.sizeWithoutClaims;
     for (const record of machine.records.records()) this.recordLease(record);
+    for (const id of findNeededFieldKeys(machine)) this.fieldKeys.add(id);
     resolver.add(partition, machine);
   }
 

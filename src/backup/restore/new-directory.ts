@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
-import { lstat, mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { chown, lstat, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { realFileSystem } from '@metad/raft';
+import { changeOwnerOfContents, createOwnedDirectory, type FileOwner } from './file-owner.js';
 import { RestoreRefused } from './restore-time.js';
 
 /**
@@ -27,14 +28,21 @@ export const CONVERTED_BACKUP_FOLDER = 'converted';
 export const FORMER_LAYOUT_FOLDER = 'former-layout';
 const SCRATCH_FOLDERS = [CONVERTED_BACKUP_FOLDER, FORMER_LAYOUT_FOLDER];
 
+export interface NewDirectory {
+  readonly directory: string;
+  /** The user who gets the files, if that is not the user of this process. */
+  readonly owner?: FileOwner | undefined;
+}
+
 /**
  * Creates a data directory completely or not at all, after removing the remains of an interrupted
  * attempt. Throws `RestoreRefused` if the directory contains other data.
  */
 export async function createDataDirectory<Result>(
-  directory: string,
+  { directory, owner }: NewDirectory,
   fill: (work: string) => Promise<Result>,
 ): Promise<Result> {
+  if (owner) await createOwnedDirectory(directory, owner);
   await mkdir(directory, { recursive: true });
   const release = realFileSystem.lock(directory);
   const work = join(directory, WORK);
@@ -42,6 +50,10 @@ export async function createDataDirectory<Result>(
     await clear(directory);
     await mkdir(work);
     const result = await fill(work);
+    if (owner) {
+      await changeOwnerOfContents(work, owner);
+      await chown(directory, owner.uid, owner.gid);
+    }
     for (const name of inOrder(await readdir(work))) {
       await rename(join(work, name), join(directory, name));
       await realFileSystem.syncDirectory(directory);

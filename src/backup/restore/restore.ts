@@ -7,17 +7,16 @@ import { readBackup, type OpenedBackup } from '../read/open-backup.js';
 import { openBackupStores, type LogAndSnapshotStores } from '../read/stores.js';
 import { initializeRestoredLogs } from './begin-incarnation.js';
 import { checkRestoreTime } from './restore-time.js';
-import { checkRestoreTarget, createDataDirectory, FORMER_LAYOUT_FOLDER } from './new-directory.js';
+import { checkRestoreTarget, createDataDirectory, FORMER_LAYOUT_FOLDER, type NewDirectory } from './new-directory.js';
 import { ClusterRestorer, type ClusterRestorerOptions } from './cluster-restorer.js';
 import { retryWithoutOverruledDecisions } from './overruled-decisions.js';
 import { retryUntilKindsAgree } from './restored-kinds-resolver.js';
 
-export interface RestoreOptions extends ClusterRestorerOptions {
+export interface RestoreOptions extends ClusterRestorerOptions, NewDirectory {
   /** Location of the backup: a path or `s3://bucket/prefix`. */
   readonly backup: string;
   /** Secret with which the backup manifest was signed, or an empty string if it is unsigned. */
   readonly secret: string;
-  readonly directory: string;
   /**
    * Name of the first node of the restored cluster, which initially has the only copy of the data.
    */
@@ -36,6 +35,8 @@ export interface RestoreResult {
   readonly moment: LogTime;
   /** See `ClusterRestorer.longestLeaseMs`. */
   readonly longestLeaseMs: number;
+  /** See `ClusterRestorer.fieldKeys`. */
+  readonly fieldKeys: readonly string[];
   /** Messages for the operator about transactions, dropped entries and cancelled changes to kinds. */
   readonly notes: readonly string[];
 }
@@ -58,7 +59,7 @@ export async function restoreDataDirectoryFromBackup(
     if (moment !== null) checkRestoreTime(opened.manifest, moment);
     return retryUntilKindsAgree((generationMax) =>
       retryWithoutOverruledDecisions((overruled) =>
-        createDataDirectory(directory, (work) =>
+        createDataDirectory(options, (work) =>
           fillDataDirectory(work, opened, { ...options, generationMax, overruled }),
         ),
       ),
@@ -100,7 +101,8 @@ export async function fillDataDirectory(
     // never been started. See `JoinHandshake.restored`.
     await identity.remember({ disks, asOf: 0, incarnation, former });
     const { notes } = restoration;
-    return { cluster, incarnation, layout, records, moment, longestLeaseMs, notes };
+    const fieldKeys = [...restoration.fieldKeys].sort();
+    return { cluster, incarnation, layout, records, moment, longestLeaseMs, fieldKeys, notes };
   } finally {
     await log.close();
   }

@@ -8,6 +8,7 @@ import { openArchive, openSnapshotStore } from '@metad/raft';
 import {
   CONVERTED_BACKUP_FOLDER,
   createDataDirectory,
+  type NewDirectory,
 } from '../../backup/restore/new-directory.js';
 import { fillDataDirectory, type RestoreResult } from '../../backup/restore/restore.js';
 import { PartitionComparison, type ComparedPartition } from './partition-comparison.js';
@@ -17,7 +18,7 @@ import { SOURCE_KINDS, type FirstReleaseSource } from './source/index.js';
 
 export type MigrationStage = 'converted' | 'restored' | 'compared';
 
-export interface MigrationOptions {
+export interface MigrationOptions extends NewDirectory {
   /** The new data directory, which `checkMigrationTarget` has accepted. */
   readonly directory: string;
   /** Name of the node that gets the new data directory. */
@@ -50,7 +51,7 @@ export async function migrate(
 ): Promise<MigrationResult> {
   await loadKeyHashFunction();
   const map = checkSource(source, options.program);
-  return createDataDirectory(options.directory, async (staging) => {
+  return createDataDirectory(options, async (staging) => {
     const { cluster, incarnation } = await convertAndRestore(source, staging, options);
     const comparison = {
       written: {

@@ -53,6 +53,13 @@ export const ownTablesError = (node: string): NotAdmitted =>
       '(replicas-need-shared-tables)',
   );
 
+/** Returns the name of any node of the cluster that is ready, or null if none answers. */
+export async function findServingNode(peers: PeerAdminClient, cluster: string): Promise<NodeName | null> {
+  type Description = Pick<JoinHandshake, 'node' | 'cluster'>;
+  const reply = await peers.askOrNull<Description>(ANY_NODE, 'node', 'describe', {});
+  return reply?.cluster === cluster ? asNodeName(reply.node) : null;
+}
+
 /**
  * Exchanges `node.hello` handshakes with peers. From the replies, a node learns whether the cluster
  * has been bootstrapped and who its members are.
@@ -138,11 +145,8 @@ export class PeerHandshake {
     return this.raft.disk.markSuperseded(reason);
   }
 
-  /** Returns the name of any node of this cluster that is ready, or null if none answers. */
-  async findServingNode(): Promise<NodeName | null> {
-    type Description = Pick<JoinHandshake, 'node' | 'cluster'>;
-    const reply = await this.peers.askOrNull<Description>(ANY_NODE, 'node', 'describe', {});
-    return reply?.cluster === this.configuration.cluster ? asNodeName(reply.node) : null;
+  findServingNode(): Promise<NodeName | null> {
+    return findServingNode(this.peers, this.configuration.cluster);
   }
 
   /**

@@ -24,6 +24,7 @@ export type DirectoryErrorCode =
   | 'STAMP_DAMAGED'
   | 'LOG_LOST'
   | 'IDENTITY_DAMAGED'
+  | 'RESTORE_NEARBY'
   | 'NO_SPACE'
   | 'NO_ACCESS'
   | 'READ_ONLY'
