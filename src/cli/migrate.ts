@@ -13,9 +13,7 @@ import {
 } from '../compat/migrate/source/index.js';
 import { checkMigrationTarget } from '../compat/migrate/target.js';
 import { UnknownFlagError } from '../config/command-line.js';
-import {
-  readNonEmptyEnvVariable,
-} from '../config/configuration.js';
+import { readNonEmptyEnvVariable } from '../config/configuration.js';
 import { ProgressBar } from './metactl/output/progress-bar.js';
 import { readTargetNode } from './target-node.js';
 

@@ -48,7 +48,10 @@ describe('--settings', () => {
   it('follows METAD_CONFIG_FILE, and yields to flags', () => {
     const file = write('n1.yml', 'METAD_MEMBERS: n1,n2\nMETAD_DATA_DIR: data');
     const flags = [...settings(`METAD_CONFIG_FILE=${file}`), '--node', 'n2', '--data-dir', 'd'];
-    expect(parseRestoreArgs(['b', ...flags], {})).toMatchObject({ directory: 'd', expected: ['n1'] });
+    expect(parseRestoreArgs(['b', ...flags], {})).toMatchObject({
+      directory: 'd',
+      expected: ['n1'],
+    });
   });
 
   it.each([
@@ -91,7 +94,13 @@ describe('the field keys of a restore', () => {
     for (const key of [replaced, used]) {
       const request = { data: { name: 'ann', email: key.id } };
       const keys = { sealingKey: () => key };
-      const { data } = sealRequest(log.machine.kinds.registry, 'prod', 'PutCustomer', request, keys);
+      const { data } = sealRequest(
+        log.machine.kinds.registry,
+        'prod',
+        'PutCustomer',
+        request,
+        keys,
+      );
       log.send('PutCustomer', data);
     }
     source.writeSystem({ type: 'ActivateFieldKey', keyId: active.id });
@@ -113,7 +122,9 @@ describe('the field keys of a restore', () => {
   ])('are compared with the key file %#', async (keys, warnings) => {
     const more = keys === null ? '' : `METAD_FIELD_KEYS_FILE=${write('keys', keys)}`;
     const text = await restore(ownSettings(more), createSource());
-    expect(text.match(/^warning.*/gm) ?? []).toEqual(warnings.map((one) => expect.stringContaining(one)));
+    expect(text.match(/^warning.*/gm) ?? []).toEqual(
+      warnings.map((one) => expect.stringContaining(one)),
+    );
   });
 });
 

@@ -9,10 +9,7 @@ import type { LogTime } from '@metad/foundation';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
 import { UnknownFlagError } from '../config/command-line.js';
-import {
-  readNonEmptyEnvVariable,
-  NEW_CLUSTER_PARTITIONS_MAX,
-} from '../config/configuration.js';
+import { readNonEmptyEnvVariable, NEW_CLUSTER_PARTITIONS_MAX } from '../config/configuration.js';
 import { systemClock } from '@metad/client';
 import { ProgressBar } from './metactl/output/progress-bar.js';
 import type { LayoutChange } from '../backup/restore/change-layout.js';
@@ -66,9 +63,11 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     );
   }
   const settings = flags.map((flag) => flag.replace(/^--gather(?==|$)/, '--gathered-namespaces'));
-  const { node, members, dataDir, owner, environment, explicit, hasSettingsFile } = readTargetNode(settings, process);
-  const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } =
-    explicit;
+  const { node, members, dataDir, owner, environment, explicit, hasSettingsFile } = readTargetNode(
+    settings,
+    process,
+  );
+  const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } = explicit;
   if (gathered !== undefined && !dropsHistory) {
     throw new UnknownFlagError(
       '--gather ends the history of all records, also in SQL: dump what you need, and add --drop-history',
@@ -80,7 +79,9 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     moment: moment as LogTime | null,
     directory: dataDir,
     owner,
-    fieldKeysFile: readNonEmptyEnvVariable(environment, 'METAD_FIELD_KEYS_FILE') ?? (hasSettingsFile ? null : undefined),
+    fieldKeysFile:
+      readNonEmptyEnvVariable(environment, 'METAD_FIELD_KEYS_FILE') ??
+      (hasSettingsFile ? null : undefined),
     node,
     expected: members.filter((member) => member !== node),
     cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,
@@ -138,7 +139,10 @@ function describeFieldKeys({ fieldKeysFile }: RestoreArgs, needed: readonly stri
   const lines = [`every node needs these field keys: ${needed.join(', ')}`];
   const problem = fieldKeysFile === undefined ? null : checkKeyFile(fieldKeysFile, needed);
   if (problem === null) return lines;
-  return [...lines, `warning: ${problem}; secret values stay unreadable until the nodes have their keys`];
+  return [
+    ...lines,
+    `warning: ${problem}; secret values stay unreadable until the nodes have their keys`,
+  ];
 }
 
 function checkKeyFile(file: string | null, needed: readonly string[]): string | null {

@@ -73,8 +73,12 @@ describe('a cluster that has lost its majority', () => {
     await writeFile(settings, `METAD_DATA_DIR=${cluster.disk('n1')}\n`);
     const restoring = new ProcessUnderTest(metad, ['restore', ...typed, settings], {});
     expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringMatching(/n1/)]);
-    const misplaced = cluster.launch('n1', { env: { METAD_DATA_DIR: join(cluster.disk('n1'), 'n1') } });
-    await misplaced.says(/would found a new, empty cluster.*Restore again.*METAD_IGNORE_RESTORE=on/);
+    const misplaced = cluster.launch('n1', {
+      env: { METAD_DATA_DIR: join(cluster.disk('n1'), 'n1') },
+    });
+    await misplaced.says(
+      /would found a new, empty cluster.*Restore again.*METAD_IGNORE_RESTORE=on/,
+    );
     expect(await misplaced.exited()).toBe(1);
     cluster.launch('n1');
     await cluster.ready('n1');

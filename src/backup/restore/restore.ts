@@ -7,7 +7,12 @@ import { readBackup, type OpenedBackup } from '../read/open-backup.js';
 import { openBackupStores, type LogAndSnapshotStores } from '../read/stores.js';
 import { initializeRestoredLogs } from './begin-incarnation.js';
 import { checkRestoreTime } from './restore-time.js';
-import { checkRestoreTarget, createDataDirectory, FORMER_LAYOUT_FOLDER, type NewDirectory } from './new-directory.js';
+import {
+  checkRestoreTarget,
+  createDataDirectory,
+  FORMER_LAYOUT_FOLDER,
+  type NewDirectory,
+} from './new-directory.js';
 import { ClusterRestorer, type ClusterRestorerOptions } from './cluster-restorer.js';
 import { retryWithoutOverruledDecisions } from './overruled-decisions.js';
 import { retryUntilKindsAgree } from './restored-kinds-resolver.js';

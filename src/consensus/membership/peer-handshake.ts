@@ -54,7 +54,10 @@ export const ownTablesError = (node: string): NotAdmitted =>
   );
 
 /** Returns the name of any node of the cluster that is ready, or null if none answers. */
-export async function findServingNode(peers: PeerAdminClient, cluster: string): Promise<NodeName | null> {
+export async function findServingNode(
+  peers: PeerAdminClient,
+  cluster: string,
+): Promise<NodeName | null> {
   type Description = Pick<JoinHandshake, 'node' | 'cluster'>;
   const reply = await peers.askOrNull<Description>(ANY_NODE, 'node', 'describe', {});
   return reply?.cluster === cluster ? asNodeName(reply.node) : null;

@@ -251,7 +251,9 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
     printer.text(
       `Move the data directory of ${first} elsewhere and keep it. Then run on that machine:`,
     );
-    printer.text(`  metad restore ${place} --node ${first} --members ${now.members.join()} --settings /etc/metad/${first}.env`);
+    printer.text(
+      `  metad restore ${place} --node ${first} --members ${now.members.join()} --settings /etc/metad/${first}.env`,
+    );
     printer.text('If the node has no such file, replace --settings with its --data-dir.');
     printer.text('The restore prints how long to wait for the holders of locks and leases.');
   },
