@@ -32,6 +32,7 @@ export {
   isSealedText,
   isSecretField,
   keyIdOfSealedText,
+  keyIdsOfFields,
   SEALED_PREFIX,
   SEALED_TEXT_PATTERN,
   secretFieldNames,

@@ -14,6 +14,16 @@ export const isSealedText = (value: unknown): value is string =>
 export const keyIdOfSealedText = (text: string): string =>
   text.slice(SEALED_PREFIX.length, SEALED_PREFIX.length + 8);
 
+/** Returns the id of the key of each sealed value in the given fields of a record. */
+export const keyIdsOfFields = (
+  data: Readonly<Record<string, unknown>>,
+  fields: readonly string[],
+): string[] =>
+  fields
+    .map((field) => data[field])
+    .filter(isSealedText)
+    .map(keyIdOfSealedText);
+
 export const isSecretField = (
   field: FieldDeclaration | undefined,
 ): field is FieldDeclaration & TextField & { secret: true } =>

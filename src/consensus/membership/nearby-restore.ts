@@ -30,7 +30,7 @@ export async function rejectFoundingNearRestore(
   throw new DirectoryError(
     'RESTORE_NEARBY',
     `${settings.node} would found a new, empty cluster in ${directory}, but ${finding}. ` +
-      `Restore again with --data-dir ${directory}, or set METAD_DATA_DIR to the restored directory. ` +
+      `Restore again with the node's --settings file or --data-dir ${directory}, or set METAD_DATA_DIR to the restored directory. ` +
       'To start without the restored data, set METAD_IGNORE_RESTORE=on',
   );
 }

@@ -1,4 +1,4 @@
-import { isSealedText, keyIdOfSealedText, secretFieldNames } from '@metad/kinds';
+import { keyIdsOfFields, secretFieldNames } from '@metad/kinds';
 import type { ValueCounts } from '../../../admin/health/field-key-problems.js';
 import type { SecretCluster } from './secret-cluster.js';
 
@@ -16,8 +16,8 @@ export async function countValues(
         counts = new Map(ofEarlierKinds);
         continue;
       }
-      const texts = fields.map((field) => record.data[field]).filter(isSealedText);
-      for (const id of texts.map(keyIdOfSealedText)) counts.set(id, (counts.get(id) ?? 0) + 1);
+      for (const id of keyIdsOfFields(record.data, fields))
+        counts.set(id, (counts.get(id) ?? 0) + 1);
       onProgress((records += 1));
     }
   }
