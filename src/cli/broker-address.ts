@@ -86,8 +86,9 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
   const { tlsCa, tlsCert, tlsKey, tlsFirst = false } = address;
   const isTlsRequired =
     requiresTls(address.servers) || tlsCa !== undefined || tlsCert !== undefined || tlsFirst;
+  const { servers } = parseBrokerServersAndCredentials(address.servers);
   const options: NodeConnectionOptions = {
-    servers: parseBrokerServersAndCredentials(address.servers).servers,
+    servers,
     name,
     authenticator: authenticatorsOf(address, isTlsRequired),
     maxReconnectAttempts: -1,
@@ -99,13 +100,13 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
     noAsyncTraces: true,
   };
   if (isTlsRequired) {
-    options.tls = brokerTlsOptions({ ca: tlsCa, cert: tlsCert, key: tlsKey }, tlsFirst);
+    options.tls = brokerTlsOptions(servers, { ca: tlsCa, cert: tlsCert, key: tlsKey }, tlsFirst);
   }
   try {
     return await openBrokerConnection(connect, options);
   } catch (error) {
-    const servers = maskedUrl(address.servers.join(', '));
-    throw new CannotConnect(`cannot connect to ${servers}: ${textOf(error)}`);
+    const urls = maskedUrl(address.servers.join(', '));
+    throw new CannotConnect(`cannot connect to ${urls}: ${textOf(error)}`);
   }
 }
 

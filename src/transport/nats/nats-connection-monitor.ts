@@ -141,7 +141,7 @@ export function connectionOptions(
     const warn = (message: string): void => logger.warn(message);
     options.authenticator = urlAuthenticator({ urls, latest, isTlsRequired, warn });
   }
-  if (isTlsRequired) options.tls = brokerTlsOptions(tls, tls.handshakeFirst);
+  if (isTlsRequired) options.tls = brokerTlsOptions(servers, tls, tls.handshakeFirst);
   return options;
 }
 

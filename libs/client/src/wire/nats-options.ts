@@ -1,6 +1,8 @@
 // The public declarations must not reach this file, because TypeScript 5.1 rejects the NATS types.
+import { checkServerIdentity } from 'node:tls';
 import { errors, type Authenticator, type NodeConnectionOptions } from '@nats-io/transport-node';
 import {
+  acceptBrokerAddresses,
   BROKER_PING_OPTIONS,
   describeUnusableBrokerUrl,
   parseBrokerServersAndCredentials,
@@ -40,7 +42,9 @@ export function natsOptionsOf({
     maxReconnectAttempts: given.maxReconnectAttempts ?? -1,
     noAsyncTraces: true,
     servers: addresses,
-    ...(needsTls && { tls: { ...given.tls } }),
+    ...(needsTls && {
+      tls: { ...acceptBrokerAddresses(addresses, checkServerIdentity), ...given.tls },
+    }),
   };
 }
 
