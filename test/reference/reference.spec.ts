@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { ERROR_CODES, MetadError, type ErrorCode } from '@metad/contract';
-import { brokerSample } from './broker-sample.js';
+import { generatedSamples } from './samples.js';
 
 const page = (name: string): string =>
   readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8');
@@ -31,8 +31,8 @@ describe('the reference', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it("includes the broker's sample configuration with the current roles", () => {
-    expect(page('../deploy/nats/metad.conf')).toBe(brokerSample());
+  it.each(generatedSamples())('includes the current sample %s', (path, text) => {
+    expect(page(`../${path}`)).toBe(text);
   });
 
   it('has a row for every error, with its status and whether to retry', () => {
