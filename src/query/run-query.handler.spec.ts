@@ -195,7 +195,7 @@ describe('a burst of lists', () => {
   function listingNode() {
     const clock = new ManualClock();
     const errors: Error[] = [];
-    const answer = () => (errors.length > 0 ? Promise.reject(errors.pop()) : Promise.resolve({}));
+    const answer = () => (errors.length > 0 ? Promise.reject(errors.pop()!) : Promise.resolve({}));
     const execute = node({ run: answer } as never, clock);
     /** Sends lists at once, and returns how many of them ran. */
     const send = async (namespace, count) => {

@@ -1,11 +1,6 @@
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
-import {
-  isSealedText,
-  keyIdOfSealedText,
-  secretFieldNames,
-  type KindDeclaration,
-} from '@metad/kinds';
+import { keyIdsOfFields, secretFieldNames, type KindDeclaration } from '@metad/kinds';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
@@ -112,8 +107,7 @@ export class SealedValueMonitor implements OnModuleInit, OnModuleDestroy {
       for (const partition of machines.localPartitions()) {
         if (!machines.has(partition)) continue;
         for (const { value } of machines.user(partition).records.currentRecords(kind.kind)) {
-          const texts = fields.map((field) => value[field]).filter(isSealedText);
-          for (const id of texts.map(keyIdOfSealedText)) counts.set(id, (counts.get(id) ?? 0) + 1);
+          for (const id of keyIdsOfFields(value, fields)) counts.set(id, (counts.get(id) ?? 0) + 1);
           yield;
         }
       }

@@ -272,7 +272,13 @@ export class RecordCache<R extends RecordBody> {
     const name = `the cache of ${this.filter['kind'] as string} in ${this.namespace}`;
     const code = cause === 'ended' ? 'CACHE_ENDED' : 'CACHE_NOT_LOADED';
     const warning = { code, message: `${name} ${problem}` };
-    this.context?.warnOnce?.(warning, `${name} ${cause}`);
+    try {
+      this.context?.warnOnce?.(warning, `${name} ${cause}`);
+    } catch (error) {
+      // A loaded cache answers even if the application's `onWarning` throws.
+      if (cause !== 'ended') throw error;
+      this.report(toError(error));
+    }
   }
 
   private load(saved: SavedCache, clock: Clock): void {
