@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { missingGo } from '../cluster/process/go-build.js';
+import { checkPrometheusConfig, checkRules } from '../deploy/promtool.js';
+import { verifyUnits } from '../deploy/systemd-analyze.js';
 import { normalizeOutput, parseGuideCommands } from '../fixtures/cli/console-session.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../fixtures/needs.js';
@@ -20,11 +22,17 @@ const NODES = ['n1', 'n2', 'n3'];
 const placementCount = 40_000;
 const read = (path) => readFileSync(join(repository, path), 'utf8');
 const page = read('docs/operations/production.md');
+const backupGuide = read('docs/operations/backup-and-recovery.md');
 const readme = read('README.md');
 
 const sectionOf = (text, title) =>
   text.split(/^#+ /m).find((part) => part.startsWith(`${title}\n`));
 const commandsOf = (text) => text.replace(/\\\n +/g, '').match(/(?<=^ {4,})\S.*/gm);
+
+const LOGIN_KIND = `kind: login
+about: A login
+key: [name]
+fields: { password: { type: text, secret: true } }`;
 
 const WRITER = `import { MetadClient } from '@metad/client';
 const metad = await MetadClient.connect({ servers: process.env.NATS_URL, namespace: 'prod', timeoutMs: 240_000 });
@@ -39,7 +47,7 @@ const ROUTER = `import { MetadClient } from '@metad/client';
 const metad = await MetadClient.connect({ servers: process.env.NATS_URL, namespace: 'prod' });
 const cache = metad.cache('placement', { retryDenied: true });
 await cache.ready();
-setInterval(() => console.log('cache:', cache.live, cache.size, cache.get('acme')?.data.cell), 200);`;
+setInterval(() => console.log('cache:', cache.standing().live, cache.size, cache.get('acme')?.data.cell), 200);`;
 
 let machine: Machine;
 let postgres: OwnPostgres;
@@ -76,7 +84,7 @@ async function cachesShow(count, cell) {
   });
 }
 
-function writeProgram(name, text) {
+function writeInHome(name, text) {
   writeFileSync(join(machine.home, name), text);
   return join(machine.home, name);
 }
@@ -123,6 +131,15 @@ describeWith(missing, 'the way to production', () => {
     installTimeoutMs,
   );
 
+  it('has units and alerts that pass the checks of their own programs', () => {
+    const setup = join(machine.home, 'setup');
+    expect(() => {
+      verifyUnits(`${setup}/nodes/n1/systemd`, localize('/opt/metad/node_modules/.bin'));
+      checkPrometheusConfig(`${setup}/monitoring/prometheus.yml`);
+      checkRules(`${setup}/monitoring/metad-alerts.yml`);
+    }).not.toThrow();
+  });
+
   it('serves the metrics and the API over HTTPS, to the generated tokens only', async () => {
     const statusOf = (path, token) =>
       type(
@@ -148,17 +165,56 @@ describeWith(missing, 'the way to production', () => {
     application = { ...login, NODE_EXTRA_CA_CERTS: ca, SSL_CERT_FILE: ca };
     await type('npm install --prefix . ./metad-client-*.tgz');
     const [, reader] = /```js\n([^]*?)```/.exec(readme);
-    expect(await type(`node ${writeProgram('reader.mjs', reader)}`, application)).toBe('eu-2\n');
+    expect(await type(`node ${writeInHome('reader.mjs', reader)}`, application)).toBe('eu-2\n');
     expect(await type('metactl get placement acme --context metad-app')).toContain('eu-2');
     await expect(type('metactl node list --context metad-app')).rejects.toThrow('exited with 3');
   });
 
+  it('warns of a damaged backup until the next job has repaired it', async () => {
+    await type(
+      'printf damage | dd conv=notrunc of="$(find /mnt/backups/metad -name "*.arc" -print -quit)"',
+    );
+    const asJob = 'set -a; . /etc/metad/jobs.conf;';
+    await type(`${asJob} ! metactl backup verify`);
+    expect(await type(`${asJob} metactl backup status`)).not.toContain('can restore');
+    expect(await type('metactl check health')).toContain('failed its verification');
+    await expect(type('metactl check health --strict')).rejects.toThrow('exited with 7');
+    expect(await type('systemctl start metad-backup')).toContain('now passes');
+    await eventually('no warning remains', () => type('metactl check health --strict'));
+  });
+
+  it("runs the guide's drill, which reports a missing field key", async () => {
+    await type(`metactl kind apply -f ${writeInHome('login.yaml', LOGIN_KIND)}
+      metactl cmd PutLogin --set name=a password=sealed-by-the-generated-key`);
+    expect(await type('metactl get login a --reveal')).toContain('sealed-by-the-generated-key');
+    await type('systemctl start metad-backup');
+    await type('openssl rand -base64 32 > another-key');
+    const commands = commandsOf(sectionOf(backupGuide, 'Practise a restore')).map(localize);
+    commands.splice(-1, 0, `METAD_FIELD_KEYS_FILE=${machine.home}/another-key`);
+    const env = { PATH: process.env['PATH'], TMPDIR: machine.home };
+    const drill = new ProcessUnderTest(
+      '-c',
+      [commands.join('\n').replace('&& ', '&& exec ')],
+      env,
+      'bash',
+    );
+    try {
+      await drill.says(/"msg":"ready"/);
+      expect(drill.text).toMatch(/warning: .*key/i);
+      const inDrill = { METAD_SUBJECT_PREFIX: 'drill.v1' };
+      expect(await type('metactl get placement acme', inDrill)).toContain('eu-2');
+      expect(await type('! metactl check health --strict', inDrill)).toMatch(/d1 lacks .*key/);
+    } finally {
+      await drill.stop();
+    }
+  });
+
   it('loads 40,000 placements into a Node and a Go cache in the other account', async () => {
     await Promise.all([
-      type(`node ${writeProgram('writer.mjs', WRITER)}`, application),
+      type(`node ${writeInHome('writer.mjs', WRITER)}`, application),
       GoProbe.build(machine.home),
     ]);
-    nodeRouter = new ProcessUnderTest(writeProgram('router.mjs', ROUTER), [], application);
+    nodeRouter = new ProcessUnderTest(writeInHome('router.mjs', ROUTER), [], application);
     goRouter = new GoProbe(machine.home, application.NATS_URL, ['prod'], application);
     await cachesShow(placementCount + 1, 'eu-2');
   });
@@ -170,7 +226,7 @@ describeWith(missing, 'the way to production', () => {
     await Promise.all(NODES.map((node) => machine.stop(`metad@${node}`, 'SIGKILL')));
     for (const node of NODES) rmSync(localize(`/var/lib/metad/${node}`), { recursive: true });
 
-    await follow('Restore', { text: read('docs/operations/backup-and-recovery.md') });
+    await follow('Restore', { text: backupGuide });
     await nodesAreReady();
     await cachesShow(placementCount + 1, 'eu-2');
     await type('metactl cmd PatchPlacement --set tenant=acme cell=eu-1');
@@ -180,6 +236,7 @@ describeWith(missing, 'the way to production', () => {
   it('then has its tables, its jobs and its health back', async () => {
     const cells = await eventually('the tables are rebuilt', () => type('metactl list cells'));
     expect(cells).toMatch(/large +1,?000,?000 +960,?000/);
+    expect(await type('metactl get login a --reveal')).toContain('sealed-by-the-generated-key');
     await eventually('all nodes have joined', () =>
       type('metactl check health && metactl check lag'),
     );

@@ -1,16 +1,14 @@
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
+import { execFile, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-const NOBODY = 65_534;
+const NOBODY = { uid: 65_534, gid: 65_534 };
+const mayRunAsNobody = spawnSync('/usr/bin/env', ['node', '--version'], NOBODY).status === 0;
 /** The ids of the users `metad` and `nats`. Only root can give them ids other than its own. */
-const SERVICE_USER =
-  process.getuid() === 0
-    ? { uid: NOBODY, gid: NOBODY }
-    : { uid: process.getuid(), gid: process.getgid() };
+const SERVICE_USER = mayRunAsNobody ? NOBODY : { uid: process.getuid(), gid: process.getgid() };
 
 /** A test must not create users, so these programs replace the users' names with `SERVICE_USER`. */
 const STAND_INS = {

@@ -38,7 +38,7 @@ export async function providePrerequisites(machine: Machine, postgres: OwnPostgr
 function createCertificate(machine: Machine, addresses: string[]) {
   const create =
     'openssl req -x509 -days 2 -nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1';
-  const names = ['DNS:localhost', ...addresses.map((address) => `IP:${address}`)].join();
+  const names = addresses.map((address) => `IP:${address}`).join();
   return machine.type(`${create} -keyout ca.key -out ca.pem -subj /CN=authority
     ${create} -keyout metad.key -out metad.crt -subj /CN=servers -CA ca.pem -CAkey ca.key \
       -addext basicConstraints=CA:FALSE -addext subjectAltName=${names}`);
