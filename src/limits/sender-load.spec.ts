@@ -43,7 +43,7 @@ it('lets fewer callers return than requests complete, once the refusals last', (
 });
 
 it('bounds the delay, and forgets it when the refusals have ended', () => {
-  const { delayAfter } = refuse(20_000);
+  const { delayAfter } = refuse(20_000, 8);
   const delays = Array.from({ length: 200 }, () => delayAfter(0));
   expect(Math.max(...delays)).toBeLessThan(35_000);
   expect(Math.min(...delays)).toBeLessThan(10_000);
@@ -51,7 +51,7 @@ it('bounds the delay, and forgets it when the refusals have ended', () => {
 });
 
 it("keeps a sender's schedule to itself, also while idle senders are forgotten", () => {
-  const { resource, delayOf, delayAfter } = refuse(20_000, 6);
+  const { resource, delayOf, delayAfter } = refuse(20_000, 1);
   const idle = resource.of('idle');
   delayAfter(2_000);
   for (let nth = 0; nth < 2_000; nth += 1) expect(delayOf(`sender-${nth}`)).toBe(250);

@@ -166,8 +166,13 @@ describeWith(missing, 'the way to production', () => {
     await type('npm install --prefix . ./metad-client-*.tgz');
     const [, reader] = /```js\n([^]*?)```/.exec(readme);
     expect(await type(`node ${writeInHome('reader.mjs', reader)}`, application)).toBe('eu-2\n');
-    expect(await type('metactl get placement acme --context metad-app')).toContain('eu-2');
-    await expect(type('metactl node list --context metad-app')).rejects.toThrow('exited with 3');
+  });
+
+  it('gives the application and the jobs only their own rights', async () => {
+    await expect(type('metactl node list', application)).rejects.toThrow('exited with 3');
+    expect(await type('metactl check digest --context metad-jobs')).toMatch(/^ok/);
+    const asJobs = type('metactl delete placement acme --context metad-jobs');
+    await expect(asJobs).rejects.toThrow('exited with 3');
   });
 
   it('warns of a damaged backup until the next job has repaired it', async () => {

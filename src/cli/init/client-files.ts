@@ -4,8 +4,6 @@ import { requiresTls } from '@metad/foundation';
 import { renderEnvironmentFile } from './environment-file.js';
 import { publicFile, secretFile, type Setup, type SetupFile } from './setup.js';
 
-const APPLICATION_USER = 'app';
-
 export function renderClientFiles({
   folder,
   namespace,
@@ -14,20 +12,19 @@ export function renderClientFiles({
   secrets,
 }: Setup): SetupFile[] {
   const { applicationPassword: password, nkeys, tokens } = secrets;
-  const adminKey = secretFile('admin/admin.nk', `${nkeys.admin.seed}\n`);
   const brokerCa = ca !== null && requiresTls(brokerUrls) ? publicFile('admin/ca.pem', ca) : null;
-  const context = (name: string, login: object): SetupFile => {
+  const context = (name: string, user: 'admin' | 'jobs'): SetupFile[] => {
+    const key = secretFile(`admin/${user}.nk`, `${nkeys[user].seed}\n`);
     const tls = brokerCa && { ca: join(folder, brokerCa.path) };
-    const fields = { url: brokerUrls.join(','), ...tls, ...login, namespace };
-    return secretFile(`admin/${name}.json`, `${JSON.stringify(fields, null, 2)}\n`);
+    const fields = { url: brokerUrls.join(','), ...tls, nkey: join(folder, key.path), namespace };
+    return [key, secretFile(`admin/${name}.json`, `${JSON.stringify(fields, null, 2)}\n`)];
   };
-  const urls = brokerUrls.map((url) => url.replace('//', `//${APPLICATION_USER}:${password}@`));
+  const urls = brokerUrls.map((url) => url.replace('//', `//app:${password}@`));
   const application = { NATS_URL: urls.join(','), METAD_NAMESPACE: namespace };
   return [
-    adminKey,
     ...(brokerCa === null ? [] : [brokerCa]),
-    context('metad', { nkey: join(folder, adminKey.path) }),
-    context('metad-app', { user: APPLICATION_USER, password }),
+    ...context('metad', 'admin'),
+    ...context('metad-jobs', 'jobs'),
     secretFile('admin/dashboard-token', `${tokens.admin}\n`),
     secretFile(
       'application.env',

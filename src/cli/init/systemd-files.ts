@@ -1,6 +1,7 @@
 /** The folder of each node that runs under systemd, and the samples of those files in `deploy/systemd`. */
 import { isIP } from 'node:net';
 import { requiresTls } from '@metad/foundation';
+import { isLoopback } from '../../config/loopback.js';
 import { renderDatabaseUrl } from './database.js';
 import { quoteValue, renderEnvironmentFile, type Settings } from './environment-file.js';
 import { renderTokensFile } from './secrets.js';
@@ -71,6 +72,7 @@ function renderSettingsFiles(setup: Setup, { name, host, httpPort }: NodeAddress
     METAD_NODE_SECRET_FILE: add('node-secret', secrets.nodeSecret),
     METAD_FIELD_KEYS_FILE: add('field-keys', secrets.fieldKey),
     METAD_HTTP_HOST: https === null ? '127.0.0.1' : publicAddress,
+    METAD_HTTP_HOSTS: https === null || isLoopback(host) ? host : null,
     METAD_HTTP_PORT: httpPort,
     METAD_HTTP_TOKENS_FILE: add('tokens.yml', renderTokensFile(secrets)),
     METAD_HTTP_TLS_CERT: https && add('tls.crt', https.cert),
