@@ -175,22 +175,27 @@ export const OUTSIDE_GATE = [
   'test/system/restore.spec.ts',
   'test/system/whole-reads.spec.ts',
   'test/system/zone-links.spec.ts',
-  // These take up to a minute, and a cheaper suite of the gate tests the same part of the product.
+  // These take up to about a minute, and a cheaper suite of the gate tests the same part of the product.
+  'examples/tenant-moves/tenant-moves.spec.ts',
   'test/contract/log-bit-flips.spec.ts',
   'test/contract/storage-crash-matrix.spec.ts',
   'test/contract/stored-bit-flips.spec.ts',
   'test/contract/trimming.spec.ts',
   'test/integration/hostile-input.spec.ts',
   'test/system/applied-kinds.spec.ts',
+  'test/system/archive-expiry.spec.ts',
   'test/system/broker-outage-at-startup.spec.ts',
   'test/system/broker-recovery.spec.ts',
   'test/system/cli-control-plane.spec.ts',
+  'test/system/cli-declarative.spec.ts',
   'test/system/cli-lock-and-routers.spec.ts',
   'test/system/cli-scheduled-jobs.spec.ts',
   'test/system/cli-verbs.spec.ts',
+  'test/system/client-checkpoint-faults.spec.ts',
   'test/system/client-reconcilers.spec.ts',
   'test/system/computed-field-tables.spec.ts',
   'test/system/erasure-tables.spec.ts',
+  'test/system/erasure.spec.ts',
   'test/system/full-memory.spec.ts',
   'test/system/history-copies.spec.ts',
   'test/system/large-declarations.spec.ts',
@@ -211,11 +216,13 @@ export const OUTSIDE_GATE = [
   'test/system/projection-index-fallback.spec.ts',
   'test/system/projection-isolation.spec.ts',
   'test/system/projection-jobs.spec.ts',
+  'test/system/projection-locked-tables.spec.ts',
   'test/system/projection-migration-locks.spec.ts',
   'test/system/projection-own-tables.spec.ts',
   'test/system/projection-owned-schema.spec.ts',
   'test/system/projection-rebuild-replays.spec.ts',
   'test/system/projection-register.spec.ts',
+  'test/system/projection-remote-partitions.spec.ts',
   'test/system/projection-roll-out.spec.ts',
   'test/system/projection-silent-database.spec.ts',
   'test/system/projection-trim.spec.ts',
@@ -228,14 +235,18 @@ export const OUTSIDE_GATE = [
   'test/system/secrets/client.spec.ts',
   'test/system/secrets/rotation.spec.ts',
   'test/system/semi-space.spec.ts',
+  'test/system/silent-node.spec.ts',
+  'test/system/slow-disk.spec.ts',
   'test/system/trim-and-erase-operations.spec.ts',
+  'test/system/whole-tables.spec.ts',
+  'test/system/wrong-clock.spec.ts',
 ];
 
 /**
  * The limits for the sum of the times in `test/run/durations.json` of the gate's suites, by set. They
  * keep `npm test` under three minutes and `.ci/run` under 25 minutes on two cores.
  */
-export const GATE_SECONDS_MAX = { quick: 700, system: 3_100 };
+export const GATE_SECONDS_MAX = { quick: 700, system: 2_750 };
 
 /** The folders in which Jest looks for suites. */
 export const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
