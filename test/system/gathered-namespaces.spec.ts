@@ -27,7 +27,7 @@ const countEntries = async () =>
   (await cluster.partitions('n1')).reduce((sum, { lastIndex }) => sum + lastIndex, 0);
 
 beforeAll(async () => {
-  const env = { METAD_GATHERED_NAMESPACES: 'prod=3' };
+  const env = { METAD_GATHERED_NAMESPACES: 'prod=3,trial=2' };
   cluster = await TestCluster.start({ partitions: 4, database: true, env });
   for (const written of [cell, site]) await cluster.admin('_any', 'kind.apply', { written });
   await cluster.client.command('PutCell', { name: 'a' });
@@ -100,6 +100,21 @@ describe('a gathered namespace', () => {
     });
     await cluster.metactl(['quota', 'set', 'prod', '--reset']);
   });
+
+  it('keeps its history when a namespace in another partition is erased', async () => {
+    for (const command of ['PutCell', 'DeleteCell'])
+      await cluster.client.in('trial').command(command, { name: 'a' });
+    await cluster.settled();
+    for (const target of [{ kind: 'removed', id: 'a' }, { now: true }]) {
+      const { items } = await cluster.admin('_any', 'record.erase', {
+        namespace: 'trial',
+        ...target,
+      });
+      expect(items).toMatchObject([{ partition: 2 }]);
+    }
+    const { items } = await cluster.admin('_any', 'retention.show', {});
+    expect(items.filter(({ horizon }) => horizon > 0)).toMatchObject([{ partition: 2 }]);
+  });
 });
 
 describe('a restore with a new layout', () => {
@@ -147,7 +162,9 @@ describe('a restore with a new layout', () => {
     );
     expect(output).toMatch(/METAD_PARTITIONS=6 METAD_GATHERED_NAMESPACES='none'[^]*HistoryLost/);
     expect((await partitionsIn('site')).length).toBeGreaterThan(3);
-    await cluster.node('n1').says(/METAD_GATHERED_NAMESPACES is 'prod=3', but the cluster keeps/);
+    await cluster
+      .node('n1')
+      .says(/METAD_GATHERED_NAMESPACES is 'prod=3,trial=2', but the cluster keeps/);
   });
 
   it('gathers it in fewer partitions, and ends the history in SQL', async () => {

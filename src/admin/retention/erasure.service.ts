@@ -48,7 +48,7 @@ export class ErasureService {
         ? { namespace }
         : { namespace, kind: declaration?.kind ?? kind, key: id };
     const owner = this.findOwner(request, declaration);
-    const candidates = owner === null ? this.directory.map().partitions() : [owner];
+    const candidates = owner === null ? this.partitionsOf(namespace) : [owner];
     // Check every partition before the first one is erased.
     const checked = await this.plan(candidates, scope);
     const existing = checked.map(({ existingRecords }) => existingRecords);
@@ -115,7 +115,7 @@ export class ErasureService {
 
   private async mayHaveExisted(scope: ErasureScope): Promise<boolean> {
     try {
-      const plans = await this.plan(this.directory.map().partitions(), scope);
+      const plans = await this.plan(this.partitionsOf(scope.namespace), scope);
       if (plans.some(showsScope)) return true;
       const ends = appliedIndexes(plans);
       return (await this.erasureTargetSearch.find(scope, ends, briefSearchEntriesMax)) !== 'absent';
@@ -131,6 +131,11 @@ export class ErasureService {
       partition,
       ...(await this.inspector.planErasure(partition, scope)),
     }));
+  }
+
+  private partitionsOf(namespace: string): readonly PartitionId[] {
+    const map = this.directory.map();
+    return map.partitionsOf(null, namespace) ?? map.partitions();
   }
 
   private findDeclaration(name: string | undefined): KindDeclaration | null {
@@ -153,12 +158,12 @@ export class ErasureService {
    * a kind may have been removed, or declared again with another partition key.
    */
   private choosePartitions(
-    { kind, now }: EraseBody,
+    { namespace, kind, now }: EraseBody,
     declaration: KindDeclaration | null,
     owner: PartitionId | null,
     rows: HistoryRowsByPartition,
   ): readonly PartitionId[] {
-    const all = this.directory.map().partitions();
+    const all = this.partitionsOf(namespace);
     if (kind === undefined) return all;
     const found = all.filter((partition) => partition === owner || rows?.has(partition) === true);
     if (found.length > 0) return found;

@@ -66,9 +66,13 @@ export class ClusterHeadroom {
   ): Promise<string | null> {
     const sum = (partitions: readonly number[], of: keyof KindChangeGrowth): number =>
       partitions.reduce((total, one) => total + (growths.get(one)?.[of] ?? 0), 0);
-    const claimBytesPerPartition = sum([...growths.keys()], 'claimBytes') / partitionCount;
+    const all = [...growths.keys()];
+    const spreadClaimBytes = sum(all, 'claimBytes') - sum(all, 'gatheredClaimBytes');
     for (const [node, { memoryBytes, diskBytes, partitions }] of await this.askAll()) {
-      const bytes = sum(partitions, 'recordBytes') + claimBytesPerPartition * partitions.length;
+      const bytes =
+        sum(partitions, 'recordBytes') +
+        sum(partitions, 'gatheredClaimBytes') +
+        (spreadClaimBytes * partitions.length) / partitionCount;
       const needs = [
         ['memory', bytes * memoryPerByte, memoryBytes],
         ['disk space', bytes * diskPerByte + sum(partitions, 'logBytes'), diskBytes],

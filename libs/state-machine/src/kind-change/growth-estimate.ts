@@ -22,8 +22,10 @@ const entryBytes = 200;
 export interface KindChangeGrowth {
   /** The bytes by which the partition's records grow. */
   readonly recordBytes: number;
-  /** The size of the new claims, which are spread over all partitions. */
+  /** The size of the new claims. */
   readonly claimBytes: number;
+  /** The part of `claimBytes` that stays in this partition. The rest is spread over all partitions. */
+  readonly gatheredClaimBytes?: number;
   /** The size of the entries that the rewrite adds to the partition's log. */
   readonly logBytes: number;
 }
@@ -35,9 +37,13 @@ export class GrowthEstimate {
   /** The part of `recordBytes` that belongs to each namespace. */
   readonly byNamespace = new Map<string, number>();
   private readonly sums = { recordBytes: 0, claimBytes: 0, logBytes: 0 };
+  private gatheredClaimBytes = 0;
+
+  constructor(private readonly isGathered: (namespace: string) => boolean) {}
 
   get total(): KindChangeGrowth {
-    return { ...this.sums };
+    const gatheredClaimBytes = Math.min(this.gatheredClaimBytes, this.sums.claimBytes);
+    return { ...this.sums, ...(gatheredClaimBytes > 0 && { gatheredClaimBytes }) };
   }
 
   /** Returns a function that adds one record, or null if the change needs no estimate. */
@@ -52,7 +58,9 @@ export class GrowthEstimate {
     const known = managedFieldNames(before);
     const managed = managedFieldNames(after).filter((name) => !known.includes(name)).length;
     return (record) => {
-      this.sums.claimBytes += claimsOfRecord(record, claiming).length * claimBytes;
+      const claimed = claimsOfRecord(record, claiming).length * claimBytes;
+      this.sums.claimBytes += claimed;
+      if (this.isGathered(record.namespace)) this.gatheredClaimBytes += claimed;
       if (!rewrites) return;
       const stored = storedByCheck ? storedByCheck(record.value) : record.value;
       const converted = convertRecord(after, stored);

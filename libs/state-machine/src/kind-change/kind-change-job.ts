@@ -56,7 +56,7 @@ export class KindChangeJob {
   /** Complete once the job has finished. */
   readonly blocking = new BlockingRecords();
   /** Grows while the check reads the records. It stays empty in the other steps. */
-  readonly growth = new GrowthEstimate();
+  readonly growth = new GrowthEstimate((namespace) => this.ports.isGathered(namespace));
   /** Says which node lacks memory or disk space, while the job waits for that. */
   shortage: string | null = null;
   private readonly slices = this.run();
