@@ -90,6 +90,15 @@ describe('nested values', () => {
     expect(() => applied().put(data)).toThrow(message);
   });
 
+  it.each([
+    ['1200', /size must be a whole number, not text$/],
+    [1.5, /size must be a whole number$/],
+    [true, /size must be a whole number$/],
+    [0, /size must be 1 or more$/],
+  ])('tells a wrong type from a value out of range: %j', (size, message) => {
+    expect(() => applied({ size: { type: 'integer', min: 1 } }).put({ size })).toThrow(message);
+  });
+
   it('stores defaults, times in UTC, and empty and multi-line strings', () => {
     const { put, stored } = applied();
     const data = { issuer: { name: 'ca' }, notAfter: '2027-01-01T01:00:00+01:00', notes: '' };

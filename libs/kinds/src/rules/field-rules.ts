@@ -70,11 +70,10 @@ function orText<T>(schema: z.ZodType<T>, parse: (text: string) => unknown, form:
   return z.union([schema, z.string().refine(isText, form)], form);
 }
 
-function rangeText(isWhole: boolean, min?: number, max?: number): string {
-  if (min !== undefined && max !== undefined) return `must be ${min} to ${max}`;
-  if (min !== undefined) return `must be ${min} or more`;
-  if (max !== undefined) return `must be ${max} or less`;
-  return isWhole ? 'must be a whole number' : 'must be a number';
+function rangeText(min?: number, max?: number): string | null {
+  if (min !== undefined && max !== undefined) return `${min} to ${max}`;
+  if (min !== undefined) return `${min} or more`;
+  return max === undefined ? null : `${max} or less`;
 }
 
 type Bounds = Readonly<{ min?: number | undefined; max?: number | undefined }>;
@@ -87,11 +86,18 @@ function numberRules(type: 'integer' | 'number', { min, max }: Bounds = {}) {
   const most = isWhole ? Number.MAX_SAFE_INTEGER : Number.MAX_VALUE;
   const [low, high] = [min ?? -most, max ?? most];
   const schemas = memoizeFactory(() => {
-    const range = rangeText(isWhole, min, max);
-    const schema = (isWhole ? z.int(range) : z.number(range)).min(low, range).max(high, range);
+    const [noun, range] = [isWhole ? 'a whole number' : 'a number', rangeText(min, max)];
+    const inRange = `must be ${range ?? noun}`;
+    const wrongType = ({ input }: { input?: unknown }): string =>
+      `must be ${noun}${typeof input === 'string' && NUMBER.test(input) ? ', not text' : ''}`;
+    const build = (error: string | typeof wrongType): z.ZodNumber =>
+      (isWhole ? z.int({ error }) : z.number({ error })).min(low, inRange).max(high, inRange);
+    const schema = build(wrongType);
     const form = isWhole ? INTEGER : NUMBER;
     const parse = (text: string): number => (form.test(text) ? Number(text) : Number.NaN);
-    return { schema, param: orText(schema, parse, range) };
+    const param = orText(schema, parse, range === null ? inRange : `must be ${noun}, ${range}`);
+    // Snapshots contain the errors of stored values, so their wording must not change.
+    return { schema, stored: build(inRange), param };
   });
   const plain = isWhole
     ? createFastIntegerValidator(low, high)

@@ -155,41 +155,66 @@ export type SubmittedField =
 const ITEM_TYPE_NAMES = ['text', 'id', 'integer'] as const;
 const isItemTypeName = (of: unknown): boolean => ITEM_TYPE_NAMES.includes(of as ItemTypeName);
 
+const fieldSchemas = [
+  ...leafFieldSchemas,
+  z.strictObject({
+    type: z.literal('list'),
+    of: z
+      .unknown()
+      .refine(
+        (of) => isItemTypeName(of) || isObject(of),
+        'must be text, id, integer or a field declaration such as { type: time }',
+      )
+      .optional(),
+    min: count(0, listMax).optional(),
+    max: count(1, listMax).default(defaultListMax),
+    ...options,
+  }),
+  z.strictObject({
+    type: z.literal('map'),
+    of: z.unknown().refine(isObject, 'must be a field declaration such as { type: text }'),
+    max: count(1, listMax).optional(),
+    ...options,
+  }),
+  z.strictObject({
+    type: z.literal('object'),
+    fields: namedFields(nestedFieldNameSchema, nestedNameRule, z.unknown(), objectFieldsMax),
+    ...options,
+  }),
+] as const;
+
+/** Returns the types of fields that have an option. */
+const typesWithOption = (option: string): string[] =>
+  fieldSchemas
+    .filter(({ shape }) => Object.hasOwn(shape, option))
+    .flatMap(({ shape: { type } }) => ('options' in type ? type.options : [type.value]));
+
+/** Reports the options that exist, but not for the field's type. */
+function checkOptionsFitType(field: unknown, context: z.RefinementCtx): void {
+  if (!isObject(field)) return;
+  const type = typesWithOption('type').find((known) => known === field['type']);
+  for (const option of type === undefined ? [] : Object.keys(field)) {
+    const types = typesWithOption(option);
+    if (types.length === 0 || types.some((one) => one === type)) continue;
+    const message = `needs a field of type ${types.join(' or ')}, not ${type}`;
+    context.addIssue({ code: 'custom', path: [option], message });
+  }
+}
+
 /**
  * Schema of one field, without the declarations that are nested in it. `parseFields` descends into
  * those, so that the depth is limited and every error has an exact path.
  */
-export const shallowFieldSchema = z.discriminatedUnion(
-  'type',
-  [
-    ...leafFieldSchemas,
-    z.strictObject({
-      type: z.literal('list'),
-      of: z
-        .unknown()
-        .refine(
-          (of) => isItemTypeName(of) || isObject(of),
-          'must be text, id, integer or a field declaration such as { type: time }',
-        )
-        .optional(),
-      min: count(0, listMax).optional(),
-      max: count(1, listMax).default(defaultListMax),
-      ...options,
-    }),
-    z.strictObject({
-      type: z.literal('map'),
-      of: z.unknown().refine(isObject, 'must be a field declaration such as { type: text }'),
-      max: count(1, listMax).optional(),
-      ...options,
-    }),
-    z.strictObject({
-      type: z.literal('object'),
-      fields: namedFields(nestedFieldNameSchema, nestedNameRule, z.unknown(), objectFieldsMax),
-      ...options,
-    }),
-  ],
-  'must be id, text, integer, number, boolean, time, enum, labels, list, map, object or json',
-) as z.ZodType<SubmittedField, SubmittedField>;
+export const shallowFieldSchema = z
+  .unknown()
+  .superRefine(checkOptionsFitType)
+  .pipe(
+    z.discriminatedUnion(
+      'type',
+      fieldSchemas,
+      'must be id, text, integer, number, boolean, time, enum, labels, list, map, object or json',
+    ),
+  ) as z.ZodType<SubmittedField, SubmittedField>;
 
 /** Schema of the top-level fields of a kind, or the columns of a custom projection. */
 export const topLevelFieldsSchema = namedFields(

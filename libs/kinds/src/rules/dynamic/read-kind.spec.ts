@@ -106,6 +106,14 @@ describe('a submitted kind declaration', () => {
       'fields.toString toString is a reserved field name',
     ],
     [{ parent: { kind: 'instance', by: ['region', 'pool'] } }, 'parent.kind instance has a TTL'],
+    [
+      { fields: { size: { type: 'number', consumes: 'left' } } },
+      'fields.size.consumes needs a field of type integer, not number',
+    ],
+    [
+      { fields: { tags: { type: 'list', of: { type: 'time', pattern: 'a' } } } },
+      'fields.tags.of.pattern needs a field of type id or text, not time',
+    ],
     [{ colour: 1 }, 'colour is not a known field'],
     [{ key: ['region', 'region'] }, 'key.1 names region twice'],
     [{ fields: { size: { type: 'float' } } }, 'fields.size.type must be id, text'],
