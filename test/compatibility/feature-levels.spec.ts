@@ -32,6 +32,7 @@ const GOLDEN_FILE_OF = {
   markedRewrites: 'capacity-uses',
   buckets: 'buckets',
   secretFields: 'secret-fields',
+  countedWrites: 'counted-writes',
   backupVerifications: 'backup-verifications',
 };
 

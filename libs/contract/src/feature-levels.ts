@@ -118,6 +118,8 @@ export const LEVEL_OF = {
   /** A text field may be `secret`, and partition 0 stores the id of the active key. */
   secretFields: 7,
 
+  /** Under a retention period, housekeeping entries do not count toward `maxEntries`. */
+  countedWrites: 8,
   /** Partition 0 records the verifications of backups. */
   backupVerifications: 8,
 } as const;

@@ -72,9 +72,11 @@ import {
 } from './retention/erasure.js';
 import {
   applyRetain,
+  countWrite,
   initialRetention,
   isRetainDue,
   NO_HORIZON,
+  withWriteCounts,
   type Horizon,
   type RememberedErasures,
   type RetainEntryPayload,
@@ -273,6 +275,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     }
     if (state.retention !== null && decoded.type !== 'retain' && decoded.type !== 'digest') {
       state.retention.lastWrite = entry.index;
+      if (decoded.type !== 'expiry') countWrite(state.retention);
     }
     return this.applyDecoded(decoded, attachment);
   }
@@ -516,7 +519,9 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   private retain(payload: RetainEntryPayload): void {
     const { state } = this;
     const now = { ...this.fullHorizon(), age: state.clock.age };
-    state.retention = applyRetain(state.retention ?? initialRetention(state.index), payload, now);
+    let retention = state.retention ?? initialRetention(state.index);
+    if (state.level >= LEVEL_OF.countedWrites) retention = withWriteCounts(retention, state.index);
+    state.retention = applyRetain(retention, payload, now);
   }
 
   private applyCommand(decoded: DecodedStateMachineEntry, attachment: unknown): CommandResult {
@@ -595,6 +600,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     if (payload.term === this.state.term) {
       for (const expiring of payload.records) this.expireOne(expiring, execution);
     }
+    if (execution.changes.length > 0) countWrite(this.state.retention);
     this.state.version = execution.version;
     this.dispatch({ ...NOTHING_DONE, changes: execution.changes });
   }

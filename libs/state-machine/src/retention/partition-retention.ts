@@ -6,6 +6,10 @@ import type { RetentionPolicy, RevisedRetentionPolicy } from './retention-policy
  * partition's age, as a mark. A later `retain` entry moves the horizon to the newest mark that is
  * old enough. The age comes from the leaders' monotonic clocks, so a wrong wall clock cannot make
  * a mark look old. The age does not advance while the partition has no leader.
+ *
+ * Even an idle partition gets housekeeping entries: no-ops, `digest` and `retain` entries, and
+ * checkpoints of its leases. A retention period limits their number, so under a policy that has one,
+ * they do not count toward `maxEntries`. They would otherwise displace the history.
  */
 
 /** The point in a partition's log up to which history is removed. It never moves backward. */
@@ -19,6 +23,15 @@ export interface Horizon {
 /** A future horizon, with the age that the partition had at that index. */
 export interface RetentionMark extends Horizon {
   readonly age: number;
+  /** The value of `WriteCounts.now` at `index`. Absent below feature level 8. */
+  readonly writes?: number;
+}
+
+/** Counts the entries other than housekeeping. Every entry from before the count began is included. */
+interface WriteCounts {
+  readonly now: number;
+  /** The count at the horizon, or an upper limit of it if the horizon was not at a mark. */
+  readonly atHorizon: number;
 }
 
 /** The latest erasure of one scope, which outlives its log entry. See `hashErasureScope`. */
@@ -45,6 +58,8 @@ export interface PartitionRetention {
   lastWrite: number;
   /** Absent until the first erasure at feature level 4. */
   readonly erasures?: RememberedErasures;
+  /** Absent until the first `retain` entry at feature level 8. */
+  writes?: WriteCounts;
 }
 
 /** Payload of a `retain` entry, which applies the policy or moves the horizon once. */
@@ -73,12 +88,26 @@ export const initialRetention = (index: number): PartitionRetention => ({
   lastWrite: index,
 });
 
-/** Returns the retention state after a `retain` entry. `now` describes that entry. */
+/** Returns a retention state that counts the writes after the entry `index`, if it does not yet. */
+export const withWriteCounts = (retention: PartitionRetention, index: number): PartitionRetention =>
+  retention.writes === undefined
+    ? { ...retention, writes: { now: index, atHorizon: retention.horizon.index } }
+    : retention;
+
+/** Counts an entry that is not housekeeping. */
+export function countWrite(retention: PartitionRetention | null): void {
+  if (retention?.writes === undefined) return;
+  const { now, atHorizon } = retention.writes;
+  retention.writes = { now: now + 1, atHorizon };
+}
+
+/** Returns the retention state after a `retain` entry, which `entry` describes. */
 export function applyRetain(
   retention: PartitionRetention,
   payload: RetainEntryPayload,
-  now: RetentionMark,
+  entry: RetentionMark,
 ): PartitionRetention {
+  const now = withWrites(retention, entry);
   if ('through' in payload) {
     const { through } = payload;
     if (through === 'now') return moveHorizon(retention, now);
@@ -105,35 +134,58 @@ export function isRetainDue(
   if (retention.lastWrite <= retention.horizon.index) return false;
   // Entries are counted up to the last write. Otherwise each `retain` entry would exceed `maxEntries`
   // and make another one due, until those entries had displaced an idle partition's history.
-  const atLastWrite = { ...next, index: retention.lastWrite as LogIndex };
+  const atLastWrite = withWrites(retention, { ...next, index: retention.lastWrite as LogIndex });
   if (horizonByPolicy(retention, policy, atLastWrite).index > retention.horizon.index) return true;
-  if (isMarkDue(retention, policy, next)) return true;
+  if (isMarkDue(retention, policy, withWrites(retention, next))) return true;
   const { keepMs } = policy;
   return keepMs !== null && idleMs >= Math.min(keepMs / MARKS_PER_PERIOD, AGE_CHECKPOINT_MS_MAX);
 }
 
+type CountedHorizon = Omit<RetentionMark, 'age'>;
+
+const withWrites = ({ writes }: PartitionRetention, now: RetentionMark): RetentionMark =>
+  writes === undefined ? now : { ...now, writes: writes.now };
+
+const countedHorizon = ({ horizon, writes }: PartitionRetention): CountedHorizon =>
+  writes === undefined ? horizon : { ...horizon, writes: writes.atHorizon };
+
+const writesAt = ({ index, writes }: CountedHorizon): number => writes ?? index;
+
+/** Returns the function that gives the number of entries up to a point that count toward `maxEntries`. */
+const counterOf = ({ keepMs }: RetentionPolicy): ((point: CountedHorizon) => number) =>
+  keepMs === null ? ({ index }) => index : writesAt;
+
 function moveHorizon(retention: PartitionRetention, { index, at }: Horizon): PartitionRetention {
-  if (index <= retention.horizon.index) return retention;
-  return {
-    ...retention,
-    horizon: { index, at: Math.max(at, retention.horizon.at) },
-    marks: retention.marks.filter((mark) => mark.index > index),
-  };
+  const { horizon, writes } = retention;
+  if (index <= horizon.index) return retention;
+  const marks = retention.marks.filter((mark) => mark.index > index);
+  const moved = { ...retention, horizon: { index, at: Math.max(at, horizon.at) }, marks };
+  if (writes === undefined) return moved;
+  const before = retention.marks.at(-marks.length - 1) ?? countedHorizon(retention);
+  const limit = marks[0] === undefined ? writes.now : writesAt(marks[0]);
+  const atHorizon = Math.min(writesAt(before) + index - before.index, limit);
+  return { ...moved, writes: { now: writes.now, atHorizon } };
 }
 
 function horizonByPolicy(
-  { horizon, marks }: PartitionRetention,
-  { keepMs, maxEntries }: RetentionPolicy,
+  retention: PartitionRetention,
+  policy: RetentionPolicy,
   now: RetentionMark,
 ): Horizon {
-  const byAge = marks.findLast(({ age }) => keepMs !== null && now.age - age >= keepMs) ?? horizon;
-  if (maxEntries === null || now.index - byAge.index <= maxEntries) return byAge;
+  const { marks } = retention;
+  const { keepMs, maxEntries } = policy;
+  const count = counterOf(policy);
+  const byAge =
+    marks.findLast(({ age }) => keepMs !== null && now.age - age >= keepMs) ??
+    countedHorizon(retention);
+  if (maxEntries === null || count(now) - count(byAge) <= maxEntries) return byAge;
   // Replicas prepare snapshots at marks, so a mark is the cheaper horizon. After a burst of entries,
   // the next mark may be so recent that it would remove much more than the policy asks for.
-  const index = (now.index - maxEntries) as LogIndex;
-  const mark = marks.find((candidate) => candidate.index >= index) ?? now;
-  const isNear = mark.index - index <= (2 * maxEntries) / MARKS_PER_PERIOD;
-  return isNear ? mark : { index, at: mark.at };
+  const removed = count(now) - maxEntries;
+  const next = marks.find((mark) => count(mark) >= removed) ?? now;
+  if (count(next) - removed <= (2 * maxEntries) / MARKS_PER_PERIOD) return next;
+  const before = marks.findLast((mark) => count(mark) < removed) ?? byAge;
+  return { index: (before.index + removed - count(before)) as LogIndex, at: next.at };
 }
 
 function marksAfter(
@@ -147,13 +199,16 @@ function marksAfter(
 }
 
 function isMarkDue(
-  { horizon, marks, lastWrite }: PartitionRetention,
-  { keepMs, maxEntries }: RetentionPolicy,
+  retention: PartitionRetention,
+  policy: RetentionPolicy,
   now: RetentionMark,
 ): boolean {
-  const last = marks.at(-1);
-  const lastIndex = (last ?? horizon).index;
-  if (lastWrite <= lastIndex) return false;
-  if (maxEntries !== null && now.index - lastIndex >= maxEntries / MARKS_PER_PERIOD) return true;
+  const { keepMs, maxEntries } = policy;
+  const count = counterOf(policy);
+  const last = retention.marks.at(-1);
+  const since = last ?? countedHorizon(retention);
+  if (retention.lastWrite <= since.index) return false;
+  if (maxEntries !== null && count(now) - count(since) >= maxEntries / MARKS_PER_PERIOD)
+    return true;
   return keepMs !== null && (last === undefined || now.age - last.age >= keepMs / MARKS_PER_PERIOD);
 }

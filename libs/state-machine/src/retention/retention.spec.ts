@@ -8,6 +8,7 @@ import type { EraseEntryPayload, RetentionEntryResult } from './erasure.js';
 import type { RetainEntryPayload } from './partition-retention.js';
 import type { RevisedRetentionPolicy } from './retention-policy.js';
 
+const hourMs = 3_600_000;
 const eightSeconds = { keepMs: 8_000, maxEntries: null, revision: 1 };
 
 function partition() {
@@ -112,6 +113,31 @@ describe('the horizon', () => {
     lead(policy, 30_000);
     expect(machine.horizon()).toEqual(horizon);
     expect(log.entries).toHaveLength(length);
+  });
+
+  it('is not moved by housekeeping entries within the period, also after the next write', () => {
+    const { log, machine, write, lead } = partition();
+    log.level = 8;
+    const policy = { keepMs: 30 * 24 * hourMs, maxEntries: 100, revision: 1 };
+    const idle = (days) =>
+      lead(policy, days * 2_400, () => {
+        log.commit(encodeJsonLogEntry('expiry', log.stamp(), { term: log.term, records: [] }));
+        log.now += hourMs;
+      });
+    const keptWrites = () =>
+      log.applied.filter(({ index, changes }) => index > machine.horizon().index && changes[0])
+        .length;
+    lead(policy, 6_000, write);
+    idle(20);
+    lead(policy, 1_000, write);
+    expect(keptWrites()).toBe(70);
+    for (const burst of [40, 3, 350, 20]) {
+      lead(policy, 300, () => write(burst));
+      expect(keptWrites()).toBeGreaterThanOrEqual(75);
+      expect(keptWrites()).toBeLessThanOrEqual(100);
+    }
+    idle(35);
+    expect(keptWrites()).toBe(0);
   });
 
   it('does not follow a shorter policy that has been replaced, unless the cluster is restored', () => {
