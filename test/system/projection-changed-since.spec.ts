@@ -1,6 +1,10 @@
+import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import type { AppliedEntry, JsonRecordData } from '@metad/eventsourcing';
+import { BUILT_IN_KINDS, toResealingCommandId } from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { assigned, placed, released } from '../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -47,7 +51,18 @@ const nodeOf = (record: Item['now']): unknown => record && record.data['node'];
 
 beforeAll(async () => {
   database = await openTestDatabase();
-  node = new ProjectedNode({ url: database.url });
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
+  const fields = {
+    node: { type: 'text' },
+    password: { type: 'text', secret: true, optional: true },
+  };
+  log.kinds({
+    type: 'ApplyKind',
+    written: { kind: 'login', about: 'Logins', key: ['name'], fields },
+  });
+  const kinds = new KnownKinds();
+  kinds.learn(log.machine);
+  node = new ProjectedNode({ url: database.url, kinds });
 });
 afterAll(async () => {
   await node.dispose();
@@ -120,5 +135,52 @@ describe('ChangedSince', () => {
     await expect(ask({ since: 'noon' })).rejects.toThrow(/params.since must be an ISO 8601 time/);
     const since = new Date(0).toISOString();
     await expect(ask({ since, id: 'a' })).rejects.toThrow(/params.kind is required with id/);
+  });
+});
+
+describe('ChangedSince for a record with a secret', () => {
+  const sealed = (key, value) => ({ password: `sealed:0000000${key}:${value.repeat(22)}` });
+  const reason = 'metactl secret rotate';
+  const commandId = toResealingCommandId(randomUUID());
+  const STEPS = {
+    exists: ['owner', sealed(1, 'a')],
+    creates: ['script', sealed(1, 'a')],
+    edits: ['script', { node: 'n2' }],
+    deletes: ['script', null],
+    replaced: ['owner', sealed(1, 'b')],
+    replacedUnderNewKey: ['owner', sealed(2, 'b')],
+    replacedWithReason: ['owner', sealed(1, 'b'), { reason }],
+    removed: ['owner', { password: undefined }],
+    reverted: ['owner', { node: 'n1' }],
+    reseals: ['script', sealed(2, 'c'), { commandId }],
+    resealed: ['operator', sealed(2, 'c'), { commandId }],
+    resealedByRelease7: ['operator', sealed(2, 'c'), { reason }],
+  };
+
+  it.each([
+    ['exists edits replaced deletes', 'owner'],
+    ['exists edits removed deletes', 'owner'],
+    ['exists edits replaced resealed deletes', 'owner'],
+    ['exists edits replacedUnderNewKey deletes', 'owner'],
+    ['exists edits replacedWithReason deletes', 'owner'],
+    ['creates replaced', 'owner'],
+    ['creates resealed', null],
+    ['exists edits replaced', null],
+    ['exists edits resealed deletes', null],
+    ['exists edits resealedByRelease7 deletes', null],
+    ['exists edits resealed reverted deletes', null],
+    ['exists reseals replacedUnderNewKey deletes', null],
+  ])('reports after "%s" the other actor %s', async (steps, other) => {
+    const name = steps.replaceAll(' ', '-');
+    const noon = by('ann', placed('acme', name));
+    let value = { name, node: 'n1' };
+    for (const [actor, patch, cause] of steps.split(' ').map((step) => STEPS[step])) {
+      value = patch && JSON.parse(JSON.stringify({ ...value, ...patch }));
+      const type = patch ? 'LoginChanged' : 'LoginDeleted';
+      Object.assign(by(actor, { type, kind: 'login', namespace: 'prod', key: name, value }), cause);
+    }
+    node.catchUp();
+    await node.settled();
+    expect((await changed(noon, { actor: 'script' }))[name][2]).toBe(other);
   });
 });

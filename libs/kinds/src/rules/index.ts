@@ -159,4 +159,5 @@ export {
   revealRecordData,
   secretKeyMissingError,
 } from './secrets/reveal-record.js';
+export { isResealing, RESEALING_REASON, toResealingCommandId } from './secrets/resealing.js';
 export { sealRequest, writesSecrets } from './secrets/seal-request.js';

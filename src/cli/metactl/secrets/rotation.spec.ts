@@ -1,7 +1,14 @@
+import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { keyIdOfSealedText } from '@metad/kinds';
-import { BUILT_IN_KINDS, FieldKey, revealRecordData, sealRequest } from '@metad/kinds/rules';
+import {
+  BUILT_IN_KINDS,
+  FieldKey,
+  revealRecordData,
+  sealRequest,
+  toResealingCommandId,
+} from '@metad/kinds/rules';
 import { toApiRecordBody } from '@metad/state-machine';
 import { applyResultToReply, StateMachineHarness } from '@metad/state-machine/testing';
 import { listedValuesMax, passesMax, rotateSecrets } from './rotation.js';
@@ -38,7 +45,7 @@ class Cluster {
       this.log.machine.kinds.registry,
       namespace,
       command,
-      { data },
+      { data, ...options },
       this.ring,
     );
     return applyResultToReply(this.log.send(command, sealed.data, options));
@@ -66,7 +73,11 @@ class Cluster {
   async patch(kind, namespace, request) {
     expect(patchCommandOf(kind)).toBe('PatchCustomer');
     await this.beforePatch(request);
-    return this.send('Patch', request.data, { namespace, expect: request.expect }).outcome;
+    return this.send('Patch', request.data, {
+      namespace,
+      expect: request.expect,
+      commandId: request.commandId,
+    }).outcome;
   }
 
   rotate(options = {}) {
@@ -218,4 +229,31 @@ describe('a rotation', () => {
       expect(sent).toBe(4);
     },
   );
+});
+
+describe('the command id of a resealing', () => {
+  const location = { namespace: 'prod', kind: 'customer', field: 'email', id: 'c0' };
+  const email = older.seal(location, ann.email);
+  function send(verb, data, expected) {
+    const cluster = clusterWith(1);
+    cluster.keys.push(newer);
+    const commandId = toResealingCommandId(randomUUID());
+    return cluster.send(verb, { name: 'c0', ...data }, { commandId, expect: expected });
+  }
+
+  it('is accepted after another node has resealed the value', () => {
+    const forwarded = { email: newer.seal(location, ann.email) };
+    expect(send('Patch', forwarded, { email }).outcome).toBe('applied');
+  });
+
+  it.each([
+    ['a clear value', 'Patch', { email: 'new@' }, { email }],
+    ['another value', 'Patch', { email: newer.seal(location, 'new@') }, { email }],
+    ['a removal', 'Patch', { email: null }, { email }],
+    ['another field', 'Patch', { email, visits: 1 }, { email }],
+    ['a text that is not expected', 'Patch', { email }, { version: 1 }],
+    ['a put', 'Put', { email }, { email }],
+  ])('is rejected for %s', (_, verb, data, expected) => {
+    expect(() => send(verb, data, expected)).toThrow('commandId is reserved');
+  });
 });

@@ -3,6 +3,7 @@
 //
 // A pass handles one kind after the other. It first copies the kind's older texts to a temporary file,
 // because a node ends a snapshot whose reader is slow, and a quota can make the patches very slow.
+import { randomUUID } from 'node:crypto';
 import type { FieldError, MetadError, RecordBody } from '@metad/contract';
 import {
   isBeingDeleted,
@@ -11,6 +12,7 @@ import {
   secretFieldNames,
   type KindDeclaration,
 } from '@metad/kinds';
+import { toResealingCommandId } from '@metad/kinds/rules';
 import { CliRejectedError, isPermanentRejection, isTransientError } from '../../errors.js';
 import { ConcurrencyWindow } from '../import/concurrency-window.js';
 import { JsonSpool } from './json-spool.js';
@@ -146,11 +148,12 @@ class RotationPass {
     let hasChanged = false;
     while (texts.size > 0) {
       const given = Object.fromEntries(texts);
-      // A busy record may never keep its version from a scan to the patch. The patch then expects the
-      // texts themselves, which also ensures that it overwrites no newer value.
-      const expect = { ...(hasChanged ? given : { version }), ...deletion };
+      // A busy record may never keep its version from a scan to the patch. The patch then expects only
+      // the texts, which ensures that it overwrites no newer value.
+      const expect = { ...given, ...(!hasChanged && { version }), ...deletion };
       try {
         const outcome = await this.cluster.patch(kind, namespace, {
+          commandId: toResealingCommandId(randomUUID()),
           data: { ...key, ...given },
           expect,
         });

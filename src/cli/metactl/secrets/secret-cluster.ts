@@ -9,6 +9,7 @@ import {
   type SecretStatusReply,
 } from '@metad/contract';
 import { secretFieldNames, type KindDeclaration } from '@metad/kinds';
+import { RESEALING_REASON } from '@metad/kinds/rules';
 import { CliTimeoutError, isTransientError } from '../../errors.js';
 import { currentUserAtHost } from '../../service-requester.js';
 import { firstReply } from '../session/first-reply.js';
@@ -31,7 +32,7 @@ export interface SecretCluster {
   patch(
     kind: KindDeclaration,
     namespace: string,
-    request: Required<Pick<CommandRequest, 'data' | 'expect'>>,
+    request: Required<Pick<CommandRequest, 'commandId' | 'data' | 'expect'>>,
   ): Promise<CommandReply['outcome']>;
 }
 
@@ -47,7 +48,7 @@ export function connectSecretCluster(session: MetactlSession, timeoutMs: number)
   };
   const read = <Reply>(send: () => Promise<Reply>): Promise<Reply> =>
     retryUntilTimeout(timeoutMs, send);
-  const meta = { actor: currentUserAtHost(), reason: 'metactl secret rotate' };
+  const meta = { actor: currentUserAtHost(), reason: RESEALING_REASON };
   return {
     status: () => read(() => session.admin('_any', 'secret', 'status')),
     kinds: async () => {
@@ -69,9 +70,9 @@ export function connectSecretCluster(session: MetactlSession, timeoutMs: number)
     async *scan(kind) {
       yield* readSnapshot(await clientFor(kind), kind.kind, timeoutMs);
     },
-    patch: async (kind, namespace, { data, expect }) => {
+    patch: async (kind, namespace, { commandId, data, expect }) => {
       const client = (await clientFor(kind)).in(namespace);
-      const options = { expect, meta, brief: true };
+      const options = { commandId, expect, meta, brief: true };
       return (await client.command(patchCommandOf(kind), data, options)).outcome;
     },
   };

@@ -25,6 +25,7 @@ import {
   historyScopeOf,
 } from './history-queries.js';
 import { IS_REWRITE_SQL } from '../../rules/dynamic/rewrites.js';
+import { IS_RESEALING_SQL } from '../../rules/secrets/resealing.js';
 
 export interface ChangedParams {
   readonly since: string;
@@ -56,7 +57,8 @@ export const changedParamsSchema = (kinds: readonly KindDeclaration[]): z.ZodTyp
  * field `other` then reports the latest change that someone else made to the record afterwards.
  * `other` ignores the rewrites of a kind change, and changes that only restored the record's original
  * value. With `actor`, a change of only managed fields or a reconciled status counts neither as that
- * actor's nor as someone else's. `other` also ignores secret fields, so that a rotation is no conflict.
+ * actor's nor as someone else's, and neither does a resealing. A change of only secrets counts as `other`
+ * only if an undo would revive or delete the record, because an existing record keeps its secrets.
  */
 export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   defineListQuery<ChangedParams>({
@@ -113,6 +115,20 @@ function desiredStateSql(
   };
 }
 
+/** Returns a function that builds the SQL for the sealed texts in a history row. */
+function secretsSql(
+  kinds: readonly KindDeclaration[],
+  bind: BindSqlParameter,
+): (row: string) => string {
+  const secrets = kinds
+    .map((kind) => [kind.kind, secretFieldNames(kind)] as const)
+    .filter(([, names]) => names.length > 0);
+  if (secrets.length === 0) return () => 'NULL::text[]';
+  const namesByKind = `${bind(JSON.stringify(Object.fromEntries(secrets)))}::text::jsonb`;
+  return (row) => `ARRAY(SELECT ${row}.record::jsonb ->> name
+    FROM jsonb_array_elements_text(${namesByKind} -> r.kind) name)`;
+}
+
 const managedAndStatusFieldsOf = (kind: KindDeclaration): string[] => [
   ...managedFieldNames(kind),
   ...(kind.reconciled ? ['status'] : []),
@@ -158,17 +174,26 @@ function changedRecords(
     (kind) => [...managedAndStatusFieldsOf(kind), ...secretFieldNames(kind)],
     bind,
   );
-  const byActor = by ? ` AND ${name} = ${by} AND ${desiredChangeSql(kinds, bind)}` : '';
+  const secretsOf = secretsSql(by ? kinds : [], bind);
+  const byActor = by
+    ? ` AND ${name} = ${by} AND NOT ${IS_RESEALING_SQL} AND ${desiredChangeSql(kinds, bind)}`
+    : '';
   const isMeant = `c.changed_at > ${bind(new Date(since))}${byActor}`;
   const newest = 'ORDER BY c.index DESC, c.step DESC LIMIT 1';
+  const differsFromBefore = (of: typeof stateOf): string =>
+    `${of('c')} IS DISTINCT FROM ${of('before')}`;
+  const changesState = `${stateOf('c')} IS DISTINCT FROM c.previous AND ${differsFromBefore(stateOf)}`;
+  const changesSecret = `c.record IS NOT NULL AND ${secretsOf('c')} IS DISTINCT FROM c.previous_secrets
+    AND (${differsFromBefore(stateOf)} OR ${differsFromBefore(secretsOf)})`;
+  const revivesOrDeletes = `(${stateOf('before')} IS NULL) <> (${stateOf('now')} IS NULL)`;
   const others = `SELECT * FROM (
-      SELECT ${CHANGE}, ${IS_REWRITE_SQL} AS is_rewrite,
-        lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous
+      SELECT ${CHANGE}, ${IS_REWRITE_SQL} OR ${IS_RESEALING_SQL} AS keeps_values,
+        lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous,
+        lag(${secretsOf('c')}) OVER (ORDER BY c.index, c.step) AS previous_secrets
       FROM change c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}
     ) c
-    WHERE (c.index, c.step) > ${FIRST} AND ${name} IS DISTINCT FROM ${by} AND NOT c.is_rewrite
-      AND ${stateOf('c')} IS DISTINCT FROM c.previous
-      AND ${stateOf('c')} IS DISTINCT FROM ${stateOf('before')} ${newest}`;
+    WHERE (c.index, c.step) > ${FIRST} AND ${name} IS DISTINCT FROM ${by} AND NOT c.keeps_values
+      AND (${changesState} OR ${revivesOrDeletes} AND ${changesSecret}) ${newest}`;
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,
       row_to_json(before) AS before, row_to_json(now) AS now, row_to_json(other) AS other
     FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c

@@ -25,8 +25,15 @@ import type { KindRegistry } from '../kind-registry.js';
 import { MAX_PATTERN_WORK, patternWork, TOO_MUCH_PATTERN_WORK } from '../patterns.js';
 import type { SecretLocation } from './field-key.js';
 import type { KeyRing } from './key-ring.js';
+import { isResealing } from './resealing.js';
 
 type Data = Readonly<Record<string, unknown>>;
+
+interface SealableRequest {
+  readonly commandId?: string;
+  readonly data: Data;
+  readonly expect?: unknown;
+}
 
 const ANY_TEXT: FieldDeclaration = { type: 'text', maxLength: DECLARATION_LIMITS.textLengthMax };
 
@@ -55,19 +62,19 @@ interface SecretWrite {
   readonly path: readonly (string | number)[];
 }
 
-/** Returns true if a request, which need not be valid, gives a value for a secret field. */
+/** Returns true if a request, which need not be valid, gives a secret value or claims to reseal one. */
 export const writesSecrets = (
   registry: KindRegistry,
   command: string,
-  request: { readonly data: Data },
-): boolean => findWrites(registry, command, request.data).length > 0;
+  request: SealableRequest,
+): boolean => isResealing(request) || findWrites(registry, command, request.data).length > 0;
 
 /**
  * Returns a command, batch, transaction or `SetRecord` in which every value of a secret field is sealed
  * with the sealing key. Returns `request` itself if that changes nothing. Throws INVALID_ARGUMENT for an
  * invalid value, and the error of `keys.sealingKey`.
  */
-export function sealRequest<Request extends { readonly data: Data }>(
+export function sealRequest<Request extends SealableRequest>(
   registry: KindRegistry,
   namespace: string,
   command: string,
@@ -75,6 +82,10 @@ export function sealRequest<Request extends { readonly data: Data }>(
   keys: KeyRing,
 ): Request {
   const writes = findWrites(registry, command, request.data);
+  if (isResealing(request) && !keepsValues(writes[0], namespace, command, request, keys)) {
+    const reason = 'is reserved for a patch that gives only the sealed texts which it expects';
+    throw invalidFieldError('commandId', reason);
+  }
   if (writes.length === 0) return request;
   validateClearValues(writes);
   const key = keys.sealingKey();
@@ -89,6 +100,26 @@ export function sealRequest<Request extends { readonly data: Data }>(
     }
   }
   return sealed as Request;
+}
+
+/** Compares values instead of texts, because the node that forwards a patch has already resealed it. */
+function keepsValues(
+  write: SecretWrite | undefined,
+  namespace: string,
+  command: string,
+  { expect }: SealableRequest,
+  keys: KeyRing,
+): boolean {
+  if (write?.kind.declaration.commands[command] !== 'patch' || !isObject(expect)) return false;
+  const { kind, key } = write.kind.declaration;
+  return Object.entries(write.data).every(([field, given]) => {
+    if (key.includes(field)) return true;
+    const expected = expect[field];
+    if (!(field in write.fields) || !isSealedText(given) || !isSealedText(expected)) return false;
+    const location = { namespace, kind, field, id: recordIdOf(write) };
+    const valueOf = (text: string): string => open(keys, location, text, [...write.path, field]);
+    return given === expected || valueOf(given) === valueOf(expected);
+  });
 }
 
 function findWrites(registry: KindRegistry, command: string, data: Data): SecretWrite[] {
