@@ -16,6 +16,8 @@ export interface Write {
   readonly id: string;
   readonly before: RecordData | null;
   readonly after: RecordData | null;
+  /** The write's place in an order that is likely to fit. Lower ranks exchange capacity first. */
+  readonly rank?: number;
 }
 
 interface Amount {

@@ -95,6 +95,11 @@ function append<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
   else list.push(value);
 }
 
+/** Small cycles are planned first, because they may dissolve one that would exceed a transaction. */
+const CYCLE_SIZES = [4, 16, 64, Infinity];
+/** Maximum number of a resource's releasers that are compared with each other. */
+const rankedReleasersMax = 64;
+
 class Simulation<W extends Write> {
   private readonly rounds: PlannedRequest<W>[][] = [];
   private readonly rejected: RejectedWrites<W>[] = [];
@@ -110,8 +115,12 @@ class Simulation<W extends Write> {
     groups: readonly Group<W>[],
     private readonly free: Map<string, number>,
   ) {
+    const rankOf = (group: Group<W>): number =>
+      this.phaseOf(group) === 1 ? (group.writes[0]?.rank ?? 0) : 0;
     this.unplanned = new Set(
-      groups.toSorted((one, other) => this.phaseOf(one) - this.phaseOf(other)),
+      groups.toSorted(
+        (one, other) => this.phaseOf(one) - this.phaseOf(other) || rankOf(one) - rankOf(other),
+      ),
     );
   }
 
@@ -121,10 +130,12 @@ class Simulation<W extends Write> {
       for (const [resource, amount] of group.sums)
         if (amount < 0) append(this.releasers, resource, group);
     }
-    const blocked = [...this.unplanned].reverse();
-    for (let group = blocked.pop(); group !== undefined; group = blocked.pop()) {
-      if (!this.unplanned.has(group)) continue;
-      for (const member of this.planCycleBehind(group)) blocked.push(member);
+    for (const sizeMax of CYCLE_SIZES) {
+      const blocked = [...this.unplanned].reverse();
+      for (let group = blocked.pop(); group !== undefined; group = blocked.pop()) {
+        if (!this.unplanned.has(group)) continue;
+        for (const member of this.planCycleBehind(group, sizeMax)) blocked.push(member);
+      }
     }
     return { rounds: this.rounds, rejected: this.rejected };
   }
@@ -151,15 +162,16 @@ class Simulation<W extends Write> {
   }
 
   /** Plans the cycle of `start`, or rejects a group that cannot fit. Returns the groups to visit next. */
-  private planCycleBehind(start: Group<W>): readonly Group<W>[] {
-    const { members, sums, lacking } = this.collectReleasers(start);
+  private planCycleBehind(start: Group<W>, sizeMax: number): readonly Group<W>[] {
+    const { members, sums, lacking } = this.collectReleasers(start, sizeMax);
     if (lacking === undefined) {
       // If `start` only waits for a cycle, the last member needs fewer groups than `start` does.
-      const inner = this.collectReleasers(members.at(-1) as Group<W>);
+      const inner = this.collectReleasers(members.at(-1) as Group<W>, sizeMax);
       const isSmaller = inner.lacking === undefined && inner.members.length < members.length;
       if (!isSmaller) this.planThoseThatFit(this.planTogether(members));
       return members;
     }
+    if (members.length === sizeMax) return [];
     const takes = ({ resource, amount }: Demand): boolean => resource === lacking && amount > 0;
     const group = members.findLast((one) => (one.sums.get(lacking) ?? 0) > 0) as Group<W>;
     const cause = group.writes.findLast((write) => demandsOf(write).some(takes)) as W;
@@ -170,8 +182,11 @@ class Simulation<W extends Write> {
     return members;
   }
 
-  /** Adds groups to `start` until they fit together, or until no group releases what is `lacking`. */
-  private collectReleasers(start: Group<W>): {
+  /** Adds groups to `start` until they fit together, or until no further group can add what is `lacking`. */
+  private collectReleasers(
+    start: Group<W>,
+    sizeMax: number,
+  ): {
     members: Group<W>[];
     sums: Group<W>['sums'];
     lacking?: string;
@@ -180,9 +195,10 @@ class Simulation<W extends Write> {
     const sums = new Map(start.sums);
     for (const member of members) {
       for (const resource of member.sums.keys()) {
-        for (const releaser of this.releasers.get(resource) ?? []) {
-          if (!this.isShort(resource, sums.get(resource))) break;
-          if (members.has(releaser) || !this.unplanned.has(releaser)) continue;
+        if (!this.isShort(resource, sums.get(resource))) continue;
+        for (const releaser of this.rankReleasers(resource, sums)) {
+          if (!this.isShort(resource, sums.get(resource)) || members.size === sizeMax) break;
+          if (members.has(releaser)) continue;
           members.add(releaser);
           sumDemands(releaser.demands, sums);
         }
@@ -191,6 +207,23 @@ class Simulation<W extends Write> {
       }
     }
     return { members: [...members], sums };
+  }
+
+  /** Puts those releasers first that leave the smallest shortage, which keeps a transaction small. */
+  private *rankReleasers(resource: string, sums: Group<W>['sums']): Generator<Group<W>> {
+    const addedShortage = (total: number, [one, amount]: [string, number]): number => {
+      const excess = (sums.get(one) ?? 0) - this.freeOf(one);
+      return total + Math.max(0, excess + amount) - Math.max(0, excess);
+    };
+    const all = this.releasers.get(resource) ?? [];
+    for (let at = 0; at < all.length; at += rankedReleasersMax) {
+      yield* all
+        .slice(at, at + rankedReleasersMax)
+        .filter((group) => this.unplanned.has(group))
+        .map((group) => ({ group, cost: [...group.sums].reduce(addedShortage, 0) }))
+        .sort((one, other) => one.cost - other.cost)
+        .map(({ group }) => group);
+    }
   }
 
   /** Turns groups that fit together into one request. Returns the groups that may fit afterwards. */
