@@ -34,6 +34,7 @@ class Member {
   leaving = false;
   answers = true;
   lags = false;
+  led = { term: 1, commit: 5, lastIndex: 5 };
   activeFieldKey = older;
   store: FieldKeyStore;
   operations: SecretOperations;
@@ -57,7 +58,8 @@ class Member {
     };
     const logger = { info: () => undefined, error: () => undefined };
     this.store = new FieldKeyStore({ fieldKeysFile: join(folder, 'keys') }, directory, logger);
-    const ports = [directory, { askOrNull }, leader, { propose }, node, clock];
+    const consensus = { ledPartitions: () => [1], node: { status: () => this.led } };
+    const ports = [directory, { askOrNull }, leader, { propose }, node, clock, consensus];
     this.operations = new SecretOperations(new FieldKeyAdministration(this.store, ...ports));
   }
 
@@ -126,6 +128,20 @@ describe('the activation of a field key', () => {
     expect(await outcome()).toBe('waiting');
     expect([members[1].beginWrite().key, await outcome()]).toEqual([newer, 'waiting']);
     expect([write.attempt(), await outcome()]).toEqual([newer, ACTIVATED]);
+  });
+
+  it.each([
+    ['is committed', { term: 1, commit: 6, lastIndex: 9 }],
+    ['has lost its leader', null],
+  ])('waits until the entry of a write with an unknown outcome %s', async (_, led) => {
+    const write = members[1].beginWrite();
+    const outcome = activate();
+    expect(await outcome()).toBe('waiting');
+    members[1].led.lastIndex = 6;
+    write.sealing.end();
+    expect(await outcome()).toBe('waiting');
+    members[1].led = led;
+    expect(await outcome()).toEqual(ACTIVATED);
   });
 
   it('waits for a retry that tries the older key', async () => {

@@ -8,8 +8,10 @@ import {
 } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
 import { secretKeyMissingError } from '@metad/kinds/rules';
+import type { PartitionStatus } from '@metad/raft';
 import { featureLevelError } from '@metad/state-machine';
 import { CLOCK, NODE_NAME } from '../../common/tokens.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
 import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
 import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
@@ -24,7 +26,11 @@ export const settleMs = 15_000;
 export interface KeyReport extends MemberKeys {
   /** The keys with which the node seals now, or has sealed a command that is still in progress. */
   readonly sealing: readonly string[];
+  /** The logs with uncommitted entries that the node leads. Release 0.7 sends none. */
+  readonly uncommitted?: readonly LogEnd[];
 }
+
+type LogEnd = Pick<PartitionStatus, 'partition' | 'term' | 'commit' | 'lastIndex'>;
 
 /** Reports the members' keys for secret fields, and changes the active one. */
 @Injectable()
@@ -41,6 +47,10 @@ export class FieldKeyAdministration {
     >,
     @Inject(NODE_NAME) private readonly node: string,
     @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(ConsensusService) private readonly consensus: Pick<
+      ConsensusService,
+      'ledPartitions' | 'node'
+    >,
   ) {}
 
   /** Reads the key file first, so that an operator who has just changed it need not wait for the poll. */
@@ -55,12 +65,15 @@ export class FieldKeyAdministration {
       keys: store.keys.map(({ id }) => id),
       ...(error !== null && { fileError: error }),
       sealing,
+      uncommitted: this.listUncommitted(),
     };
   }
 
   async status(): Promise<SecretStatusReply> {
     await this.leader.caughtUp();
-    const members = (await this.askMembers()).map(({ sealing: _sealing, ...member }) => member);
+    const members = (await this.askMembers()).map(
+      ({ sealing: _sealing, uncommitted: _uncommitted, ...member }) => member,
+    );
     return { active: this.store.activeId, members };
   }
 
@@ -117,23 +130,45 @@ export class FieldKeyAdministration {
   /**
    * A member that stops answering may only be busy, so its last report counts until `settleMs` have
    * passed. The member is then assumed to have died.
+   *
+   * A command that has ended with OUTCOME_UNKNOWN can still commit. Each member must therefore also commit
+   * the entries that it had when it stopped using older keys, or lose the leadership. The next leader
+   * decides those entries before it answers a read.
    */
   private async waitUntilOnlySealing(keyId: string, earlier: readonly KeyReport[]): Promise<void> {
     const endsAt = this.clock.monotonic() + settleMs;
-    const isLate = ({ sealing }: KeyReport): boolean => sealing.some((id) => id !== keyId);
+    const awaited = new Map<string, readonly LogEnd[]>();
+    const usesOlderKey = ({ sealing }: KeyReport): boolean => sealing.some((id) => id !== keyId);
+    const isLate = (report: KeyReport): boolean =>
+      usesOlderKey(report) ||
+      (awaited.get(report.node) ?? []).some((end) => isPending(end, report));
     const lastReports = new Map(earlier.map((report) => [report.node, report]));
     for (;;) {
       const answering = (await this.askMembers()).filter(({ keys }) => keys !== null);
-      for (const report of answering) lastReports.set(report.node, report);
+      for (const report of answering) {
+        const { node, uncommitted = [] } = report;
+        lastReports.set(node, report);
+        if (usesOlderKey(report)) awaited.delete(node);
+        else if (!awaited.has(node)) awaited.set(node, uncommitted);
+      }
       if (![...lastReports.values()].some(isLate)) return;
       if (this.clock.monotonic() >= endsAt) {
         const late = answering.find(isLate);
         if (late === undefined) return;
-        const message = `the key ${keyId} was activated, but node ${late.node} still seals with another; repeat the request`;
+        const message = `the key ${keyId} was activated, but node ${late.node} may still write values of another; repeat the request`;
         throw new MetadError('OUTCOME_UNKNOWN', message, { node: late.node });
       }
       await delay(this.clock, pollMs);
     }
+  }
+
+  private listUncommitted(): LogEnd[] {
+    return this.consensus.ledPartitions().flatMap((partition) => {
+      const status = this.consensus.node.status(partition);
+      if (status === null) return [];
+      const { term, commit, lastIndex } = status;
+      return commit < lastIndex ? [{ partition, term, commit, lastIndex }] : [];
+    });
   }
 
   /** Asks the members that have joined. One that is being removed counts only if it answers. */
@@ -147,6 +182,12 @@ export class FieldKeyAdministration {
     return (await Promise.all(asked)).flat();
   }
 }
+
+const isPending = (end: LogEnd, { uncommitted = [] }: KeyReport): boolean =>
+  uncommitted.some(
+    ({ partition, term, commit }) =>
+      partition === end.partition && term === end.term && commit < end.lastIndex,
+  );
 
 function describeLastKey({ node, keys, fileError }: MemberKeys): string {
   if (keys === null) return `${node} does not answer`;
