@@ -67,8 +67,13 @@ export const rotateSecretKey = subcommandWithRequestTimeout(
       connectSecretCluster(session, timeoutOf(flags)),
       { activeKey: active, concurrency: flags.concurrency, onProgress: progress.update },
     ).finally(() => progress.erase());
+    const isUnchanged = !changed && rotated === 0 && remaining === 0;
+    const explanation = `Nothing changed: the key ${active} is the last in the key file, and already sealed all current values. To rotate, put a new key on the last line of that file on every node.`;
     if (printer.format !== 'table') {
       printer.value({ ok: remaining === 0, active, changed, rotated, remaining, skipped });
+      if (isUnchanged) printer.note(explanation);
+    } else if (isUnchanged) {
+      printer.text(explanation);
     } else {
       if (skipped.length > 0)
         printer.rows(skipped, fieldColumns('namespace', 'kind', 'id', 'field', 'key', 'reason'));
