@@ -27,6 +27,7 @@ import {
 import { viewNameForKind, type KindDeclaration, secretFieldNames } from '@metad/kinds';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
+  describeUnboundSecrets,
   diffKindDeclarations,
   usesManagedFields,
   type ActiveKinds,
@@ -217,12 +218,13 @@ export class KindAdministration {
     const outcome = known === null ? 'created' : changes.length === 0 ? 'unchanged' : 'changed';
     const isChecked = after.applied.some((one) => one.kind === kind && one.next !== undefined);
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
+    const definition = assumed.following(after).registry.kind(kind);
+    const declaration = (definition?.next ?? definition)?.declaration;
     const foreseen = [
       ...(outcome === 'changed' ? await this.checkViews(assumed, written) : []),
       ...this.checkLayout(assumed.following(after), kind),
+      ...(declaration ? describeUnboundSecrets(declaration) : []),
     ];
-    const definition = assumed.following(after).registry.kind(kind);
-    const declaration = (definition?.next ?? definition)?.declaration;
     if (declaration && secretFieldNames(declaration).length > 0)
       await this.fieldKeys.ensureActiveKey(dryRun);
     if (dryRun) {

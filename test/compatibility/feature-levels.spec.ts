@@ -34,6 +34,8 @@ const GOLDEN_FILE_OF = {
   secretFields: 'secret-fields',
   countedWrites: 'counted-writes',
   backupVerifications: 'backup-verifications',
+  secretChecks: 'secret-checks',
+  briefRepliesAfterDrops: 'dropped-replies',
 };
 
 const featuresUpTo = (last: number) =>

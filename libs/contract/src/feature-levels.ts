@@ -122,4 +122,8 @@ export const LEVEL_OF = {
   countedWrites: 8,
   /** Partition 0 records the verifications of backups. */
   backupVerifications: 8,
+  /** A check may have `bindsSecrets`, which does not bind a resealing. */
+  secretChecks: 8,
+  /** In a cluster with secret fields, the removal of a field makes the remembered replies brief. */
+  briefRepliesAfterDrops: 8,
 } as const;

@@ -51,6 +51,8 @@ export interface RecordCommand<Name extends string = string, Data = unknown> {
   readonly expect: JsonRecordData | null;
   /** Only for a put: the top-level fields that the writer knows. The others keep their values. */
   readonly knownFields?: readonly string[] | undefined;
+  /** True for a patch that only seals the stored values of secret fields with another key. */
+  readonly isResealing?: boolean | undefined;
 }
 
 export interface DomainEvent<

@@ -39,6 +39,8 @@ export interface CheckDeclaration {
   readonly rule: string;
   /** The text of the rejection. */
   readonly message?: string | undefined;
+  /** True if a kind's check with `oldSelf` also applies to a write that changes only secret fields. */
+  readonly bindsSecrets?: boolean | undefined;
 }
 
 /** Declares that some fields of a record give the key of a record that must exist. */

@@ -52,6 +52,7 @@ interface RunnableCommand {
   readonly data: JsonRecordData;
   readonly expect: JsonRecordData | null;
   readonly knownFields?: readonly string[] | undefined;
+  readonly isResealing?: boolean;
   readonly ifExists?: boolean | undefined;
 }
 
@@ -315,10 +316,10 @@ export class CommandRunner {
       dependents: this.store.dependentsOf(kind.kind, namespace, key),
       hasParent: this.hasParent(kind.declaration, namespace, key),
     };
-    const { command: name, data, expect, knownFields } = command;
+    const { command: name, data, expect, knownFields, isResealing } = command;
     const completeState = this.managedFieldRules.stateOf(address, state, version + 1);
     if (knownFields === undefined)
-      return kind.decide(completeState, { name, data, expect }, context);
+      return kind.decide(completeState, { name, data, expect, isResealing }, context);
     const whole = withUnknownFieldsKept(kind.declaration, state.value ?? {}, data, knownFields);
     return kind.decide(completeState, { name, data: whole, expect, knownFields }, context);
   }

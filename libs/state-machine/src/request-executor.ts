@@ -1,7 +1,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import type { JsonRecordData, Rejection } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
-import { hasSteps } from '@metad/kinds/rules';
+import { hasSteps, isResealing } from '@metad/kinds/rules';
 import { checkCommandDeadline } from './checks/deadline.js';
 import type { LogEntryHeaderFields } from './command-codec.js';
 import { accepted, refused, type CommandRunner } from './command-runner.js';
@@ -230,7 +230,15 @@ export class RequestExecutor {
     }
     const expect = (request.expect as JsonRecordData | undefined) ?? null;
     const { data, knownFields, ifExists } = request;
-    const runnable = { namespace, command, data, expect, knownFields, ifExists };
+    const runnable = {
+      namespace,
+      command,
+      data,
+      expect,
+      knownFields,
+      ifExists,
+      isResealing: isResealing(request),
+    };
     return this.commandRunner.run(runnable, execution);
   }
 

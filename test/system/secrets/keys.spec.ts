@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import {
   generateFieldKey,
@@ -63,6 +64,13 @@ it('declares the first secret field only if all key files end with the same key'
     active: first.id,
     members: cluster.nodes.map((node) => ({ node, keys: [first.id] })),
   });
+});
+
+it('says that a key on the first line rotates nothing', async () => {
+  writeKeys(cluster, [second, first]);
+  const out = expect.stringMatching(`^Nothing changed: the key ${first.id} is the last`);
+  expect(await cluster.metactl(['secret', 'rotate'])).toMatchObject({ code: 0, out });
+  writeKeys(cluster, [first]);
 });
 
 it.each([MARK, MARK.repeat(2_000)])(
@@ -165,4 +173,39 @@ it('cannot add or remove the option, and still seals a dropped secret', async ()
   const { error } = await command('PutCustomer', { name: 'ann', email: MARK });
   expect(error.details.rule).toBe('dropped-field');
   expect(await filesHolding(cluster.folder, MARK)).toEqual([]);
+});
+
+const password = { type: 'text', secret: true, optional: true };
+const LOGIN = { kind: 'login', about: 'A login.', key: ['name'], fields: { password } };
+
+it('keeps no value of a replaced clear field in a backup after a trim', async () => {
+  const clear = 'formerly clear';
+  await apply({ ...LOGIN, fields: { password, clear: { type: 'text', optional: true } } });
+  for (const name of 'abcdefgh')
+    expect(await command('PutLogin', { name, clear, password: clear })).not.toHaveProperty('error');
+  expect(await apply({ ...LOGIN, dropped: ['clear'] })).toMatchObject({ outcome: 'changed' });
+  const backup = join(cluster.folder, 'backup');
+  for (const args of [
+    ['retention', 'trim', '--before', 'now', '--yes', '--wait'],
+    ['backup', 'create', backup],
+  ])
+    expect(await cluster.metactl(args)).toMatchObject({ code: 0 });
+  expect(await filesHolding(backup, clear)).toEqual([]);
+});
+
+it('rotates a secret that a check protects', async () => {
+  const declare = (option) =>
+    apply({
+      ...LOGIN,
+      dropped: ['clear'],
+      checks: { fixed: { rule: "oldSelf.name == ''", ...option } },
+    });
+  expect((await declare({})).warnings).toEqual([expect.stringContaining('bindsSecrets')]);
+  expect(await declare({ bindsSecrets: true })).not.toHaveProperty('warnings');
+  const { error } = await command('PatchLogin', { name: 'a', password: 'new' });
+  expect(error.details).toMatchObject({ check: 'fixed' });
+  const third = generateFieldKey();
+  writeKeys(cluster, [first, second, third]);
+  expect(await cluster.metactl(['secret', 'rotate'])).toMatchObject({ code: 0 });
+  expect((await read('query.prod.GetLogin', 'a')).item.data.password).toContain(third.id);
 });

@@ -50,6 +50,7 @@ export { MAX_FILLED_DEFAULTS_BYTES } from './default-size.js';
 export { checkValuesAtLevel } from './level-2-values.js';
 export { checkErrors } from './checks/declaration-errors.js';
 export { checkInvariants, checkPatchable } from './checks/run-checks.js';
+export { describeUnboundSecrets } from './checks/unbound-secrets.js';
 export { hasChecks, isCheckedField } from './checks/kind-checks.js';
 export { CHECK_LIMITS, EXPRESSION_LIMITS } from './expressions/expression-limits.js';
 export { evaluatesExpressions } from './expressions/evaluates-expressions.js';

@@ -116,6 +116,11 @@ export class DeduplicationTable {
     }
   }
 
+  /** Like `shortenOutcomesOf`, for all namespaces. */
+  shortenAllOutcomes(): void {
+    for (const queue of this.queues) while (queue.full > 0) queue.shorten();
+  }
+
   /**
    * Takes a snapshot of every deduplication queue. The data is copied only when the snapshot is
    * read.

@@ -1,6 +1,6 @@
 import { LEVEL_OF } from '@metad/contract';
 import type { LogIndex, Term } from '@metad/foundation';
-import type { ActiveKinds } from '@metad/kinds/rules';
+import { isInFinalRewrite, type ActiveKinds } from '@metad/kinds/rules';
 import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
@@ -49,7 +49,25 @@ export const hasIdsPerNamespace = ({ level }: UserPartitionState): boolean =>
 
 /** Updates the record kinds that a partition accepts. `step` is a `DynamicKindsDiff` encoded as JSON. */
 export function applyKindDeclarationsChange(state: UserPartitionState, step: string): void {
-  state.kinds = state.kinds.after(step);
+  const before = state.kinds;
+  state.kinds = before.after(step);
   state.partialKindsDiff = null;
   state.records.setKinds(state.kinds.registry);
+  // A secret field may have replaced a clear one. A trim would be too late to remove its values from the
+  // replies, because the snapshot at the horizon precedes the trim's entry.
+  if (
+    state.level >= LEVEL_OF.briefRepliesAfterDrops &&
+    state.kinds.registry.hasSecrets &&
+    removesValues(before, state.kinds)
+  )
+    state.remembered.shortenAllOutcomes();
 }
+
+/** Returns true if a field is removed, or if a rewrite ends that may have removed a dropped one. */
+const removesValues = (before: ActiveKinds, after: ActiveKinds): boolean =>
+  before.applied.some((known) => {
+    if (after.find(known.kind)?.generation === known.generation) return false;
+    const [was, is] = [before, after].map(({ registry }) => registry.kind(known.kind)?.declaration);
+    if (isInFinalRewrite(known) && was?.dropped !== undefined) return true;
+    return Object.keys(was?.fields ?? {}).some((name) => is?.fields[name] === undefined);
+  });

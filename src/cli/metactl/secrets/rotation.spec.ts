@@ -31,7 +31,7 @@ class Cluster {
   };
 
   constructor(options = {}) {
-    this.log.level = 7;
+    this.log.level = 8;
     this.declare(options);
   }
 
@@ -115,6 +115,12 @@ describe('a rotation', () => {
       { finalizers: ['mail'], reconciled: true },
       {},
       ['Delete', { name: 'ann' }],
+    ],
+    [
+      'may not change its secrets',
+      { checks: { frozen: { rule: 'oldSelf.visits > 0', bindsSecrets: true } } },
+      {},
+      null,
     ],
     ['has an owner', { owner: true }, {}, ['Claim', { name: 'ann', owner: 'w1' }]],
     ['must have a TTL', { ttl: 'required' }, { ttlMs: 60_000 }, null],

@@ -49,11 +49,19 @@ export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
     ...walkFields(kind.fields, 'fields'),
   ]) {
     for (const [name, check] of Object.entries(field.checks ?? {})) {
-      const path = `${at && `${at}.`}checks.${name}.rule`;
+      const path = `${at && `${at}.`}checks.${name}`;
       count += 1;
       length += check.rule.length;
       const reason = excess() ?? compile(path, field, check);
-      if (reason !== null) yield { field: path, reason };
+      if (reason !== null) yield { field: `${path}.rule`, reason };
+      else if (
+        check.bindsSecrets !== undefined &&
+        (at !== '' || !checkCompilerOf(field)(check).readsOldSelf)
+      )
+        yield {
+          field: `${path}.bindsSecrets`,
+          reason: 'is allowed only in a check of the kind that uses oldSelf',
+        };
     }
   }
 }

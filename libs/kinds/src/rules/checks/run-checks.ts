@@ -2,7 +2,7 @@
 // first rejection is stored as a command's outcome, so that order must not change.
 import { isJsonEqual, rejection, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
-import { isBeingDeleted, type KindDeclaration } from '../../index.js';
+import { isBeingDeleted, secretFieldNames, type KindDeclaration } from '../../index.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { meteredInput, type Bindings } from '../expressions/metering.js';
 import { WorkBudget } from '../expressions/work-budget.js';
@@ -33,7 +33,10 @@ export function checkInvariants(
   return invariants && run(invariants, withDefaults(kind.fields, data), undefined, context);
 }
 
-/** Runs the checks with `oldSelf` on the values that a write changes. A rewrite changes none. */
+/**
+ * Runs the checks with `oldSelf` on the values that a write changes. A rewrite changes none. If only
+ * secret fields change, only the checks with `bindsSecrets` run.
+ */
 export function checkTransitions(
   kind: KindDeclaration,
   before: JsonRecordData | null,
@@ -45,8 +48,11 @@ export function checkTransitions(
   if (transitions === null || isBeingDeleted(kind, before)) return null;
   const old = normalizeFieldValues(kind.fields, withoutUndeclaredNestedFields(before, kind));
   const names = Object.keys(recordAsField(kind).fields);
-  if (names.every((name) => isJsonEqual(old[name], after[name]))) return null;
-  return run(transitions, after, old, context);
+  const isChanged = (name: string): boolean => !isJsonEqual(old[name], after[name]);
+  if (names.some(isChanged)) return run(transitions, after, old, context);
+  const checks = transitions.checks.filter(({ bindsSecrets }) => bindsSecrets);
+  if (checks.length === 0 || !secretFieldNames(kind).some(isChanged)) return null;
+  return run({ ...transitions, checks }, after, old, context);
 }
 
 /**

@@ -343,10 +343,11 @@ const rejectWith = ({ rejection }: ComputationRejected): Decision => ({
 });
 
 /** A writer that expects `deletingAt` knows of the deletion, so it does not undo it by mistake. */
-const writerOf = ({ expect }: Command, level: number): Writer =>
-  typeof expect?.['deletingAt'] === 'string' && level >= LEVEL_OF.correctionsDuringDeletion
-    ? 'correction'
-    : 'standard';
+function writerOf({ expect, isResealing }: Command, level: number): Writer {
+  if (typeof expect?.['deletingAt'] === 'string' && level >= LEVEL_OF.correctionsDuringDeletion)
+    return 'correction';
+  return isResealing && level >= LEVEL_OF.secretChecks ? 'resealing' : 'standard';
+}
 
 const expectsCurrentValues = ({ reconciled }: KindDeclaration, { expect }: Command): boolean =>
   expect?.['version'] !== undefined ||

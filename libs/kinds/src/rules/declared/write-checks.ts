@@ -12,9 +12,16 @@ import { checkChangeDuringDeletion } from './lifecycle.js';
 
 /**
  * What produces a record's new data: a put, merge or patch; one of those that expects the record's
- * `deletingAt`; the administrative `SetRecord`; or the rules of a TypeScript kind, with or without `enforceMoves`.
+ * `deletingAt`; a patch that only reseals secrets; the administrative `SetRecord`; or the rules of a
+ * TypeScript kind, with or without `enforceMoves`.
  */
-export type Writer = 'standard' | 'correction' | 'setRecord' | 'rules' | 'rulesWithMoves';
+export type Writer =
+  | 'standard'
+  | 'resealing'
+  | 'correction'
+  | 'setRecord'
+  | 'rules'
+  | 'rulesWithMoves';
 
 interface WriteCheck {
   readonly check: (
@@ -45,6 +52,7 @@ const WRITE_CHECKS: readonly WriteCheck[] = [
     check: checkParentExists,
     binds: {
       standard: true,
+      resealing: true,
       correction: true,
       setRecord: true,
       rules: false,
@@ -56,6 +64,7 @@ const WRITE_CHECKS: readonly WriteCheck[] = [
     check: checkChangeDuringDeletion,
     binds: {
       standard: true,
+      resealing: true,
       correction: false,
       setRecord: false,
       rules: false,
@@ -66,6 +75,7 @@ const WRITE_CHECKS: readonly WriteCheck[] = [
     check: checkImmutableFields,
     binds: {
       standard: true,
+      resealing: true,
       correction: true,
       setRecord: false,
       rules: true,
@@ -76,6 +86,7 @@ const WRITE_CHECKS: readonly WriteCheck[] = [
     check: checkEnumTransitions,
     binds: {
       standard: true,
+      resealing: true,
       correction: true,
       setRecord: false,
       rules: false,
@@ -89,6 +100,7 @@ const WRITE_CHECKS: readonly WriteCheck[] = [
     },
     binds: {
       standard: true,
+      resealing: false,
       correction: false,
       setRecord: false,
       rules: false,

@@ -48,7 +48,11 @@ const checkNameRule =
 const checks = z
   .record(
     z.string().regex(/^[a-zA-Z][\w-]{0,62}$/),
-    z.strictObject({ rule: expression, message: descriptionSchema.min(1).optional() }),
+    z.strictObject({
+      rule: expression,
+      message: descriptionSchema.min(1).optional(),
+      bindsSecrets: z.boolean().optional(),
+    }),
     { error: ({ code }) => (code === 'invalid_key' ? checkNameRule : undefined) },
   )
   .refine((all) => Object.keys(all).length <= checksMax, `must have at most ${checksMax} entries`)

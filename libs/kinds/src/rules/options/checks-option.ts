@@ -12,6 +12,13 @@ const checksOnlyIn = (one: Checked, other: Checked) =>
     ([, { rule }]) => !Object.values(other.checks ?? {}).some((kept) => kept.rule === rule),
   );
 
+/** Returns the checks that keep their rule, but stop binding the changes of secrets. */
+const unboundChecks = (was: Checked, is: Checked) =>
+  Object.entries(was.checks ?? {}).filter(([, { rule, bindsSecrets }]) => {
+    const kept = Object.values(is.checks ?? {}).filter((check) => check.rule === rule);
+    return bindsSecrets && kept.length > 0 && !kept.some((check) => check.bindsSecrets);
+  });
+
 /** The option `checks`, which both a kind and a field may have. */
 export const CHECKS_OPTION: DeclarationOption<Checked> = {
   level: LEVEL_OF.checks,
@@ -20,6 +27,11 @@ export const CHECKS_OPTION: DeclarationOption<Checked> = {
     Object.entries(is.checks ?? {}).some(([name, { rule }]) => was.checks?.[name]?.rule !== rule),
   rewrites: never,
   permanent: none,
-  loosens: (was, is) =>
-    checksOnlyIn(was, is).map(([field]) => ({ field, effect: 'the former rule need not hold' })),
+  loosens: (was, is) => [
+    ...checksOnlyIn(was, is).map(([field]) => ({ field, effect: 'the former rule need not hold' })),
+    ...unboundChecks(was, is).map(([name]) => ({
+      field: `${name}.bindsSecrets`,
+      effect: 'secret fields may change although the rule does not hold',
+    })),
+  ],
 };

@@ -276,7 +276,16 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     ),
     permanentInTypeScript: none,
   },
-  checks: { ...CHECKS_OPTION, loosens: loosenedChecks, permanentInTypeScript: none },
+  checks: {
+    ...CHECKS_OPTION,
+    levelsIn: ({ checks = {} }) =>
+      Object.entries(checks).map(([name, { bindsSecrets }]) => [
+        `checks.${name}.bindsSecrets`,
+        bindsSecrets === undefined ? 1 : LEVEL_OF.secretChecks,
+      ]),
+    loosens: loosenedChecks,
+    permanentInTypeScript: none,
+  },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,
     isStricter: changesUniqueInNamespace,
