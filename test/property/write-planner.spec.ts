@@ -141,8 +141,8 @@ function createCluster(featureLevel = 5) {
       kind ? { declaration: declarationOf(kind) } : { items: [] },
     ),
     client: async () => ({ in: () => ({ command }) }),
-    async admin(_node, _noun, _verb, body) {
-      if (!state.isOperator) throw new NotPermitted('not permitted');
+    async admin(_node, noun, _verb, body) {
+      if (!state.isOperator || noun === 'cluster') throw new NotPermitted('not permitted');
       return command('SetRecord', body.data, setRecordSchema.parse(body));
     },
     async query(name, { params }) {

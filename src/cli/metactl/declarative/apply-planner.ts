@@ -9,7 +9,7 @@ import {
   type CapacityDemand,
 } from '../../planner/demands.js';
 import { isResolvedEarlier, planWrites, writesOf } from '../../planner/write-planner.js';
-import { KindReviewer, type ReviewOptions } from '../kinds/kind-reviewer.js';
+import { fetchClusterRules, KindReviewer, type ReviewOptions } from '../kinds/kind-reviewer.js';
 import { parseKindSource, type KindSource } from '../kinds/kind-source.js';
 import { planKinds, type KindPlan } from '../kinds/plan-kinds.js';
 import { sortDeclarations } from '../kinds/declaration-order.js';
@@ -71,6 +71,7 @@ export class ApplyPlanner {
   /** The stored targets that have been read, by name. */
   private readonly targets = new Map<string, Promise<RecordBody | null>>();
   private readonly problems: string[] = [];
+  private clusterRules: ReturnType<typeof fetchClusterRules> | undefined;
   private hasStaleVersion = false;
 
   constructor(
@@ -262,7 +263,8 @@ export class ApplyPlanner {
   /** Computes a change with the local rules, and checks that its new targets will exist. */
   private async predict(record: DesiredRecord, before: RecordBody | null): Promise<PlannedChange> {
     const sealed = before === null ? {} : await this.writer.sealSecrets(record, before);
-    const change = predictChange(record, before, sealed);
+    const { level } = await (this.clusterRules ??= fetchClusterRules(this.session));
+    const change = predictChange(record, before, sealed, level);
     const { namespace } = record;
     for (const target of targetsOnlyIn(record.kind, change.after, before?.data ?? null)) {
       const address = { kind: await this.findKind(target.kind), namespace, id: target.id };

@@ -1,4 +1,4 @@
-import { LEVEL_OF, collectFieldErrors, invalidArgumentError, MetadError } from '@metad/contract';
+import { collectFieldErrors, invalidArgumentError, MetadError } from '@metad/contract';
 import type { RecordBody } from '@metad/contract';
 import { ABSENT_RECORD_STATE, type DecideContext } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
@@ -46,11 +46,13 @@ function sealTemporarily({ kind, namespace, data }: DesiredRecord): RecordData {
  * Validates a record and computes its change with the kind's rules in this process. The server
  * cannot do so while the record depends on a declaration or a record that is not applied yet.
  * `sealed` has the texts that the cluster would store for clear values. Any other clear value counts as new.
+ * `level` is the cluster's feature level.
  */
 export function predictChange(
   desired: DesiredRecord,
   before: RecordBody | null,
   sealed: RecordData = {},
+  level = Infinity,
 ): RecordChange {
   const { kind } = desired;
   const definition = definitionOf(kind);
@@ -66,7 +68,7 @@ export function predictChange(
   );
   if (faults.length > 0) throw invalidArgumentError(faults);
   // The decision on a put depends on the feature level, but not on the time or the log position.
-  const context = { level: LEVEL_OF.richValues } as DecideContext;
+  const context = { level } as DecideContext;
   let value = before?.data ?? null;
   for (const put of putsToReach(kind, value, data)) {
     const state = { ...ABSENT_RECORD_STATE, value, hasParent: true };

@@ -214,7 +214,7 @@ function describeUnpatchableRecords({ kind, records }: ReviewedOutcome): string[
 }
 
 /** Fetches the cluster's level and layout. If the user may not read them, assumes a new, gathered cluster. */
-async function fetchClusterRules(
+export async function fetchClusterRules(
   session: MetactlSession,
 ): Promise<Pick<KindChange, 'level' | 'layout'>> {
   try {
