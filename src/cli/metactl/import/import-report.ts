@@ -28,6 +28,7 @@ const sumOf = ({ applied, noop, duplicate, rejected }: ImportCounts): number =>
 /** Tells the user what an import did, and sets the exit code if lines were rejected. */
 export class ImportReport {
   private rejections = 0;
+  private hasForeignSecrets = false;
 
   constructor(
     private readonly printer: Printer,
@@ -41,6 +42,12 @@ export class ImportReport {
     this.rejections += 1;
     if (this.rejectedFile === null || this.rejections <= printedRejectionsMax) {
       this.printer.note(`line ${fileLine ?? number}: ${code}: ${message}`);
+    }
+    if (!this.hasForeignSecrets && message.includes('sealed for another namespace')) {
+      this.hasForeignSecrets = true;
+      this.printer.note(
+        'to copy records with secrets to another namespace, export them with --reveal or --omit-secrets',
+      );
     }
     if (this.rejectedFile === null) return;
     try {

@@ -10,20 +10,24 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
  * Writes the chunks of an export to a file. An existing file is replaced only after the last chunk
- * is on disk, so a failed or interrupted export leaves it unchanged.
+ * is on disk, so a failed or interrupted export leaves it unchanged. `mode` overrides its permissions.
  */
-export async function writeExportFile(file: string, chunks: AsyncIterable<string>): Promise<void> {
+export async function writeExportFile(
+  file: string,
+  chunks: AsyncIterable<string>,
+  mode?: number,
+): Promise<void> {
   try {
     const existing = await stat(file).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return null;
       throw error;
     });
-    if (existing === null) return await replaceFile(file, chunks);
+    if (existing === null) return await replaceFile(file, chunks, mode);
     if (existing.isDirectory()) throw new UsageError(`cannot write ${file}: ${FOLDER_MESSAGE}`);
     // A device or a pipe, such as /dev/stdout, cannot be replaced.
     if (!existing.isFile()) return await pipeline(chunks, createWriteStream(file));
     await access(file, constants.W_OK);
-    await replaceFile(await realpath(file), chunks, existing.mode & 0o777);
+    await replaceFile(await realpath(file), chunks, mode ?? existing.mode & 0o777);
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;

@@ -3,11 +3,13 @@ import { MetadError } from '@metad/contract';
 import {
   BUILT_IN_DECLARATIONS,
   queryNames,
+  secretFieldNames,
   toNestedRecord,
   type KindDeclaration,
 } from '@metad/kinds';
+import { UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
-import { enumFlag, stringFlag, type FlagValues } from '../flags.js';
+import { booleanFlag, enumFlag, stringFlag, type FlagValues } from '../flags.js';
 import { commandsToRecreateRecord } from '../import/record-commands.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
 import { ProgressBar } from '../output/progress-bar.js';
@@ -24,6 +26,7 @@ import {
   type RecordItem,
 } from './export-formats.js';
 import { writeExportFile } from './export-output.js';
+import { omitSecrets, revealSecrets } from './export-secrets.js';
 import { exportFlatList, flatExportQueries, isFlatExport } from './flat-export.js';
 import { QUERY_FLAGS_ANY_NAMESPACE, fetchQueryPages, buildQueryRequest } from './query-request.js';
 import { resolveListQuery } from './shape.js';
@@ -32,6 +35,8 @@ const FORMATS = ['records', 'commands', 'csv'] as const;
 const FLAGS = {
   as: enumFlag('<format>', 'export format: records (default), commands or csv', FORMATS),
   file: stringFlag('<path>', 'file to write (default: stdout)'),
+  reveal: booleanFlag('write the clear values of secret fields'),
+  omitSecrets: booleanFlag('write no values of secret fields'),
   ...QUERY_FLAGS_ANY_NAMESPACE,
 };
 type Values = FlagValues<typeof FLAGS>;
@@ -59,6 +64,8 @@ export const exportRecords = subcommandWithRequestTimeout(
   FLAGS,
   async (session, values, ...words) => {
     const { as: format = 'records', file } = values;
+    if (values.reveal && values.omitSecrets)
+      throw new UsageError('pass either --reveal or --omit-secrets, not both');
     const kinds =
       words.length > 0
         ? sortKindsParentsFirst(await Promise.all(words.map((word) => session.kinds.named(word))))
@@ -69,6 +76,7 @@ export const exportRecords = subcommandWithRequestTimeout(
           'export each kind separately to import it',
       );
     }
+    if (values.omitSecrets) for (const kind of kinds) warnOfRequiredSecrets(session, kind);
     const progress = new ProgressBar('export', 'records');
     let done = 0;
     async function* chunks(): AsyncGenerator<string> {
@@ -80,12 +88,21 @@ export const exportRecords = subcommandWithRequestTimeout(
         }
       }
     }
-    await (file === undefined ? print(chunks()) : writeExportFile(file, chunks())).finally(() =>
-      progress.end(),
+    const mode = values.reveal ? 0o600 : undefined;
+    await (file === undefined ? print(chunks()) : writeExportFile(file, chunks(), mode)).finally(
+      () => progress.end(),
     );
     if (file !== undefined) session.printer.note(`${done} records written to ${file}`);
   },
 );
+
+function warnOfRequiredSecrets({ printer }: MetactlSession, kind: KindDeclaration): void {
+  const required = secretFieldNames(kind).filter((name) => kind.fields[name]?.optional !== true);
+  if (required.length === 0) return;
+  printer.note(
+    `warning: ${kind.kind} requires ${required.join(', ')}, so an import cannot create its records until you add values`,
+  );
+}
 
 /** Writes with backpressure, so that output for a slow reader does not accumulate in memory. */
 async function print(chunks: AsyncIterable<string>): Promise<void> {
@@ -172,7 +189,9 @@ async function* fetchRecords(
   let previous = '';
   for await (const { items } of listPages(session, values, kind)) {
     if (!PARTS.has(kind.kind)) {
-      yield items as unknown as readonly RecordItem[];
+      const records = items as unknown as readonly RecordItem[];
+      if (values.reveal) yield await revealSecrets(session, kind, records);
+      else yield values.omitSecrets ? records.map((record) => omitSecrets(kind, record)) : records;
       continue;
     }
     for (const { namespace, [keyField]: key } of items) {

@@ -59,6 +59,7 @@ export class MetactlSession {
   private readonly subjects = createNatsSubjectBuilders(this.prefix);
   /** Codes of the warnings that have been printed. Each code is printed once. */
   private readonly warned = new Set<string>();
+  private readonly revealInboxes = new Map<string, Promise<string>>();
 
   private constructor(
     private readonly requester: ServiceRequester,
@@ -125,9 +126,11 @@ export class MetactlSession {
   }
 
   /** Runs a kind's lookup by key, and returns the record with the clear values of its secret fields. */
-  async reveal(kind: string, request: object): Promise<QueryReply> {
-    const subject = this.subjects.reveal(this.namespace, kind);
-    const inboxes = await this.chooseRevealInboxes();
+  async reveal(kind: string, request: object, namespace = this.namespace): Promise<QueryReply> {
+    const subject = this.subjects.reveal(namespace, kind);
+    if (!this.revealInboxes.has(namespace))
+      this.revealInboxes.set(namespace, this.chooseRevealInboxes(namespace));
+    const inboxes = await this.revealInboxes.get(namespace);
     try {
       const reply = await retryQuery(() => this.request(subject, request, inboxes));
       return reply as unknown as QueryReply;
@@ -143,14 +146,14 @@ export class MetactlSession {
    * Returns what replaces the namespace in the reply subject of `reveal`. A namespace's services may
    * read all of its inboxes except those below `reveal`.
    */
-  private async chooseRevealInboxes(): Promise<string> {
-    const inboxes = `${this.namespace}.reveal`;
+  private async chooseRevealInboxes(namespace: string): Promise<string> {
+    const inboxes = `${namespace}.reveal`;
     const denied = await this.requester.findDeniedInboxes(inboxes);
     if (denied === null) return inboxes;
     this.printer.note(
       `warning: the broker does not permit this user to subscribe to ${denied}, so other users of the namespace may receive the clear values`,
     );
-    return this.namespace;
+    return namespace;
   }
 
   /** Sends an admin request to the named node, or to any node if `node` is `_any`. */
