@@ -60,7 +60,7 @@ export interface YamlDocument {
   readonly value: unknown;
   /** Locates the field at a path such as `fields.size.min`, or else its closest ancestor. */
   positionOf(path: string): YamlPosition;
-  /** Like `value`, but every number, boolean and null is the text that was written, such as `1.10`. */
+  /** Like `value`, but every number, boolean and null is the text that was written, such as `1.10` or `#a`. */
   valueAsWritten(): unknown;
 }
 
@@ -120,6 +120,7 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
     try {
       if (isMap(document.contents) && document.has('apiVersion')) readAsKubernetes(document);
       if (options.scalarsAsWritten !== true) checkAmbiguity(document, options, report, warn);
+      recordSourcesOfEmptyValues(document, text);
       expandAliases(document, budget);
       checkNodes(document, options, report);
       const { changedExpressions } = options;
@@ -348,6 +349,29 @@ function checkNodes(
       }
     },
   });
+}
+
+/**
+ * YAML reads the unquoted values `#a` and `&a` as a comment and an anchor, which leave the value empty.
+ * Makes that text the value's source, unless a space follows the `#` or an alias uses the anchor.
+ */
+function recordSourcesOfEmptyValues(document: Document, text: string): void {
+  const aliases = new Set<string>();
+  const emptyValues: Scalar[] = [];
+  visit(document, {
+    Alias: (_, { source }) => void aliases.add(source),
+    Scalar(role, scalar) {
+      if (role === 'value' && scalar.value === null && scalar.source === '')
+        emptyValues.push(scalar);
+    },
+  });
+  const comment = /[ \t]*(#\S+)/y;
+  for (const scalar of emptyValues) {
+    const { anchor } = scalar;
+    comment.lastIndex = startOf(scalar) ?? text.length;
+    const isUnused = anchor !== undefined && !aliases.has(anchor);
+    scalar.source = isUnused ? `&${anchor}` : (comment.exec(text)?.[1] ?? '');
+  }
 }
 
 function toJsAsWritten(document: Document): unknown {

@@ -33,6 +33,7 @@ export {
   isSecretField,
   keyIdOfSealedText,
   keyIdsOfFields,
+  NEW_SECRET_PLACEHOLDER,
   SEALED_PREFIX,
   SEALED_TEXT_PATTERN,
   secretFieldNames,

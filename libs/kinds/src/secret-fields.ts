@@ -10,6 +10,21 @@ export const SEALED_TEXT_PATTERN = /^sealed:[0-9a-f]{8}:[\w-]{22,}$/;
 export const isSealedText = (value: unknown): value is string =>
   typeof value === 'string' && SEALED_TEXT_PATTERN.test(value);
 
+/** Stands for a clear value in a change that the server has not evaluated. */
+export const NEW_SECRET_PLACEHOLDER = '(new secret value)';
+
+/**
+ * Recognizes what a user copies in place of a secret: the placeholder, a result of `formatSealedText`,
+ * which a table may have cut, or a sealed text with the quotes or spaces of its output.
+ */
+export function isDisplayedSecret(value: string): boolean {
+  const text = value.replace(/^[\s"']+/, '');
+  return (
+    text.startsWith(NEW_SECRET_PLACEHOLDER) ||
+    /^(\((sealed|another sealed value), key|sealed:[0-9a-f]{8}:[\w-]{22})/.test(text)
+  );
+}
+
 /** Returns the id of the key that opens a sealed text. */
 export const keyIdOfSealedText = (text: string): string =>
   text.slice(SEALED_PREFIX.length, SEALED_PREFIX.length + 8);

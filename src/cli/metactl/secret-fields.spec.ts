@@ -5,7 +5,8 @@ import { canonicalJson } from '@metad/foundation';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { MirrorTarget } from '../../../test/fixtures/mirror-target.js';
 import { NotPermitted } from '../errors.js';
-import { changeToOutput, formatChange } from './declarative/change-text.js';
+import { changeToOutput, changeWarnings, formatChange } from './declarative/change-text.js';
+import { checkSecretTexts, resolveDesiredRecord } from './declarative/desired-record.js';
 import { readDocuments } from './declarative/documents.js';
 import { predictChange } from './declarative/predict-change.js';
 import { commandToWrite, RecordWriter } from './declarative/record-writer.js';
@@ -14,10 +15,12 @@ import { parseImportLine } from './import/import-line.js';
 import { addLineToImportInputHash, emptyImportCounts } from './import/import-state.js';
 import { Importer } from './import/importer.js';
 import { LineSender } from './import/line-sender.js';
+import { SecretGuard } from './import/secret-guard.js';
 import { SecretLineDetector } from './import/secret-lines.js';
 import { columnMatcherFor } from './import/table-lines.js';
 import { parseCommandPreconditions, parseKeyValueArguments } from './input/assignments.js';
 import { Printer } from './output/printer.js';
+import { formatTableCell } from './output/table.js';
 import { deriveCommandId } from './sending/command-id.js';
 import { KindDeclarationResolver } from './session/kind-declaration-resolver.js';
 
@@ -41,6 +44,7 @@ const kind = parseKindDeclaration(
 );
 const name = 'ann';
 const first = { name, plan: 'free', email: 'hidden@one', phone: 'hidden 1' };
+const removal = expect.stringContaining('removes the secret phone of customer test/ann');
 
 let target, client;
 beforeEach(async () => {
@@ -86,6 +90,19 @@ describe('apply, diff and edit', () => {
       const change = await plan(desiredOf(data));
       expect(change.outcome).toBe(outcome);
       expect(printed(change)).not.toContain('hidden');
+      expect(changeWarnings(change)).toEqual(data.phone === null ? [removal] : []);
+    });
+
+    it('rejects the texts that are displayed for a secret', async () => {
+      const sealed = (await read()).data.phone;
+      for (const phone of [
+        formatTableCell(sealed),
+        '(another sealed value, key 9f2c…',
+        predictChange(desiredOf(first), null).after.phone,
+        ` ${sealed}`,
+        JSON.stringify(sealed),
+      ])
+        await expect(plan(desiredOf({ phone }))).rejects.toThrow('is displayed for a secret');
     });
 
     it('rejects an invalid value without quoting it', async () => {
@@ -123,6 +140,36 @@ describe('apply, diff and edit', () => {
 });
 
 describe('errors in the input', () => {
+  const check = (text) => () => {
+    writeFileSync(target.statePath, `kind: customer\nid: ann\ndata:\n  ${text}`);
+    const [document] = readDocuments([target.statePath]).records;
+    checkSecretTexts(resolveDesiredRecord(document, kind, 'test'));
+  };
+
+  it.each([
+    'phone: #k7Tq',
+    'phone:\t #k7 Tq\r\n  plan: a\r\n',
+    'phone: &k7Tq\n  plan: a',
+    'phone: &k7Tq # new',
+    '{ phone: #k7Tq\n  }',
+    '<<:\n    phone: #k7Tq\n',
+  ])('include the accidental null in %j', (text) => {
+    expect(check(text)).toThrow('quote a value');
+  });
+
+  it.each([
+    'phone:',
+    'phone: # none',
+    'phone: null #none',
+    'phone:\n  #plan: a',
+    'phone: #new\n    k7Tq',
+    'phone: "#k7Tq"',
+    'phone: &none\n  email: *none',
+    'plan: #none',
+  ])('do not include %j', (text) => {
+    expect(check(text)).not.toThrow();
+  });
+
   it.each(['*hidden', '>hidden', '|hidden', '"a" hidden', '!hidden', '0417', '4_17', ']hidden'])(
     'do not quote the YAML value %s',
     (value) => {
@@ -228,17 +275,22 @@ describe('an import', () => {
   const plain = { command: 'PatchCustomer', data: { name, plan: 'paid' } };
   const textOf = (line) => (typeof line === 'string' ? line : JSON.stringify(line));
 
-  async function runImport(lines, { salt = 'salt', isDenied = false, saved = null } = {}) {
+  async function runImport(
+    lines,
+    { salt = 'salt', isDenied = false, saved = null, keepSecrets = false } = {},
+  ) {
     const kinds = new KindDeclarationResolver(async (verb) => {
       if (isDenied) throw new NotPermitted('denied');
       return verb === 'list' ? { items: [kind] } : { declaration: kind };
     });
-    const [ids, rejected, states] = [[], [], []];
+    const [ids, rejected, states, warnings] = [[], [], [], []];
     const command = (_namespace, command, { data, ...request }) => {
       if (!request.dryRun) ids.push(request.commandId);
       return client.command(command, data, request);
     };
-    const sender = new LineSender({ command }, kinds, { label: '', salt, dryRun: false });
+    const warn = (text) => warnings.push(text);
+    const guard = new SecretGuard({ command }, kinds, { keepSecrets, dryRun: false, warn });
+    const sender = new LineSender(guard, kinds, { label: '', salt, dryRun: false });
     const secrets = new SecretLineDetector(kinds, { command });
     const events = {
       onRejected: (line) => rejected.push(line),
@@ -250,11 +302,50 @@ describe('an import', () => {
       for (const [at, line] of lines.entries()) yield parseImportLine(at + 1, textOf(line), 'test');
     }
     const importer = new Importer(sender, kinds, { concurrency: 1, secrets, salt }, events, saved);
-    return { state: await importer.run(input()), ids, rejected, states, counts: importer.counts };
+    return {
+      state: await importer.run(input()),
+      ids,
+      rejected,
+      states,
+      warnings,
+      counts: importer.counts,
+    };
   }
   const unsaltedId = (line) => deriveCommandId(`\n1\n${textOf(line)}`);
 
+  const omitting = put({ plan: 'paid', phone: undefined });
+  const omittingLines = [
+    omitting,
+    { command: 'Batch', data: { commands: [omitting] } },
+    { command: 'Transaction', data: { commands: [plain, omitting] } },
+  ];
+
+  it.each([...omittingLines, { kind: 'customer', data: { name, plan: 'paid' } }])(
+    'can keep the secrets that %j omits',
+    async (line) => {
+      const { data } = await read();
+      expect((await runImport([line], { keepSecrets: true })).warnings).toEqual([]);
+      expect((await read()).data).toEqual({ ...data, plan: 'paid' });
+    },
+  );
+
+  it('stops if it cannot tell which secrets to keep', async () => {
+    const run = runImport([omitting], { keepSecrets: true, isDenied: true });
+    await expect(run).rejects.toThrow('kind.show');
+    expect(await wouldChange(first)).toBe(false);
+  });
+
   describe.each([false, true])('that may not read declarations: %s', (isDenied) => {
+    it.each([...omittingLines, { ...plain, data: { name, phone: null } }])(
+      'warns when %j removes a secret, and only then',
+      async (line) => {
+        expect((await runImport([line, line], { isDenied })).warnings).toEqual([removal]);
+        await client.command('PutCustomer', first);
+        const { counts, warnings } = await runImport([line], { isDenied });
+        expect([counts.duplicate, warnings]).toEqual([1, []]);
+      },
+    );
+
     it.each([
       [put({}), true],
       [{ command: 'Transaction', data: { commands: [plain, put({})] } }, true],

@@ -22,6 +22,7 @@ import {
   type DocumentWrite,
 } from './atomic-write.js';
 import {
+  checkSecretTexts,
   describeDocumentError,
   resolveDesiredRecord,
   type DesiredRecord,
@@ -229,6 +230,7 @@ export class ApplyPlanner {
   }
 
   private async planRecord(record: DesiredRecord): Promise<PlannedChange> {
+    checkSecretTexts(record);
     try {
       return await this.planChange(record);
     } catch (error) {

@@ -9,6 +9,7 @@ import { convertedData, convertedDesiredState, pinnedFieldsOf } from './computed
 import { pinnedValueWarning } from './pinned-values.js';
 import type { RecordData } from './record-document.js';
 import type { RecordChange } from './record-writer.js';
+import { describeRemovedSecrets } from './secret-values.js';
 import { formatRecordName } from './stored-record.js';
 
 /** Number of differing lines above which a diff shows both states whole, to bound its CPU time. */
@@ -53,9 +54,12 @@ export function changeWarnings(change: RecordChange): string[] {
       `warning: the status in the file is ignored, because a reconciler writes the status of ${name}`,
     );
   }
-  for (const field of pinnedFieldsOf(kind, data, convertedData(kind, before.data))) {
+  const stored = convertedData(kind, before.data);
+  for (const field of pinnedFieldsOf(kind, data, stored)) {
     warnings.push(pinnedValueWarning(desired, field));
   }
+  const removal = describeRemovedSecrets({ ...before, data: stored }, change.after);
+  if (removal !== null) warnings.push(`warning: the file ${removal}; omit a secret to keep it`);
   return [...warnings, ...deletionWarnings(change)];
 }
 

@@ -1,5 +1,5 @@
 import { MetadError, type FieldError } from '@metad/contract';
-import { keyFieldsOf, recordKeyOf, type KindDeclaration } from '@metad/kinds';
+import { keyFieldsOf, recordKeyOf, secretFieldNames, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import { validateSubjectToken } from '../session/metactl-session.js';
 import { formatProblem } from './documents.js';
@@ -69,6 +69,17 @@ function checkKeyText({ textAt, pathInFile }: RecordDocument, name: string, valu
       path,
       `would be read as ${read}; write ${JSON.stringify(text)}, in quotes`,
     );
+}
+
+/** Throws `DocumentError` if YAML has read the value of a secret field as a comment or an anchor. */
+export function checkSecretTexts({ kind, data, document }: DesiredRecord): void {
+  for (const name of secretFieldNames(kind)) {
+    if ((data[name] ?? null) !== null) continue;
+    const path = `data.${name}`;
+    const text = document.textAt?.(document.pathInFile?.(path) ?? path);
+    if (typeof text === 'string' && /^[#&]/.test(text))
+      throw new DocumentError(path, 'would be read as null; quote a value that begins with # or &');
+  }
 }
 
 /** Rejections that one document causes, as opposed to failures of the service or of permissions. */

@@ -14,7 +14,7 @@ import { formatCliError } from '../output/error-text.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS } from '../sending/send.js';
 import { changeToOutput, changeWarnings, formatChange, inDeclaredOrder } from './change-text.js';
 import { convertedData, withoutStaleFields } from './computed-data.js';
-import { describeDocumentError, resolveDesiredRecord } from './desired-record.js';
+import { checkSecretTexts, describeDocumentError, resolveDesiredRecord } from './desired-record.js';
 import { formatProblems, readDocuments } from './documents.js';
 import { DocumentError } from './record-document.js';
 import { RecordWriter, StaleVersionError, type RecordChange } from './record-writer.js';
@@ -193,6 +193,7 @@ async function writeEdit(
       address.kind,
       address.namespace,
     );
+    checkSecretTexts(desired);
     const data = withoutStaleFields(address.kind, desired.data, stored.data);
     return await writer.write({ ...desired, data, version: stored.version, baseData: stored.data });
   } catch (error) {

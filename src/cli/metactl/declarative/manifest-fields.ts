@@ -64,12 +64,13 @@ function convertObject(fields: Fields, object: RecordData, at: Position): Record
     const name = findFieldName(fields, property, at);
     // An unknown property stays even without a value, so that the kind's validation rejects it.
     if (name === null) converted.set(property, value);
-    if (name === null || value === null) continue;
+    if (name === null) continue;
     const member = inside(at, `.${name}`, `.${property}`);
+    if (name !== property) at.renamed.set(member.path, member.written);
+    if (value === null) continue;
     if (converted.has(name)) {
       throw new DocumentError(member.written, `sets the field ${name} a second time`);
     }
-    if (name !== property) at.renamed.set(member.path, member.written);
     converted.set(name, convertValue(fields[name] as FieldDeclaration, value, member));
   }
   return Object.fromEntries(converted);

@@ -2,7 +2,7 @@ import { collectFieldErrors, invalidArgumentError, MetadError } from '@metad/con
 import type { RecordBody } from '@metad/contract';
 import { ABSENT_RECORD_STATE, type DecideContext } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
-import { withoutManagedFields, type KindDeclaration } from '@metad/kinds';
+import { NEW_SECRET_PLACEHOLDER, withoutManagedFields, type KindDeclaration } from '@metad/kinds';
 import {
   buildKindDefinition,
   checkInvariants,
@@ -16,12 +16,7 @@ import type { DesiredRecord } from './desired-record.js';
 import { writableData } from './desired-state.js';
 import type { RecordData } from './record-document.js';
 import { compareWithStored, type RecordChange } from './record-writer.js';
-import {
-  clearSecretNames,
-  NEW_SECRET_PLACEHOLDER,
-  pickFields,
-  withStoredSecrets,
-} from './secret-values.js';
+import { clearSecretNames, pickFields, withStoredSecrets } from './secret-values.js';
 
 /** The rules of a kind without its managed fields, whose values only the server can compute. */
 const definitionOf = memoizeByObject((kind: KindDeclaration) => {

@@ -1,5 +1,6 @@
 // The secret fields of a document. metactl has no key, so it learns from a dry run whether a clear
 // value equals the stored one. A `RecordChange` is printed, so its `after` never has a clear value.
+import type { RecordBody } from '@metad/contract';
 import {
   isSealedText,
   isSecretField,
@@ -10,9 +11,6 @@ import {
 import { computedFieldsOf } from '@metad/kinds/rules';
 import type { RecordCommand } from '../import/record-commands.js';
 import type { RecordData } from './record-document.js';
-
-/** Stands for a clear value in a change that the server has not evaluated. */
-export const NEW_SECRET_PLACEHOLDER = '(new secret value)';
 
 export const isClearValue = (value: unknown): boolean =>
   (value ?? null) !== null && !isSealedText(value);
@@ -44,6 +42,17 @@ export function withStoredSecrets(
   return omitFields({ ...pickFields(stored ?? {}, names), ...data }, removed);
 }
 
+/** Returns the part of a warning that names the secrets that a record loses, or null. */
+export function describeRemovedSecrets(
+  { kind, namespace, id, data }: RecordBody,
+  after: RecordData,
+): string | null {
+  const names = Object.keys(data).filter((name) => isSealedText(data[name]) && !(name in after));
+  if (names.length === 0) return null;
+  const secrets = `${names.length === 1 ? 'secret' : 'secrets'} ${names.join(', ')}`;
+  return `removes the ${secrets} of ${kind} ${namespace}/${id}, which undo cannot restore`;
+}
+
 /** Replaces the secret fields of `data` with those of `stored`, including their absence. */
 export function withSecretsOf(
   kind: KindDeclaration,
@@ -67,11 +76,22 @@ export function withoutUnchangedSecrets(
   const kept = secretFieldNames(kind).filter(
     (name) => name in data && data[name] === stored?.[name],
   );
+  return withFieldsKept(kind, put, kept);
+}
+
+/** Makes a put keep the stored values of the fields `kept`. */
+export function withFieldsKept(
+  kind: KindDeclaration,
+  put: RecordCommand,
+  kept: readonly string[],
+): RecordCommand {
   if (kept.length === 0) return put;
+  const { data } = put;
   // Omitting the newer field of a computed pair must not remove the pair, so that field is not listed as known.
   const omitted = computedFieldsOf(kind)
     .pairs.map(({ newer }) => newer.name)
     .filter((name) => !(name in data));
-  const knownFields = [...kind.key, ...Object.keys(omitFields(kind.fields, [...kept, ...omitted]))];
+  const known = put.knownFields ?? [...kind.key, ...Object.keys(omitFields(kind.fields, omitted))];
+  const knownFields = known.filter((name) => !kept.includes(name));
   return { ...put, data: omitFields(data, kept), knownFields };
 }

@@ -34,6 +34,7 @@ import { ImportCommandsChanged, Importer } from './importer.js';
 import { createNamespaceCheck, findNamespaceFault } from './line-namespace.js';
 import { LineSender } from './line-sender.js';
 import { RepeatedKeyReport } from './repeated-key-report.js';
+import { SecretGuard } from './secret-guard.js';
 import { SecretLineDetector, NO_SECRET_LINES } from './secret-lines.js';
 
 const patienceMsDefault = 60_000;
@@ -57,6 +58,7 @@ const FLAGS = {
   sheet: stringFlag('<name>', 'worksheet of an .xlsx workbook that has several'),
   set: keyValueFlag('CSV: fields that have the same value in every row'),
   csvMap: stringFlag('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
+  keepSecrets: booleanFlag('keep the stored values of the secret fields that a line omits'),
   concurrency: integerFlag(
     '<n>',
     `maximum number of commands in flight (default: ${concurrencyMin} to ${concurrencyMax}, by the cluster's speed)`,
@@ -201,7 +203,7 @@ async function prepareInput(
 async function runImport(job: ImportJob, before: ImportState | null): Promise<void> {
   const { session, values, input, files, incarnation, featureLevel, salt } = job;
   const { patience = patienceMsDefault, label = '' } = values;
-  const { brief = false, dryRun = false, failFast = false } = values;
+  const { brief = false, dryRun = false, failFast = false, keepSecrets = false } = values;
   // With --fail-fast, few lines should be in flight when one is rejected.
   const { concurrency = failFast ? concurrencyMin : undefined } = values;
   const target = await connectTarget(session, {
@@ -216,7 +218,8 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   };
   const pinnedValues = new PinnedValueReport(warn);
   const repeatedKeys = new RepeatedKeyReport(warn);
-  const sender = new LineSender(target, session.kinds, {
+  const guard = new SecretGuard(target, session.kinds, { keepSecrets, dryRun, warn });
+  const sender = new LineSender(guard, session.kinds, {
     label,
     salt,
     dryRun,
@@ -269,6 +272,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     process.off('SIGINT', interrupt);
     pinnedValues.end();
     repeatedKeys.end();
+    guard.end();
     progress.end();
     if (failedLine !== null) report.printFailure(failedLine, importer.counts);
   });

@@ -11,6 +11,7 @@ import {
 import { isObject, memoizeByObject } from '@metad/foundation';
 import type { FieldDeclaration } from '../../declaration.js';
 import {
+  isDisplayedSecret,
   isSealedText,
   isSecretField,
   keyIdOfSealedText,
@@ -170,6 +171,11 @@ function validateClearValues(writes: readonly SecretWrite[]): void {
       if (!isClear(value)) continue;
       const field = write.fields[name] as FieldDeclaration;
       const path = (): string => [...write.path, name].join('.');
+      if (typeof value === 'string' && isDisplayedSecret(value))
+        throw invalidFieldError(
+          path(),
+          'is the text that is displayed for a secret, not its value',
+        );
       work += patternWork(write.fields, { [name]: value });
       if (work > MAX_PATTERN_WORK) throw invalidFieldError(path(), TOO_MUCH_PATTERN_WORK);
       if (validationRulesForField(field).plain(value)) continue;
