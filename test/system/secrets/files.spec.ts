@@ -300,6 +300,15 @@ it('treats a secret field like a plain one, except as the reference states', asy
     ],
     '--actor script',
   ]);
+  examples.push([
+    { plan: 'paid' },
+    [
+      send('script', 'Put', change),
+      send('owner', 'Patch', { plan: 'paid' }),
+      send('script', 'Delete'),
+    ],
+    '--actor script',
+  ]);
   const numRuns = Math.ceil(Number(process.env['METAD_PROPERTY_RUNS'] ?? 4_000) / 100);
   await fc.assert(property, { numRuns, seed: testSeed, examples });
 });

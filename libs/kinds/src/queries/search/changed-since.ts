@@ -183,7 +183,8 @@ function changedRecords(
   const differsFromBefore = (of: typeof stateOf): string =>
     `${of('c')} IS DISTINCT FROM ${of('before')}`;
   const changesState = `${stateOf('c')} IS DISTINCT FROM c.previous AND ${differsFromBefore(stateOf)}`;
-  const changesSecret = `c.record IS NOT NULL AND ${secretsOf('c')} IS DISTINCT FROM c.previous_secrets
+  const changesAnyField = `c.record IS NOT NULL
+    AND (${stateOf('c')} IS DISTINCT FROM c.previous OR ${secretsOf('c')} IS DISTINCT FROM c.previous_secrets)
     AND (${differsFromBefore(stateOf)} OR ${differsFromBefore(secretsOf)})`;
   const revivesOrDeletes = `(${stateOf('before')} IS NULL) <> (${stateOf('now')} IS NULL)`;
   const others = `SELECT * FROM (
@@ -193,7 +194,7 @@ function changedRecords(
       FROM change c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}
     ) c
     WHERE (c.index, c.step) > ${FIRST} AND ${name} IS DISTINCT FROM ${by} AND NOT c.keeps_values
-      AND (${changesState} OR ${revivesOrDeletes} AND ${changesSecret}) ${newest}`;
+      AND (${changesState} OR ${revivesOrDeletes} AND ${changesAnyField}) ${newest}`;
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,
       row_to_json(before) AS before, row_to_json(now) AS now, row_to_json(other) AS other
     FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c
