@@ -34,7 +34,7 @@ func main() {
 		log.Fatal("-max-stale must be at least 100ms")
 	}
 
-	conn, err := nats.Connect(*url, nats.MaxReconnects(-1))
+	conn, err := nats.Connect(*url, metad.ConnectOptions())
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -50,6 +50,10 @@ func eventually(t *testing.T, what string, holds func() bool) {
 // startBroker starts nats-server with the users node and router, of whom the router has permissions.
 func startBroker(t *testing.T, permissions string) *testBroker {
 	t.Parallel()
+	return startAnotherBroker(t, permissions)
+}
+
+func startAnotherBroker(t *testing.T, permissions string) *testBroker {
 	b := &testBroker{t: t, folder: t.TempDir()}
 	b.server = exec.Command("nats-server", "-c", b.configure(permissions), "--ports_file_dir", b.folder)
 	must(t, b.server.Start())
@@ -338,4 +342,29 @@ func TestUnansweredRevealNamesTheKeyFile(t *testing.T) {
 		return errors.Is(err, nats.ErrNoResponders)
 	})
 	mentions(t, err, "METAD_FIELD_KEYS_FILE")
+}
+
+func TestWaitForOnChangeOutlastsTheCallsOfALoad(t *testing.T) {
+	b := startBroker(t, routerRole)
+	b.serve("watch.prod.site", b.serveWatch)
+	ctx, file := testContext(t), filepath.Join(t.TempDir(), "sites")
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	for _, hasFile := range []bool{false, true} {
+		client, proceed, index := b.client(WatchKinds()), make(chan struct{}), map[string]string{}
+		cache, err := NewCache(client, "site", CacheConfig[site]{File: file, OnChange: func(change Change[site]) {
+			<-proceed
+			index[change.After.Data.Cell] = change.ID
+		}})
+		must(t, err)
+		equal(t, cache.Status().Loaded, hasFile)
+		is(t, cache.WaitForOnChange(ended), context.Canceled)
+		go cache.Run(ctx)
+		must(t, cache.Ready(ctx))
+		is(t, cache.WaitForOnChange(ended), context.Canceled)
+		close(proceed)
+		must(t, cache.WaitForOnChange(ctx))
+		equal(t, index, map[string]string{"eu": "a"})
+		client.Close()
+	}
 }

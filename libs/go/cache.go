@@ -14,6 +14,8 @@ import (
 // maxStaleMin is the smallest bound that outlasts an ordinary round trip to the leaders.
 const maxStaleMin = 100 * time.Millisecond
 
+var errCallsPending = errors.New("OnChange has not received all records yet")
+
 // CacheConfig configures a [Cache]. All fields are optional.
 type CacheConfig[T any] struct {
 	// Filter limits the cache to the records that meet its conditions, such as {"cell": "eu-1"} or
@@ -48,7 +50,8 @@ type CacheConfig[T any] struct {
 
 	// OnChange is called for each record that the cache first loads, and then after each change.
 	// After a reload, it is called for each record that differs. Applying all calls to an empty map
-	// thus gives the records of the cache.
+	// thus gives the records of the cache. Readers see a load or a change before its calls are made, so
+	// use WaitForOnChange instead of Ready before you read what the calls build.
 	//
 	// The calls are made one at a time by Run, and may read the cache. While a call runs, the cache
 	// receives no changes. A version of a record that cannot be decoded goes to OnError instead.
@@ -129,6 +132,8 @@ type Cache[T any] struct {
 	source  recordSource
 	// revision counts the changes of content.entries.
 	revision uint64
+	// notifiedRevision is the latest revision whose calls of OnChange have all returned.
+	notifiedRevision uint64
 	// The cache is live for liveFor after receivedAt.
 	receivedAt instant
 	liveFor    time.Duration
@@ -138,7 +143,7 @@ type Cache[T any] struct {
 	confirmErr  error
 	// runErr is nil until Run returns.
 	runErr error
-	// progressed is closed and replaced whenever Ready may have a result.
+	// progressed is closed and replaced whenever await may have a result.
 	progressed chan struct{}
 }
 
@@ -184,41 +189,77 @@ func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache
 // therefore needs a leader in each partition. Run keeps trying if the broker denies a subject,
 // because the permissions may be corrected.
 //
-// Run returns the error of ctx. It returns earlier, and also calls OnError, if the connection is
-// closed, or if a node rejects the kind or the filter of a cache that has no records.
+// Run returns the error of ctx, or [ErrClosed] after [Client.Close]. It returns earlier, and also calls
+// OnError, if the connection is closed, or if a node rejects the kind or the filter of a cache that has
+// no records.
 func (c *Cache[T]) Run(ctx context.Context) error {
 	if c.hasRun.Swap(true) {
 		return errors.New("the cache has already been run")
 	}
+	err := c.client.lifetime.run(ctx, c.run)
+	c.update(func() { c.runErr = err })
+	return err
+}
+
+func (c *Cache[T]) run(ctx context.Context) error {
 	if c.fileErr != nil {
 		c.report(c.fileErr)
 	}
 	c.notifyDifferences(nil, c.content.entries)
+	c.markNotified()
 	if c.file != nil {
 		defer c.startSaving()()
 	}
-	err := newWatcher(c).run(ctx)
-	c.update(func() { c.runErr, c.liveFor = err, 0 })
-	return err
+	defer c.setLive(0)
+	return newWatcher(c).run(ctx)
 }
 
 // Ready waits until the cache can be read: it has loaded its records and, with MaxStale, has been
 // confirmed. Ready fails if Run returns or ctx ends first. The error then also matches the reason
 // for the delay, such as [ErrPermissionDenied].
-func (c *Cache[T]) Ready(ctx context.Context) error {
+//
+// Ready does not wait for the calls of OnChange; [Cache.WaitForOnChange] does.
+func (c *Cache[T]) Ready(ctx context.Context) error { return c.await(ctx, c.checkReadable) }
+
+// WaitForOnChange waits as [Cache.Ready] does, and then until OnChange has returned for everything that
+// the cache contains at that moment. Later changes do not prolong the wait. A callback of the cache must
+// not call it, because the callback would wait for itself.
+func (c *Cache[T]) WaitForOnChange(ctx context.Context) error {
+	if err := c.Ready(ctx); err != nil {
+		return err
+	}
+	return c.awaitNotified(ctx)
+}
+
+// awaitNotified waits until OnChange has returned for the current content, and thus for every position
+// that the cache has reached before the call.
+func (c *Cache[T]) awaitNotified(ctx context.Context) error {
+	c.mu.RLock()
+	revision := c.revision
+	c.mu.RUnlock()
+	return c.await(ctx, func() error {
+		if c.notifiedRevision < revision {
+			return errCallsPending
+		}
+		return nil
+	})
+}
+
+// await waits until check, which runs under the lock, returns nil. It fails if Run or ctx ends first.
+func (c *Cache[T]) await(ctx context.Context, check func() error) error {
 	for {
 		c.mu.RLock()
-		readErr, runErr, watchErr, progressed := c.checkReadable(), c.runErr, c.watchErr, c.progressed
+		checkErr, runErr, watchErr, progressed := check(), c.runErr, c.watchErr, c.progressed
 		c.mu.RUnlock()
 		switch {
-		case readErr == nil:
+		case checkErr == nil:
 			return nil
 		case runErr != nil:
 			return runErr
 		case ctx.Err() != nil && watchErr != nil:
 			return &causedError{ctx.Err(), watchErr}
 		case ctx.Err() != nil:
-			return &causedError{ctx.Err(), readErr}
+			return &causedError{ctx.Err(), checkErr}
 		}
 		select {
 		case <-progressed:
@@ -307,7 +348,7 @@ func (c *Cache[T]) checkReadable() error {
 	return err
 }
 
-// update makes a change under the lock, and wakes the callers of Ready.
+// update makes a change under the lock, and wakes the callers of await.
 func (c *Cache[T]) update(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

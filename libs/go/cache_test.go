@@ -96,6 +96,22 @@ func TestReadyWaitsForTheFirstConfirmation(t *testing.T) {
 	must(t, c.Ready(ended))
 }
 
+func TestWaitForOnChangeCoversEveryCallOfAChangeOrReload(t *testing.T) {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	c, calls := newTestCache(t, CacheConfig[site]{}), 0
+	c.config.OnChange = func(Change[site]) {
+		calls++
+		is(t, c.WaitForOnChange(ended), errCallsPending)
+	}
+	c.load(record("a", "eu"), record("b", "eu"))
+	must(t, c.send(change("a", "us", 10, 11, "")))
+	must(t, c.WaitForOnChange(ended))
+	c.load()
+	must(t, c.WaitForOnChange(ended))
+	equal(t, calls, 5)
+}
+
 func TestInvalidSettingsAreRejected(t *testing.T) {
 	client := &Client{}
 	for _, config := range []CacheConfig[site]{

@@ -26,6 +26,7 @@ type Client struct {
 	subjectPrefix string
 	namespace     string
 	watchesKinds  bool
+	lifetime      *lifetime
 }
 
 // Option configures a [Client].
@@ -43,12 +44,12 @@ func WatchKinds() Option {
 }
 
 // New returns a client for a namespace. It sends nothing, and the connection may still be down.
-// The client lasts as long as the connection, so create one for each namespace and keep it.
+// Open the connection with [ConnectOptions]. Create one client for each namespace, and keep it.
 //
 // The broker reports a denied subject only to the connection's error handler. New therefore
 // installs a handler, which also calls the previous one. Set your own handler before you call New.
 func New(conn *nats.Conn, namespace string, options ...Option) (*Client, error) {
-	c := &Client{subjectPrefix: "metad.v1", namespace: namespace}
+	c := &Client{subjectPrefix: "metad.v1", namespace: namespace, lifetime: &lifetime{}}
 	for _, option := range options {
 		option(c)
 	}
@@ -65,6 +66,16 @@ func New(conn *nats.Conn, namespace string, options ...Option) (*Client, error) 
 	}
 	c.transport = newTransport(conn, namespace)
 	return c, nil
+}
+
+// Close ends the client's calls, caches and subscriptions, and leaves the connection open. Running and
+// later calls fail with [ErrClosed], and a command that was already sent also with [ErrOutcomeUnknown].
+//
+// Close waits until the caches have saved their files and their callbacks have returned, so a callback
+// must not call it. It may be called more than once.
+func (c *Client) Close() {
+	c.lifetime.close()
+	c.transport.close()
 }
 
 // Lookup returns a record as of every command that was acknowledged before the call, or
@@ -112,14 +123,18 @@ func lookupName(kind string) string {
 
 // call sends a request with retries. The first result is true if the request has failed, but one of
 // its attempts may have taken effect.
-func (c *Client) call(ctx context.Context, subject string, body, reply any) (bool, error) {
+func (c *Client) call(ctx context.Context, subject string, body, reply any) (mayHaveRun bool, err error) {
 	data, err := json.Marshal(body)
 	if err != nil {
 		return false, &causedError{ErrInvalidArgument, err}
 	}
-	return retry(ctx, sleep, func(ctx context.Context) error {
-		return c.transport.request(ctx, subject, data, attemptTimeout, reply)
+	err = c.lifetime.run(ctx, func(ctx context.Context) (err error) {
+		mayHaveRun, err = retry(ctx, sleep, func(ctx context.Context) error {
+			return c.transport.request(ctx, subject, data, attemptTimeout, reply)
+		})
+		return err
 	})
+	return mayHaveRun, err
 }
 
 func (c *Client) subject(purpose string, names ...string) string {

@@ -27,12 +27,14 @@ type Warning struct {
 }
 
 type command struct {
-	ID     string `json:"commandId"`
-	Data   any    `json:"data"`
-	Expect Fields `json:"expect"`
+	ID          string   `json:"commandId"`
+	Data        any      `json:"data"`
+	Expect      Fields   `json:"expect"`
+	KnownFields []string `json:"knownFields,omitempty"`
+	Meta        Fields   `json:"meta,omitempty"`
 }
 
-// CommandOption configures one call of [Client.Command].
+// CommandOption configures one call of [Client.Command] or [Update].
 type CommandOption func(*command)
 
 // Expect makes a command depend on conditions, such as {"version": 7}, {"absent": true} or the
@@ -43,13 +45,34 @@ func Expect(conditions Fields) CommandOption {
 
 // CommandID sets the id of a command, which [NewCommandID] returns. After [ErrOutcomeUnknown], a
 // call with the same id and content gets the first outcome, or runs the command if it has not run.
-// Only a success, or a rejection by a precondition or rule, settles the outcome of an earlier call.
+// Not every rejection settles the outcome of the earlier call; see Retries in docs/reference/protocol.md.
 func CommandID(id string) CommandOption {
 	return func(c *command) { c.ID = id }
 }
 
-// Command runs a command, such as "PutPlacement", at most once. The data is a map or a struct; give
-// its optional fields the tag omitempty.
+// Actor names the author of a command. The history shows the name, and metactl undo selects by it.
+func Actor(name string) CommandOption { return withMeta("actor", name) }
+
+// Reason stores the reason for a command in the history.
+func Reason(text string) CommandOption { return withMeta("reason", text) }
+
+func withMeta(name, value string) CommandOption {
+	return func(c *command) {
+		if value == "" {
+			return
+		}
+		if c.Meta == nil {
+			c.Meta = Fields{}
+		}
+		c.Meta[name] = value
+	}
+}
+
+// Command runs a command, such as "PutPlacement", at most once. A put replaces the whole record and
+// erases the fields that the data lacks, so use [Update] to change a record.
+//
+// The data is a map or a struct. Make an optional field a pointer with the tag omitempty. Without the
+// pointer, that tag also omits false and 0, and the field gets its default instead.
 //
 // Command retries until ctx ends, or for 30 seconds if ctx has no deadline. All attempts have the
 // same command id, and each waits for as long as the node has asked. After any error other than
@@ -62,6 +85,10 @@ func (c *Client) Command(ctx context.Context, name string, data any, options ...
 	for _, option := range options {
 		option(&body)
 	}
+	return c.sendCommand(ctx, name, body)
+}
+
+func (c *Client) sendCommand(ctx context.Context, name string, body command) (Result, error) {
 	var result Result
 	mayHaveRun, err := c.call(ctx, c.subject("cmd", name), body, &result)
 	if mayHaveRun {

@@ -79,6 +79,7 @@ func (c *Cache[T]) replace(snapshot content[T], liveFor time.Duration) {
 		c.setLiveLocked(liveFor)
 	})
 	c.notifyDifferences(previous, snapshot.entries)
+	c.markNotified()
 }
 
 // apply makes all changes of one log entry at once.
@@ -101,6 +102,12 @@ func (c *Cache[T]) apply(changes []entryChange[T], reached position) {
 			c.report(err)
 		}
 	}
+	c.markNotified()
+}
+
+// markNotified records that OnChange has returned for all changes of the content.
+func (c *Cache[T]) markNotified() {
+	c.update(func() { c.notifiedRevision = c.revision })
 }
 
 // advance records that no change up to a position is missing.

@@ -1,14 +1,15 @@
 // Package metad is a client for metad, a replicated metadata service on NATS.
 //
 // A [Client] serves one namespace over a NATS connection that the program owns. [Lookup] reads a
-// record, [Client.Command] changes records, and a [Cache] keeps a copy of all records of a kind in
-// memory. Records are decoded with encoding/json into a type of the program, which needs only the
-// fields that the program uses. Only [Reveal] returns the clear values of secret fields.
+// record, [Update] changes one, [Client.Command] runs any command, and a [Cache] keeps a copy of all
+// records of a kind in memory. Records are decoded with encoding/json into a type of the program, which
+// needs only the fields that the program uses. Write such a type back with Update, because a put would
+// erase the other fields. Only [Reveal] returns the clear values of secret fields.
 //
 // # Connection
 //
-// Connect with nats.MaxReconnects(-1), because a cache stops when its connection is closed. With
-// nats.RetryOnFailedConnect(true), a cache can start from its file while the broker is down.
+// Connect with [ConnectOptions]. If you add nats.RetryOnFailedConnect(true), a cache can start
+// from its file while the broker is down.
 //
 // Replies arrive below "_INBOX.<namespace>", which the usual broker roles allow. If the connection
 // has a nats.CustomInboxPrefix, the client uses that prefix instead.
@@ -22,4 +23,5 @@
 //
 // The package needs metad 0.5 or later. [CacheConfig].MaxStale needs 0.6, and [Reveal] needs 0.7. If a
 // kind gains a default, a cache reloads at once with metad 0.7, and otherwise when it next opens its watch.
+// [Update] of a custom kind needs feature level 5.
 package metad

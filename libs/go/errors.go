@@ -24,6 +24,8 @@ var (
 	ErrOutcomeUnknown = errors.New("the outcome is unknown")
 	// ErrPermissionDenied means that the broker or a node does not allow the request.
 	ErrPermissionDenied = errors.New("permission denied")
+	// ErrClosed means that [Client.Close] has been called.
+	ErrClosed = errors.New("the client is closed")
 	// ErrNotLoaded means that a cache has no records yet, and cannot tell whether a record exists.
 	ErrNotLoaded = errors.New("the cache has not loaded its records")
 	// ErrStale means that a cache cannot prove that it is within its bound on staleness.
@@ -67,6 +69,7 @@ func (e *Error) Rule() string { return e.details().Rule }
 
 type errorDetails struct {
 	Rule         string
+	Position     string
 	RetryAfterMs float64
 	Horizon      json.RawMessage
 	Faults       []struct{ Field string }

@@ -22,7 +22,7 @@ var (
 )
 
 func ExampleNew() {
-	conn, err := nats.Connect(nats.DefaultURL, nats.MaxReconnects(-1))
+	conn, err := nats.Connect(nats.DefaultURL, metad.ConnectOptions())
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -31,11 +31,12 @@ func ExampleNew() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	defer client.Close()
 }
 
 // A user who may read only one kind also has an inbox prefix of its own.
 func ExampleWatchKinds() {
-	conn, err := nats.Connect(nats.DefaultURL, nats.MaxReconnects(-1),
+	conn, err := nats.Connect(nats.DefaultURL, metad.ConnectOptions(),
 		nats.UserCredentials("router.creds"), nats.CustomInboxPrefix("_INBOX.prod.router"))
 	if err != nil {
 		log.Fatal(err)
@@ -56,6 +57,17 @@ func ExampleLookup() {
 		log.Fatal(err)
 	default:
 		fmt.Println("acme is in", tenant.Data.Cell)
+	}
+}
+
+// The tenant keeps the fields that the type Tenant lacks.
+func ExampleUpdate() {
+	_, err := metad.Update(ctx, client, "tenant", metad.Fields{"tenantId": "acme"}, func(tenant *Tenant) error {
+		tenant.Cell = "eu-2"
+		return nil
+	}, metad.Actor("mover"), metad.Reason("eu-1 is full"))
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 
@@ -108,7 +120,7 @@ func ExampleCache() {
 
 	loading, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := cache.Ready(loading); err != nil {
+	if err := cache.WaitForOnChange(loading); err != nil {
 		log.Fatal(err)
 	}
 	tenants, err := cache.All()

@@ -25,11 +25,8 @@ func retry(
 	sleep func(context.Context, time.Duration) bool,
 	attempt func(context.Context) error,
 ) (bool, error) {
-	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, defaultTimeout)
-		defer cancel()
-	}
+	ctx, cancel := withDefaultTimeout(ctx)
+	defer cancel()
 	mayHaveRun := false
 	var last error
 	for failures := 1; ; failures++ {
@@ -50,11 +47,27 @@ func retry(
 	}
 }
 
-// settlesEarlierAttempts reports whether err is a rejection by a precondition or rule. The cluster
-// remembers such a rejection as the outcome of the command id, so no other attempt has succeeded.
+func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, hasDeadline := ctx.Deadline(); hasDeadline {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, defaultTimeout)
+}
+
+// settlesEarlierAttempts reports whether err proves that no attempt with the same command id has
+// succeeded. The function of this name in libs/contract gives the reasons.
 func settlesEarlierAttempts(err error) bool {
 	reply := asReply(err)
-	return reply != nil && (reply.Status == 409 || reply.Status == 422)
+	if reply == nil {
+		return false
+	}
+	switch reply.Code {
+	case "VERSION_CONFLICT", "PRECONDITION_FAILED", "ALREADY_OWNED":
+		return true
+	case "RULE_VIOLATED", "NOT_FOUND", "INVALID_ARGUMENT":
+		return reply.details().Position != ""
+	}
+	return false
 }
 
 func hadNoEffect(err error) bool {

@@ -64,6 +64,28 @@ func TestOutcomeAfterRetries(t *testing.T) {
 	}
 }
 
+func TestOnlyARejectionFromTheLogSettlesATimeout(t *testing.T) {
+	logged := json.RawMessage(`{"position":"m1.aa.1.7"}`)
+	for reply, settles := range map[*Error]bool{
+		{Code: "RULE_VIOLATED", Status: 422, Details: json.RawMessage(`{"rule":"secret-key-missing"}`)}: false,
+		{Code: "RULE_VIOLATED", Status: 422, Details: json.RawMessage(`{"rule":"feature-level"}`)}:      false,
+
+		{Code: "CROSS_PARTITION", Status: 409}:                    false,
+		{Code: "INVALID_ARGUMENT", Status: 400}:                   false,
+		{Code: "COMMAND_ID_REUSED", Status: 409, Details: logged}: false,
+		{Code: "DEADLINE_EXCEEDED", Status: 504, Details: logged}: false,
+		{Code: "RULE_VIOLATED", Status: 422, Details: logged}:     true,
+		{Code: "NOT_FOUND", Status: 404, Details: logged}:         true,
+	} {
+		reply.Definite = true
+		if _, mayHaveRun, _ := runAttempts(t, nats.ErrTimeout, reply); mayHaveRun == settles {
+			t.Errorf("after %s %s, mayHaveRun is %v", reply.Code, reply.Details, mayHaveRun)
+		}
+		_, mayHaveRun, _ := runAttempts(t, noLeader, reply)
+		equal(t, mayHaveRun, false)
+	}
+}
+
 func TestRetryWaitsAsLongAsTheNodeAsks(t *testing.T) {
 	overloaded := &Error{Code: "OVERLOADED", Definite: true, Retryable: true, Details: json.RawMessage(`{"retryAfterMs":7000.5}`)}
 	results := make([]error, 80)

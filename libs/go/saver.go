@@ -33,6 +33,7 @@ func (c *Cache[T]) loadFile() {
 		return
 	}
 	c.source = sourceFile
+	c.revision++
 	c.content = content[T]{make(map[string]*entry[T], len(saved.records)), saved.position, saved.defaults}
 	for _, wire := range saved.records {
 		added := c.newEntry(wire)

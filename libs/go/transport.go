@@ -68,6 +68,16 @@ func newTransport(conn *nats.Conn, namespace string) *transport {
 	return t
 }
 
+// close ends the subscription for replies. The error handler stays, because a later one may call it.
+func (t *transport) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.replies != nil {
+		_ = t.replies.Unsubscribe() // A closed connection has no subscriptions.
+		t.replies = nil
+	}
+}
+
 func (t *transport) newInbox() string {
 	return t.inboxPrefix + "." + strings.TrimPrefix(nats.NewInbox(), nats.InboxPrefix)
 }
@@ -117,6 +127,9 @@ func (t *transport) addPending() (string, <-chan *nats.Msg, error) {
 		return "", nil, nats.ErrConnectionClosed
 	}
 	if !t.conn.IsConnected() {
+		if cause := t.conn.LastError(); cause != nil {
+			return "", nil, fmt.Errorf("%w: %v", nats.ErrDisconnected, cause)
+		}
 		return "", nil, nats.ErrDisconnected
 	}
 	t.mu.Lock()

@@ -24,7 +24,7 @@ type placement struct {
 }
 
 func main() {
-	conn, err := nats.Connect(os.Args[1])
+	conn, err := nats.Connect(os.Args[1], metad.ConnectOptions())
 	check(err)
 	client, err := metad.New(conn, os.Args[2])
 	check(err)

@@ -42,7 +42,7 @@ var (
 
 func main() {
 	flag.Parse()
-	natsOptions := []nats.Option{nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true)}
+	natsOptions := []nats.Option{metad.ConnectOptions(), nats.RetryOnFailedConnect(true)}
 	var options []metad.Option
 	if *inboxPrefix != "" {
 		natsOptions = append(natsOptions, nats.CustomInboxPrefix(*inboxPrefix))

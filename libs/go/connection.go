@@ -1,0 +1,65 @@
+package metad
+
+import (
+	"net"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+// These values are those of the Node client.
+const (
+	brokerPingInterval = time.Second
+	brokerPingsMax     = 3
+	reconnectWait      = 250 * time.Millisecond
+)
+
+// ConnectOptions returns the options that a service should pass to nats.Connect. Options that follow
+// it in that call override its settings.
+//
+// The connection leaves a frozen or unreachable broker after about 4 s, where the defaults of nats.go
+// take minutes. It reconnects without a limit, even after a rejected login, because a cache stops when
+// its connection is closed.
+func ConnectOptions() nats.Option {
+	return func(o *nats.Options) error {
+		o.PingInterval, o.MaxPingsOut = brokerPingInterval, brokerPingsMax
+		o.MaxReconnect, o.IgnoreAuthErrorAbort = -1, true
+		o.ReconnectWait, o.ReconnectJitter = reconnectWait, reconnectWait
+		// A write to a full socket holds the connection's lock, and thereby stops the pings.
+		o.FlusherTimeout = (brokerPingsMax + 1) * brokerPingInterval
+		o.CustomDialer = brokerDialer{o, o.CustomDialer}
+		return nil
+	}
+}
+
+// brokerDialer dials as the program's options say, and returns a brokerSocket.
+type brokerDialer struct {
+	options *nats.Options
+	custom  nats.CustomDialer
+}
+
+func (d brokerDialer) Dial(network, address string) (net.Conn, error) {
+	var dialer nats.CustomDialer = &net.Dialer{Timeout: d.options.Timeout}
+	if d.custom != nil {
+		dialer = d.custom
+	} else if d.options.Dialer != nil {
+		dialer = d.options.Dialer
+	}
+	conn, err := dialer.Dial(network, address)
+	if err != nil {
+		return nil, err
+	}
+	return brokerSocket{conn}, nil
+}
+
+// brokerSocket closes after a failed write, which makes nats.go reconnect. Otherwise nats.go would
+// keep the socket, on which it has sent half a message, and each later write would wait again.
+type brokerSocket struct{ net.Conn }
+
+func (s brokerSocket) Write(data []byte) (int, error) {
+	count, err := s.Conn.Write(data)
+	if err != nil {
+		s.Close()
+	}
+	return count, err
+}

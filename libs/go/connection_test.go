@@ -1,0 +1,76 @@
+package metad
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+)
+
+// With the defaults of nats.go, the connection would stay for longer than the test's patience.
+func TestCacheLeavesAFrozenBroker(t *testing.T) {
+	t.Parallel()
+	for name, messages := range map[string]int{"idle": 0, "with a full socket": 200} {
+		messages := messages
+		t.Run(name, func(t *testing.T) {
+			frozen, other := startBroker(t, maySubscribe), startAnotherBroker(t, maySubscribe)
+			other.serve("watch.prod", other.serveWatch)
+			frozen.url += "," + other.url
+			conn := frozen.connect("router", ConnectOptions(), nats.DontRandomize())
+			client, err := New(conn, "prod")
+			must(t, err)
+			c := runCache(t, client)
+			c.awaitReport(t, nats.ErrNoResponders)
+
+			must(t, frozen.server.Process.Signal(syscall.SIGSTOP))
+			go func() {
+				for i, data := 0, make([]byte, 500_000); i < messages && conn.Stats().Reconnects == 0; i++ {
+					conn.Publish("filler", data)
+				}
+			}()
+			must(t, c.Ready(testContext(t)))
+			equal(t, conn.ConnectedUrl(), other.url)
+		})
+	}
+}
+
+func TestRejectedLoginIsReported(t *testing.T) {
+	conn := startBroker(t, routerRole).connect("nobody", ConnectOptions(), nats.RetryOnFailedConnect(true))
+	client, err := New(conn, "prod")
+	must(t, err)
+	c := runCache(t, client)
+	eventually(t, "the cache names the cause", func() bool {
+		return strings.Contains(strings.ToLower(fmt.Sprint(c.Status().Err)), "authorization")
+	})
+}
+
+func TestCloseEndsCallsAndCachesButNotTheConnection(t *testing.T) {
+	b := startBroker(t, routerRole)
+	b.serve("watch.prod.site", b.serveWatch)
+	client, ctx := b.client(WatchKinds()), testContext(t)
+	config := CacheConfig[site]{File: filepath.Join(t.TempDir(), "sites"), OnError: func(error) {}}
+	cache, err := NewCache(client, "site", config)
+	must(t, err)
+	ended := make(chan error, 1)
+	go func() { ended <- cache.Run(ctx) }()
+	must(t, cache.Ready(ctx))
+
+	b.serve("cmd.prod.PutSite", func(Fields) string { client.Close(); return "" })
+	_, err = client.Command(ctx, "PutSite", site{"eu"})
+	is(t, err, ErrOutcomeUnknown)
+	is(t, err, ErrClosed)
+	client.Close()
+	saved, err := NewCache(client, "site", config)
+	must(t, err)
+	equal(t, describeRecords(t, saved), "a=eu")
+	equal(t, client.transport.conn.NumSubscriptions(), 0)
+	equal(t, client.transport.conn.IsConnected(), true)
+	is(t, <-ended, ErrClosed)
+
+	is(t, saved.Run(ctx), ErrClosed)
+	_, err = client.Command(ctx, "PutSite", site{"eu"})
+	equal(t, err, ErrClosed)
+}

@@ -1,0 +1,138 @@
+package metad
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// builtInWrites has the commands of the built-in kinds. Each needs all required fields of its record.
+var builtInWrites = map[string]struct {
+	name    string
+	isMerge bool
+}{
+	"tenant":   {"PlaceTenant", true},
+	"resource": {"AssignResource", true},
+	"instance": {"RegisterInstance", false},
+}
+
+// Update reads a record, lets change modify its data, and writes the modified values if the record
+// still has the version that was read. It works for custom kinds, tenants, resources and instances.
+// All other values stay as they are, including secrets, the time to live and the fields that T lacks.
+//
+// A field that changes to false or 0 is written even if it has the tag omitempty. A field that changes
+// to nil, or to "" with omitempty, is removed or returns to its default. Use a pointer to distinguish a
+// missing field from its zero value. The elements of a list have no identity, so Update fails with
+// [ErrInvalidArgument] if change edits or replaces an element that has fields which T lacks.
+//
+// After a version conflict, Update starts over and calls change again, until ctx ends, or for 30 seconds
+// if ctx has no deadline. If change returns an error, Update writes nothing and returns that error. The
+// other errors are those of [Lookup] and [Client.Command]. The options may be [Actor] and [Reason].
+func Update[T any](ctx context.Context, c *Client, kind string, key any, change func(*T) error, options ...CommandOption) (Result, error) {
+	var given command
+	for _, option := range options {
+		option(&given)
+	}
+	if given.ID != "" || given.Expect != nil {
+		return Result{}, fmt.Errorf("%w: Update sets the command id and the condition itself", ErrInvalidArgument)
+	}
+	// The default limit does not apply to a write, whose outcome would be unknown if it were cut short.
+	retrying, cancel := withDefaultTimeout(ctx)
+	defer cancel()
+	for conflicts := 1; ; conflicts++ {
+		found, err := Lookup[json.RawMessage](ctx, c, kind, key)
+		if err != nil {
+			return Result{}, err
+		}
+		stored, wanted, err := editData(found, change)
+		if err != nil {
+			return Result{}, err
+		}
+		name, body, err := planWrite(kind, key, stored, wanted)
+		if err != nil {
+			return Result{}, err
+		}
+		body.ID, body.Expect, body.Meta = NewCommandID(), Fields{"version": found.Version}, given.Meta
+		result, err := c.sendCommand(ctx, name, body)
+		if !errors.Is(err, ErrVersionConflict) {
+			return result, err
+		}
+		if !sleep(retrying, retryDelay(conflicts, err)) {
+			return Result{}, &causedError{retrying.Err(), err}
+		}
+	}
+}
+
+// editData returns all data of a record, without and with the program's change.
+func editData[T any](found Record[json.RawMessage], change func(*T) error) (stored, wanted object, err error) {
+	var data T
+	if err := json.Unmarshal(found.Data, &data); err != nil {
+		return nil, nil, &causedError{ErrDecode, fmt.Errorf("%s: %w", found.ID, err)}
+	}
+	if stored, err = encodeObject(found.Data); err != nil {
+		return nil, nil, err
+	}
+	before, err := encodeObject(&data)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := change(&data); err != nil {
+		return nil, nil, err
+	}
+	after, err := encodeObject(&data)
+	if err != nil {
+		return nil, nil, err
+	}
+	wanted, err = mergeObject("data", stored, before, after)
+	return stored, wanted, err
+}
+
+// planWrite returns the name and the body of the command that turns stored into wanted.
+func planWrite(kind string, key any, stored, wanted object) (string, command, error) {
+	data, err := encodeObject(key)
+	if err != nil {
+		return "", command{}, err
+	}
+	var known []string
+	for name := range data {
+		if !reflect.DeepEqual(stored[name], wanted[name]) {
+			return "", command{}, fmt.Errorf("%w: data.%s is part of the key, and an update must not change it", ErrInvalidArgument, name)
+		}
+		known = append(known, name)
+	}
+	if write, ok := builtInWrites[kind]; ok {
+		if write.isMerge {
+			markRemovals(stored, wanted)
+		}
+		return write.name, command{Data: wanted}, nil
+	}
+	// Unchanged fields are not sent, so a node needs no key for the secrets among them. The time to live
+	// is not a field, and a put would remove it.
+	for name, value := range wanted {
+		if name == "ttlMs" || !reflect.DeepEqual(stored[name], value) {
+			data[name], known = value, append(known, name)
+		}
+	}
+	for name := range stored {
+		if wanted[name] == nil {
+			known = append(known, name)
+		}
+	}
+	return strings.Replace(lookupName(kind), "Get", "Put", 1), command{Data: data, KnownFields: known}, nil
+}
+
+// markRemovals adds a null for each stored property that wanted lacks, as a merge patch requires.
+func markRemovals(stored, wanted object) {
+	for name, value := range stored {
+		switch kept := wanted[name].(type) {
+		case nil:
+			wanted[name] = nil
+		case object:
+			nested, _ := value.(object)
+			markRemovals(nested, kept)
+		}
+	}
+}
