@@ -16,8 +16,8 @@ const answered = (body: object, code = ''): RequestOutcome => ({
     headers: { get: () => code } as never,
   },
 });
-const refused = (code: ErrorCode): RequestOutcome =>
-  answered(new MetadError(code, 'no').toBody(), code);
+const refused = (code: ErrorCode, details = {}): RequestOutcome =>
+  answered(new MetadError(code, 'no', details).toBody(), code);
 
 /**
  * Forwards a request to leaders that give these answers in turn, repeating the last, and returns
@@ -50,6 +50,8 @@ describe('a forwarded command', () => {
     const done = answered({ outcome: 'applied' });
     expect(await told('command', GONE, NOBODY, refused('NOT_LEADER'), done)).toMatch(/applied/);
     expect(await told('command', GONE, refused('VERSION_CONFLICT'))).toBe('VERSION_CONFLICT');
+    const logged = refused('RULE_VIOLATED', { position: 'm1.aa.1.7' });
+    expect(await told('command', GONE, logged)).toBe('RULE_VIOLATED');
   });
 
   it('is marked as resent only if it is a duplicate that this node may have caused', async () => {
@@ -59,13 +61,20 @@ describe('a forwarded command', () => {
     expect(await told('command', GONE, applied)).toBe('{"outcome":"applied"}');
   });
 
-  it.each(['NOT_LEADER', 'QUOTA_EXCEEDED', 'TOO_LARGE', 'STORAGE_FULL', 'RATE_LIMITED'] as const)(
-    'has an unknown outcome even if the next leader replies %s',
-    async (code) => {
-      expect(await told('command', refused(code))).toBe(code);
-      expect(await told('command', GONE, refused(code))).toBe('OUTCOME_UNKNOWN');
-    },
-  );
+  it.each([
+    'NOT_LEADER',
+    'QUOTA_EXCEEDED',
+    'TOO_LARGE',
+    'STORAGE_FULL',
+    'RATE_LIMITED',
+    'RULE_VIOLATED',
+    'INVALID_ARGUMENT',
+    'UNKNOWN_COMMAND',
+    'COMMAND_ID_REUSED',
+  ] as const)('has an unknown outcome even if the next leader replies %s', async (code) => {
+    expect(await told('command', refused(code))).toBe(code);
+    expect(await told('command', GONE, refused(code))).toBe('OUTCOME_UNKNOWN');
+  });
 
   it('waits briefly for an overloaded leader, and leaves a long wait to its caller', async () => {
     const overloaded = (retryAfterMs) =>

@@ -1,6 +1,12 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { isDefiniteRejection, readReply, NatsRequester, type RequestOutcome } from '@metad/client';
-import { LEVEL_OF, MetadError, type NatsSubjectBuilders } from '@metad/contract';
+import { readReply, NatsRequester, type RequestOutcome } from '@metad/client';
+import {
+  ERROR_CODES,
+  LEVEL_OF,
+  MetadError,
+  settlesEarlierAttempts,
+  type NatsSubjectBuilders,
+} from '@metad/contract';
 import { isObject, type Clock, type PartitionId } from '@metad/foundation';
 import { CLOCK, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -39,7 +45,7 @@ export class CommandForwarder {
    * - NO_LEADER if no node subscribes to the subject, so that the request was certainly not
    *   received.
    * - The receiving node's error if that node does not lead the partition.
-   * - OUTCOME_UNKNOWN if no reply arrives, or if an overloaded leader refuses the repeated request.
+   * - OUTCOME_UNKNOWN if no reply arrives, or if the answer to a repeated command does not settle the first.
    */
   forward(
     partition: PartitionId,
@@ -93,6 +99,8 @@ export class CommandForwarder {
         return isInDoubt && isCommand ? markResentDuplicate(answer) : answer;
       }
       if (outcome.kind === 'noResponders' && outcome.reason === 'closed') throw unknown();
+      if (answer instanceof MetadError && !ERROR_CODES[answer.code].retryable)
+        throw unknown(`the leader did not answer, and a retry failed (${answer.message})`);
       const delayMs = retryDelayMs(answer);
       if (isCommand && delayMs > ownWaitMsMax) throw unknown('the leader is overloaded', delayMs);
       const waitMs = Math.min(delayMs, Math.ceil(dueAt - clock.monotonic()));
@@ -113,7 +121,7 @@ function retryDelayMs(answer: Uint8Array | MetadError | null): number {
  */
 function isFinalReply(answer: Uint8Array | MetadError, isCommand: boolean): boolean {
   if (!(answer instanceof MetadError)) return true;
-  return isCommand ? isDefiniteRejection(answer) : !isNoLeaderError(answer);
+  return isCommand ? settlesEarlierAttempts(answer) : !isNoLeaderError(answer);
 }
 
 /**

@@ -92,6 +92,7 @@ function node({ learn, propose = () => applied, forward, quota }: NodeOptions = 
     new CommandReporter(metrics, rejections, null),
     new KindsRefresher({ linearize }, known),
     leaderWaitQueue,
+    machines,
   );
   const slots = open.mock.results[0].value;
   /** Resolves with the reply, or with the error. */

@@ -1,7 +1,10 @@
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
+import { MetadError } from '@metad/contract';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import type { AdmissionTicket } from './admission/admission-ticket.js';
@@ -30,6 +33,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     private readonly reporter: CommandReporter,
     private readonly kindsRefresher: KindsRefresher,
     private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly machines: PartitionStateMachines,
   ) {}
 
   async execute({ request, partition }: SubmitCommand): Promise<PreEncodedJsonReply> {
@@ -47,7 +51,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       this.reporter.reportSuccess(submission);
       return reply;
     } catch (exception) {
-      const error = asMetadError(exception);
+      const error = this.errorFor(submission, asMetadError(exception));
       ticket?.recordFailure(error);
       this.reporter.reportFailure(submission, error);
       throw error;
@@ -55,6 +59,21 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       ticket?.release();
       submission.sealing?.end();
     }
+  }
+
+  /**
+   * Makes the lack of a key retryable if a local replica has applied the command, so that a node with the
+   * key can answer. Clients before release 0.8 would report that the stored command had no effect.
+   */
+  private errorFor(submission: InFlightCommand, error: MetadError): MetadError {
+    if (error.details['rule'] !== 'secret-key-missing') return error;
+    const { namespace, envelope } = submission;
+    const hasApplied = (partition: PartitionId): boolean =>
+      partition !== SYSTEM_PARTITION &&
+      this.machines.user(partition).outcomeOf(namespace, envelope.commandId)?.accepted === true;
+    if (!this.machines.localPartitions().some(hasApplied)) return error;
+    const message = `a command with this commandId has taken effect, but cannot be compared with this one: ${error.message}`;
+    return new MetadError('OUTCOME_UNKNOWN', message);
   }
 
   /** Starts over after each wait, because the keys, the kinds and the leader may have changed meanwhile. */

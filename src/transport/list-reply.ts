@@ -75,7 +75,8 @@ function shortenErrorFields({ message, details }: ErrorFields): ErrorFields {
   const isShort = JSON.stringify(kept).length <= errorCharsMax;
   return {
     message: message.slice(0, errorCharsMax),
-    details: { ...(isShort && kept), brief: true },
+    // The position shows a client that the rejection settles its earlier attempts.
+    details: { ...(isShort ? kept : { position: kept['position'] }), brief: true },
   };
 }
 

@@ -1,5 +1,4 @@
 // The requests with which `metactl undo` checks and executes its plan.
-import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7 } from '@metad/client';
 import { MetadError, type CommandMeta, type RecordBody } from '@metad/contract';
 import {
@@ -8,19 +7,19 @@ import {
   toNestedRecord,
   type KindDeclaration,
 } from '@metad/kinds';
-import { CliError, isPermanentRejection, isTransientError } from '../errors.js';
+import { CliError, isPermanentRejection } from '../errors.js';
 import { readStoredRecord } from '../metactl/declarative/stored-record.js';
 import { fetchDeclarations } from '../metactl/records/describe.js';
 import { fetchQueryPages } from '../metactl/records/query-request.js';
 import { isPermissionDeniedError } from '../metactl/session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../metactl/session/metactl-session.js';
+import { sendSetRecord } from '../metactl/session/send-set-record.js';
 import { buildRevertRequest, formatChangedRecord, recordsMax } from './changed-record.js';
 import type { RevertSender } from './execute-plan.js';
 import type { UndoChecks } from './plan.js';
 
 /** How long to retry one request. This is longer than a leader election takes. */
 const patienceMs = 30_000;
-const pauseMs = 200;
 
 /** The sender retries transient errors with the same command id until the timeout. */
 export const createRevertSender =
@@ -36,20 +35,14 @@ export const createRevertSender =
       meta,
       ...options,
     };
-    const until = performance.now() + patienceMs;
-    for (;;) {
-      try {
-        await session.admin('_any', 'record', 'set', body);
-        return null;
-      } catch (error) {
-        // Earlier requests of the plan may make room, so only the write can tell.
-        if (options.dryRun && isQuotaError(error)) return null;
-        if (!isTransientError(error) || performance.now() > until) {
-          if (isPermanentRejection(error)) return error;
-          throw error;
-        }
-        await sleep(pauseMs);
-      }
+    try {
+      await sendSetRecord(session, body, patienceMs);
+      return null;
+    } catch (error) {
+      // Earlier requests of the plan may make room, so only the write can tell.
+      if (options.dryRun && isQuotaError(error)) return null;
+      if (isPermanentRejection(error)) return error;
+      throw error;
     }
   };
 

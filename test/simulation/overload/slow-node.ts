@@ -119,6 +119,7 @@ export class SlowNode {
       new CommandReporter({ commandAnswered() {} }, new CommandRejectionEmitter(console), null),
       createStubKindsRefresher(known),
       new LeaderWaitQueue(clock),
+      machines,
     );
     this.setRecordService = new SetRecordService(
       router,

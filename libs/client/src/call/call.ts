@@ -1,4 +1,10 @@
-import { ERROR_CODES, MetadError, type RoutingKeyHash } from '@metad/contract';
+import {
+  ERROR_CODES,
+  MetadError,
+  settlesEarlierAttempts,
+  unsettledOutcomeError,
+  type RoutingKeyHash,
+} from '@metad/contract';
 import type { RequestOutcome } from '../wire/nats-requester.js';
 
 /** The internal option of a query that is part of a renewal. See `SerializedRequest.isRenewal`. */
@@ -41,6 +47,8 @@ export interface SerializedRequest {
   readonly point: RoutingKeyHash | null;
   /** True if the leader of a gathered namespace takes the call even without a `point`. */
   readonly isForLeader?: boolean;
+  /** True if an earlier call with the same command id may have taken effect. */
+  readonly isInDoubt?: boolean;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   /**
@@ -105,10 +113,7 @@ export function toRevealError(error: unknown): unknown {
   return new MetadError(error.code, message, error.details);
 }
 
-/**
- * Error codes that a node returns before it checks whether the command is already in the log. These
- * errors do not reveal whether an earlier attempt took effect.
- */
+/** Error codes that concern the caller or a limit, and not the content of the command. */
 const PRE_LOG_ERROR_CODES: ReadonlySet<MetadError['code']> = new Set<MetadError['code']>([
   'UNAUTHENTICATED',
   'FORBIDDEN',
@@ -120,8 +125,8 @@ const PRE_LOG_ERROR_CODES: ReadonlySet<MetadError['code']> = new Set<MetadError[
 ]);
 
 /**
- * Returns true if the error proves that the command had no effect, neither in this attempt nor in
- * any earlier attempt.
+ * Returns true if a call has failed because the command itself was rejected, so that none of the
+ * call's attempts had an effect.
  */
 export const isDefiniteRejection = ({ code }: MetadError): boolean =>
   !ERROR_CODES[code].retryable && !PRE_LOG_ERROR_CODES.has(code);
@@ -129,17 +134,14 @@ export const isDefiniteRejection = ({ code }: MetadError): boolean =>
 /**
  * Returns the error that a call throws after its last attempt has failed. An error such as
  * NO_LEADER describes only the last attempt. If an earlier attempt may have reached the server,
- * such an error is therefore replaced with OUTCOME_UNKNOWN. A rejection of the command itself is
- * returned unchanged.
+ * such an error is therefore replaced with OUTCOME_UNKNOWN.
  */
 export function errorAfterLastAttempt(
   last: MetadError,
-  retryable: boolean,
   inDoubt: boolean,
   attempts: number,
 ): MetadError {
-  if (!inDoubt || (!retryable && !PRE_LOG_ERROR_CODES.has(last.code))) return last;
+  if (!inDoubt || settlesEarlierAttempts(last)) return last;
   if (last.code === 'OUTCOME_UNKNOWN' && attempts === 1) return last;
-  const message = 'the command may or may not have taken effect; retry with the same commandId';
-  return new MetadError('OUTCOME_UNKNOWN', message, { attempts, lastCode: last.code });
+  return unsettledOutcomeError(last, attempts);
 }

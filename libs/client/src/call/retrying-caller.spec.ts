@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import type { MetadError } from '@metad/contract';
+import { MetadError } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryBroker, type MemoryConnection } from '../testing/index.js';
 import { ConnectionStatusTracker } from '../wire/connection-status-tracker.js';
@@ -123,5 +123,55 @@ describe('a call on a closed connection', () => {
     await client.close();
     await clock.advance(2_000);
     expect(await call).toMatchObject({ code: 'OUTCOME_UNKNOWN', definite: false });
+  });
+});
+
+describe('the rejection of a retry after a lost reply', () => {
+  const position = 'm1.aa.1.7';
+
+  async function errorAfter(replies, send = (client) => client.command('AssignResource', assign)) {
+    broker.answer('metad.v1.cmd.*.*', () => replies.shift()?.toBody() ?? null);
+    const client = await MetadClient.over(connection, { namespace: 'prod', clock, routing: 'any' });
+    const call = told(send(client));
+    await clock.advance(10_000);
+    return call;
+  }
+
+  it.each([
+    ['RULE_VIOLATED', { rule: 'secret-key-missing' }],
+    ['RULE_VIOLATED', { rule: 'feature-level' }],
+    ['INVALID_ARGUMENT', {}],
+    ['UNKNOWN_COMMAND', {}],
+    ['CROSS_PARTITION', {}],
+    ['COMMAND_ID_REUSED', { position }],
+  ])('leaves the outcome unknown if it is %s with %j', async (code, details) => {
+    expect(await errorAfter([null, new MetadError(code, 'the cause', details)])).toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      message: expect.stringContaining('the cause'),
+      details: { lastCode: code },
+    });
+  });
+
+  it.each([
+    ['RULE_VIOLATED', { position }],
+    ['NOT_FOUND', { position }],
+    ['ALREADY_OWNED', { ticket: 'a' }],
+  ])('is the outcome if it is %s with %j', async (code, details) => {
+    expect(await errorAfter([null, new MetadError(code, '', details)])).toMatchObject({ code });
+  });
+
+  it('lets a put fall back to an earlier feature level, and remain in doubt', async () => {
+    const kind = {
+      kind: 'site',
+      about: 'A site',
+      key: ['name'],
+      fields: {},
+      commands: { PutSite: 'put' },
+      keepUnknownFields: true,
+    };
+    const unsupported = new MetadError('RULE_VIOLATED', '', { rule: 'feature-level' });
+    const replies = [null, unsupported, new MetadError('TOO_LARGE', '')];
+    const error = await errorAfter(replies, (client) => client.kind(kind).put({ name: 'a' }));
+    expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN', details: { lastCode: 'TOO_LARGE' } });
   });
 });

@@ -101,7 +101,7 @@ export class RetryingCaller {
       dueAt: startedAt + call.timeoutMs + (call.parkedMsMax ?? 0),
       attempts: 0,
       partition: null,
-      inDoubt: false,
+      inDoubt: call.isInDoubt === true,
       avoidsLeader: false,
       enteredAt: null,
     };
@@ -149,7 +149,7 @@ export class RetryingCaller {
       if (call.kind === 'command' && !reply.definite) progress.inDoubt = true;
       const waitMs = this.waitBeforeRetry(call, reply, outcome, progress);
       if (waitMs === null || this.parts.clock.monotonic() + waitMs >= progress.dueAt) {
-        throw errorAfterLastAttempt(reply, waitMs !== null, progress.inDoubt, progress.attempts);
+        throw errorAfterLastAttempt(reply, progress.inDoubt, progress.attempts);
       }
       this.retries += 1;
       this.options.onRetry?.({
@@ -194,7 +194,7 @@ export class RetryingCaller {
     if (outcome !== null) return outcome;
     if (signal?.aborted) throw abortReason(signal);
     const error = this.unanswered(call, FULL, progress);
-    throw errorAfterLastAttempt(error, true, progress.inDoubt, progress.attempts);
+    throw errorAfterLastAttempt(error, progress.inDoubt, progress.attempts);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { lastAttemptErrorOf, MetadError } from '@metad/contract';
 import type { ClientCore } from '../client-core.js';
 
 /** Time after which a client tries the lock queue again in a cluster that had none. */
@@ -17,6 +17,9 @@ export function recordMissingLockQueue(core: ClientCore): void {
 /** Recognizes the answer to `wait` of a cluster below level 4, or of a node before release 0.4. */
 export function isMissingLockQueue(error: unknown): boolean {
   if (!(error instanceof MetadError)) return false;
-  const { rule, faults } = error.details as { rule?: string; faults?: { field: string }[] };
+  const { rule, faults } = lastAttemptErrorOf(error).details as {
+    rule?: string;
+    faults?: { field: string }[];
+  };
   return rule === 'feature-level' || faults?.some(({ field }) => field === 'wait') === true;
 }

@@ -5,7 +5,12 @@
 // stored one, and treats any other value as an override. If a put changed an input and also sent
 // the computed value that it had read, the first attempt would compute the field again, and a
 // repetition would override the result with the old value.
-import { MetadError, type CommandReply, type FieldError } from '@metad/contract';
+import {
+  lastAttemptErrorOf,
+  MetadError,
+  type CommandReply,
+  type FieldError,
+} from '@metad/contract';
 import { canonicalJson, isObject } from '@metad/foundation';
 import type { SerializedRequest } from '../call/call.js';
 import type { ClientCore } from '../client-core.js';
@@ -76,6 +81,7 @@ async function sendWithFallback(
 ): Promise<ParsedReplyBody> {
   const { clock, caller } = core;
   const startedAt = clock.monotonic();
+  let isInDoubt = false;
   if (startedAt - (rejectedAt.get(core) ?? -Infinity) >= knownFieldsRetryMs) {
     try {
       const reply = await caller.run(call);
@@ -83,9 +89,11 @@ async function sendWithFallback(
       return reply;
     } catch (error) {
       if (!(error instanceof MetadError)) throw error;
-      if (isUnsupported(error)) rejectedAt.set(core, clock.monotonic());
+      const last = lastAttemptErrorOf(error);
+      isInDoubt = !error.definite;
+      if (isUnsupported(last)) rejectedAt.set(core, clock.monotonic());
       // The caller may be retrying a command that was sent before the level was raised.
-      else if (error.code !== 'COMMAND_ID_REUSED') throw error;
+      else if (last.code !== 'COMMAND_ID_REUSED') throw error;
     }
   }
   const request = JSON.parse(call.payload) as Put;
@@ -96,6 +104,7 @@ async function sendWithFallback(
   }
   return caller.run({
     ...call,
+    isInDoubt,
     payload: core.requestSerializer.serialize(call.name, request),
     timeoutMs: call.timeoutMs - (clock.monotonic() - startedAt),
   });

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { MetadClient } from '@metad/client';
 import {
   ALL_NAMESPACES,
@@ -8,14 +7,12 @@ import {
   type CommandRequest,
 } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
-import { isTransientError } from '../../errors.js';
 import type { RecordReader } from '../../planner/trades.js';
 import { readStoredRecord } from '../declarative/stored-record.js';
 import { toCliError } from '../sending/send.js';
 import { isBuiltInKind, isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
-
-const retryWaitMs = 200;
+import { sendSetRecord } from '../session/send-set-record.js';
 
 export type ImportRequest = Omit<CommandRequest, 'deadline'>;
 
@@ -68,21 +65,7 @@ export async function connectTarget(
         }
       }
     },
-    setRecord: async (namespace, request) => {
-      // Admin requests are not retried by the client. The command id makes a retry safe.
-      const deadline = performance.now() + timeoutMs;
-      let isInDoubt = false;
-      for (;;) {
-        try {
-          const reply = await session.admin('_any', 'record', 'set', { namespace, ...request });
-          return { ...(reply as unknown as CommandReply), ...(isInDoubt && { resent: true }) };
-        } catch (error) {
-          if (!isTransientError(error) || performance.now() > deadline) throw error;
-          isInDoubt ||= !(error instanceof MetadError && error.definite);
-          await sleep(retryWaitMs);
-        }
-      }
-    },
+    setRecord: (namespace, request) => sendSetRecord(session, { namespace, ...request }, timeoutMs),
   };
 }
 
