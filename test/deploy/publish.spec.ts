@@ -9,7 +9,8 @@ describe('npm run packages:publish', () => {
     const program = join(repository, 'tools/packages/publish.mjs');
     const env = { ...process.env, PATH: '/usr/bin:/bin' };
     const run = spawnSync(process.execPath, [program], { env, encoding: 'utf8' });
-    const steps = run.stdout.split('\n').filter((line) => /^\d\. /.test(line));
+    // test/system/go-module tests the steps that a Go module with a public address adds.
+    const steps = run.stdout.split('\n').filter((line) => /^\d\. (?!.*libs\/go)/.test(line));
     expect(run.status).toBe(0);
     expect(steps.map((step) => step.split(' ').slice(1, 3).join(' '))).toEqual([
       'npm publish',

@@ -21,6 +21,7 @@ const { version } = about;
 const tag = `v${version}`;
 const image = `${values.images}/metad:${version}`;
 const made = (name) => `dist/packages/${name}-${version}.tgz`;
+const read = (file) => readFileSync(join(repository, file), 'utf8');
 
 const STEPS = [
   ...['metad-server', 'metad-client', 'metactl'].map((name) => [
@@ -36,9 +37,14 @@ const STEPS = [
   ['git', 'tag', '--annotate', tag, '--cleanup', 'verbatim', '--file', 'dist/packages/NOTES.md'],
   ['git', 'push', 'origin', tag],
 ];
+// Go finds the versions of a module in a folder by tags that begin with that folder.
+if (!/^module metad$/m.test(read('libs/go/go.mod')))
+  STEPS.push(
+    ['git', 'tag', `libs/go/${tag}`, `${tag}^{}`],
+    ['git', 'push', 'origin', `libs/go/${tag}`],
+  );
 
 const git = (...args) => execFileSync('git', args, { cwd: repository, encoding: 'utf8' }).trim();
-const read = (file) => readFileSync(join(repository, file), 'utf8');
 
 function obstacles() {
   const missing = ['metad-server', 'metad-client', 'metactl', 'metad']
@@ -62,7 +68,8 @@ function obstacles() {
     ...(git('status', '--porcelain') === ''
       ? []
       : ['the git working tree has uncommitted changes']),
-    ...(git('tag', '--list', tag) === '' || !left.some(([, verb]) => verb === 'tag')
+    ...(git('tag', '--list', tag) === '' ||
+    !left.some((step) => step[1] === 'tag' && step.includes(tag))
       ? []
       : [`the tag ${tag} exists`]),
     ...(values.images === '<images>'

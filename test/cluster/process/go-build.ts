@@ -1,8 +1,8 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { packageRoot } from './metad-node.js';
 
@@ -22,8 +22,15 @@ export const missingGo = (): string | null =>
 export async function buildGoProgram(folder: string, binary: string): Promise<void> {
   const gopath = await mkdtemp(join(tmpdir(), 'metad-gopath-'));
   try {
-    await mkdir(join(gopath, 'src'));
-    await symlink(join(packageRoot(), 'libs/go'), join(gopath, 'src/metad'));
+    const source = join(packageRoot(), 'libs/go');
+    const [, path = ''] =
+      /^module (\S+)/.exec(await readFile(join(source, 'go.mod'), 'utf8')) ?? [];
+    // The examples of release 0.7 import `metad`, whatever the module's path is now.
+    for (const name of new Set([path, 'metad'])) {
+      const link = join(gopath, 'src', name);
+      await mkdir(dirname(link), { recursive: true });
+      await symlink(source, link);
+    }
     const GOPATH = gopath + delimiter + DEBIAN_GOPATH;
     await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', binary, '.'], {
       cwd: folder,
