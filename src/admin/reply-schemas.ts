@@ -158,6 +158,7 @@ const bucket = z
       .nullable()
       .describe('The bucket has every write acknowledged before this time'),
     unconfirmedMs: count,
+    warning: text.optional().describe('What endangers the bucket'),
   })
   .meta({ title: 'Admin_Bucket' });
 const bucketComparison = z
@@ -235,6 +236,7 @@ export const ADMIN_REPLY_SCHEMAS: {
   'bucket.set': z.object({
     name: text,
     outcome: z.enum(['created', 'changed', 'unchanged']),
+    changes: z.array(text).optional().describe('How the previous declaration is changed'),
     dryRun: z
       .object({
         comparison: bucketComparison,

@@ -32,7 +32,8 @@ import { BucketStatusKey } from './bucket-status-key.js';
 import { BucketSupervisor } from './bucket-supervisor.js';
 import type { BucketWriter } from './bucket-writer.js';
 import { compareBucket } from './compare-bucket.js';
-import type { SetBucketBody } from './request-schemas.js';
+import { describeChanges, formatTakeOverCommand } from './declaration-text.js';
+import type { RebuildBucketBody, SetBucketBody } from './request-schemas.js';
 
 const comparisonMsMax = 300_000;
 
@@ -70,11 +71,10 @@ export class BucketAdministration {
 
   /** Reports what `set` would do, and writes nothing. */
   async preview({ takeOver: _, dryRun: __, ...bucket }: SetBucketBody): Promise<BucketSetReply> {
-    const { name } = bucket;
     this.validate(bucket);
     const conflict = await this.findConflict(bucket);
     const comparison = await this.compare(bucket, this.outcomeOf(bucket) === 'unchanged');
-    return { name, outcome: this.outcomeOf(bucket), dryRun: { comparison, conflict } };
+    return { ...this.replyTo(bucket), dryRun: { comparison, conflict } };
   }
 
   /** Must run on the leader of partition 0. Repeating the request is harmless. */
@@ -83,19 +83,19 @@ export class BucketAdministration {
     this.validate(bucket);
     const conflict = await this.findConflict(bucket);
     if (conflict !== null && !takeOver) {
-      const advice = 'pass --take-over to replace its keys, and --dry-run to count the changes';
-      const message = `cannot write the bucket ${name}: ${conflict}; ${advice}`;
+      const message = `cannot write the bucket ${name}: ${conflict}; ${this.adviseTakeOver(bucket)}`;
       throw new MetadError('RULE_VIOLATED', message, { rule: 'bucket-take-over' });
     }
     const ports = this.supervisor.portsFor(bucket);
-    await translateErrors(name, createStreams(bucket, ports));
-    const outcome = this.outcomeOf(bucket);
+    const isUndeclared = this.findDeclaration(name) === undefined;
+    await translateErrors(name, createStreams(bucket, isUndeclared, ports));
+    const reply = this.replyTo(bucket);
     // The kinds may have changed during the requests to JetStream.
     await this.propose(this.validate(bucket));
     if (conflict !== null) await this.claim(bucket);
     const writer = this.supervisor.writers.find(({ declaration }) => declaration.name === name);
     if (conflict !== null || writer?.report().reason) writer?.restart();
-    return { name, outcome };
+    return reply;
   }
 
   /** Must run on the leader of partition 0. */
@@ -110,12 +110,12 @@ export class BucketAdministration {
   }
 
   /** Must run on the leader of partition 0. */
-  async rebuild(name: string): Promise<BucketReply> {
+  async rebuild({ name, purgeMarkers }: RebuildBucketBody): Promise<BucketReply> {
     const declared = this.requireDeclaration(name);
     const writer = this.requireWriters().find(({ declaration }) =>
       isJsonEqual(declaration, declared),
     ) as BucketWriter;
-    await translateErrors(name, writer.rebuild());
+    await translateErrors(name, writer.rebuild(purgeMarkers));
     return this.describe(writer);
   }
 
@@ -141,6 +141,20 @@ export class BucketAdministration {
   private describe(writer: BucketWriter): BucketReply {
     const { incarnation: _, ...settings } = writer.declaration;
     return { ...settings, node: this.consensus.node.self, ...writer.report() };
+  }
+
+  private replyTo(bucket: BucketSettings): BucketSetReply {
+    const { name } = bucket;
+    const changes = describeChanges(this.findDeclaration(name) ?? bucket, bucket);
+    return { name, outcome: this.outcomeOf(bucket), ...(changes.length > 0 && { changes }) };
+  }
+
+  private adviseTakeOver(bucket: BucketSettings): string {
+    const advice = 'pass --take-over to replace its keys, and --dry-run to count the changes';
+    const declared = this.findDeclaration(bucket.name) ?? bucket;
+    const changes = describeChanges(declared, bucket);
+    if (changes.length === 0) return advice;
+    return `${advice}; that changes the declaration ${changes.join(', and ')}; to keep the declaration, run ${formatTakeOverCommand(declared)}`;
   }
 
   private outcomeOf(bucket: BucketSettings): BucketSetReply['outcome'] {

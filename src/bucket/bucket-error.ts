@@ -35,4 +35,12 @@ export class BucketError extends Error {
 /** JetStream has not stored one value, for example because it is too large. The pass continues. */
 export class ValueRejected extends Error {
   override readonly name = 'ValueRejected';
+
+  constructor(
+    message: string,
+    /** True if the stream, its account or its server is full, so that purging may help. */
+    readonly isFull: boolean,
+  ) {
+    super(message);
+  }
 }

@@ -7,14 +7,13 @@ import { hashStoredValue, hashValue } from './bucket-mapping.js';
 import type { BucketPorts, BucketStream, StreamState, WriterSettings } from './bucket-ports.js';
 import { BucketStatusKey } from './bucket-status-key.js';
 import { BulkWork } from './bulk-work.js';
-import { prepareStream } from './prepare-stream.js';
+import { MarkerPurger, purgesMax } from './marker-purger.js';
+import { prepareStream, RESERVED_REVISIONS } from './prepare-stream.js';
 
 /** If the stream has lost at most this many sequences, keys are rewritten until it is past them. */
 const regainedSequencesMax = 100_000;
 /** The writer retries at most this many rejected values. One more fails its pass over the bucket. */
 const rejectedValuesMax = 256;
-/** The number of delete markers that are purged between two rounds. */
-const purgesMax = 16;
 
 /** What a writer remembers from one pass to the next. None of it decides what a key's value is. */
 export interface PassHistory {
@@ -26,6 +25,12 @@ export interface PassHistory {
   rewriteThrough: number;
   /** Makes the next pass write every entry again. */
   isRebuildDue: boolean;
+  /** True during a rebuild that may purge delete markers of any age. */
+  purgesAllMarkers: boolean;
+  /** The last revision of the bucket's key in `metad_status`. */
+  statusRevision: number;
+  /** What endangered the bucket at its newest confirmation. */
+  warning: string | null;
   /** The time of the bucket's newest confirmation, which may be that of another node. */
   confirmedAt: number | null;
 }
@@ -38,6 +43,9 @@ interface Write {
   readonly value: string | null;
   readonly hash: number | null;
 }
+
+const isFull = (error: unknown): error is ValueRejected =>
+  error instanceof ValueRejected && error.isFull;
 
 /**
  * Makes a bucket equal to its records and keeps it so, until something unexpected happens.
@@ -54,8 +62,9 @@ export class BucketPass {
   private readonly epoch = randomUUID();
   private readonly index = new BucketIndex();
   private readonly bulkWork: BulkWork;
+  private readonly markers: MarkerPurger;
   /** The values that JetStream has rejected, which are tried again before every confirmation. */
-  private readonly rejected = new Map<string, { value: string | null; reason: string }>();
+  private readonly rejected = new Map<string, { value: string | null; error: ValueRejected }>();
   /** The last sequence that the stream must have. */
   private lastSequence: number;
 
@@ -70,6 +79,7 @@ export class BucketPass {
   ) {
     this.lastSequence = initialState.lastSequence;
     this.bulkWork = new BulkWork(ports, settings, signal);
+    this.markers = new MarkerPurger(stream, initialState, this.index, signal);
   }
 
   /** Checks that this incarnation owns the bucket, and creates what is missing in JetStream. */
@@ -81,18 +91,30 @@ export class BucketPass {
     signal: AbortSignal,
   ): Promise<BucketPass> {
     const statusKey = await BucketStatusKey.open(name, ports);
-    const status = await statusKey.claim(replicas, false);
+    const stream = await ports.openStream(name);
+    const statusReplicas = (await stream.inspect())?.replicas ?? replicas;
+    const status = await statusKey.claim(statusReplicas, false, history.statusRevision);
     history.confirmedAt ??= (status && Date.parse(status.confirmedAt)) || null;
     history.highestSequence = Math.max(history.highestSequence, status?.revision ?? 0);
     signal.throwIfAborted();
-    const stream = await ports.openStream(name);
-    const state = await prepareStream(stream, replicas, ports.clock, history.highestSequence);
+    const known = { used: history.highestSequence, reserved: status?.reservedRevision };
+    const state = await prepareStream(stream, replicas, ports.clock, known);
     return new BucketPass(stream, state, statusKey, history, ports, settings, signal);
   }
 
   /** Runs until the signal aborts or the pass fails, and throws the cause. */
   async run(onConfirmation: ConfirmationListener): Promise<never> {
-    await this.readBucket();
+    try {
+      await this.readBucket();
+      return await this.writeFeed(onConfirmation);
+    } catch (error) {
+      if (isFull(error) || (error instanceof BucketError && error.reason === 'limit'))
+        error.message = this.markers.addAdvice(error.message);
+      throw error;
+    }
+  }
+
+  private async writeFeed(onConfirmation: ConfirmationListener): Promise<never> {
     const feed = await this.ports.openFeed();
     const abort = (): void => feed.end(this.signal.reason as BucketError);
     this.signal.addEventListener('abort', abort);
@@ -108,20 +130,21 @@ export class BucketPass {
   }
 
   private async readBucket(): Promise<void> {
-    const { index, history, initialState, bulkWork } = this;
+    const { index, history, initialState } = this;
     let count = 0;
     for await (const { key, revision, value, storedAt } of this.stream.read(initialState)) {
       index.set(key, { revision, hash: hashStoredValue(value), isLeftover: true }, storedAt);
-      if (++count % batchKeysMax === 0) await bulkWork.pause(index.size);
+      if (++count % batchKeysMax === 0) await this.pause();
     }
+    // A rebuild writes the remaining markers again, which restarts their age.
+    while (history.isRebuildDue && (await this.makeRoom())) await this.pause();
     this.lastSequence = Math.max(this.lastSequence, index.newestRevision);
     const lostSequences = history.highestSequence - this.lastSequence;
     this.planRewrite(lostSequences);
     // A missing marker was purged on purpose, unless the stream has lost other entries too.
     const hasLostMarkers = lostSequences > 0 || index.messages === 0;
     if (history.index !== null)
-      for (const _ of index.addLostKeys(history.index, hasLostMarkers))
-        await bulkWork.pause(index.size);
+      for (const _ of index.addLostKeys(history.index, hasLostMarkers)) await this.pause();
     history.index = index;
   }
 
@@ -145,7 +168,7 @@ export class BucketPass {
       const { values, endsSnapshot } = await feed.next();
       await this.write(values);
       if (endsSnapshot) return;
-      await this.bulkWork.pause(this.index.size);
+      await this.pause();
     }
   }
 
@@ -154,7 +177,7 @@ export class BucketPass {
     for (const keys of this.index.leftovers(batchKeysMax)) {
       await this.write(keys.map((key) => [key, null]));
       await this.write(feed.take().values);
-      await this.bulkWork.pause(this.index.size);
+      await this.pause();
     }
   }
 
@@ -164,7 +187,7 @@ export class BucketPass {
   ): Promise<never> {
     feed.requestConfirmation(0);
     for (;;) {
-      const hasPurged = await this.purgeOldMarkers();
+      const hasPurged = await this.markers.purgeBefore(this.markerExpiry(), purgesMax);
       const { values, confirmation } = hasPurged ? feed.take() : await feed.next();
       await this.write(values);
       if (confirmation === null) continue;
@@ -175,26 +198,48 @@ export class BucketPass {
 
   /** Checks the stream, and writes the status. Returns the problem if the bucket may be behind. */
   private async confirm(confirmation: Confirmation): Promise<string | null> {
-    const { index, rejected } = this;
+    const { index, history, rejected } = this;
     await this.write(Array.from(rejected, ([key, { value }]) => [key, value]));
-    await this.compareStream();
+    await this.makeRoom(index.size - this.settings.keysMax);
+    const { replicas } = await this.compareStream();
     this.bulkWork.requireKeyLimit(index.size);
-    for (const [key, { reason }] of rejected) return `JetStream rejects the key ${key}: ${reason}`;
+    for (const [key, { error }] of rejected) {
+      const problem = `JetStream rejects the key ${key}: ${error.message}`;
+      return error.isFull ? this.markers.addAdvice(problem) : problem;
+    }
     if ('problem' in confirmation) return confirmation.problem;
-    this.signal.throwIfAborted();
-    await this.statusKey.write({
+    history.warning = await this.statusKey.checkReplicas(replicas);
+    const status = {
       epoch: this.epoch,
       revision: index.newestRevision,
       confirmedAt: new Date(confirmation.confirmedAt).toISOString(),
-    });
-    this.history.confirmedAt = confirmation.confirmedAt;
+      reservedRevision: history.highestSequence + RESERVED_REVISIONS,
+    };
+    await this.writeStatus(() => this.statusKey.write(status));
+    history.confirmedAt = confirmation.confirmedAt;
     return null;
   }
 
-  private async compareStream(): Promise<void> {
+  /** The status shares its account's limit with the bucket, so it too may need the markers' room. */
+  private async writeStatus(write: () => Promise<void>): Promise<void> {
+    for (;;) {
+      this.signal.throwIfAborted();
+      try {
+        await write();
+        this.history.statusRevision = this.statusKey.revision;
+        return;
+      } catch (error) {
+        if (!isFull(error) || !(await this.makeRoom())) throw error;
+      }
+    }
+  }
+
+  private async compareStream(): Promise<StreamState> {
     const state = await this.stream.inspect();
-    const difference = state === null ? 'was deleted' : this.describeDifference(state);
+    if (state === null) throw new BucketError('mismatch', 'the stream was deleted');
+    const difference = this.describeDifference(state);
     if (difference !== null) throw new BucketError('mismatch', `the stream ${difference}`);
+    return state;
   }
 
   private describeDifference({ created, lastSequence, messages }: StreamState): string | null {
@@ -233,6 +278,7 @@ export class BucketPass {
   /** Sends writes of distinct keys together, and waits for all of their outcomes. */
   private async writeRound(writes: readonly Write[]): Promise<void> {
     const { index, history, rejected } = this;
+    await this.writeStatus(() => this.statusKey.reserve(this.lastSequence + writes.length));
     this.signal.throwIfAborted();
     const outcomes = await Promise.allSettled(
       writes.map(({ key, value }) => this.stream.put(key, value, index.get(key)?.revision ?? 0)),
@@ -249,25 +295,37 @@ export class BucketPass {
         if (revision === this.lastSequence) continue;
         const message = `a write got revision ${revision} instead of ${this.lastSequence}`;
         failure ??= new BucketError('mismatch', message);
-      } else if (outcome.reason instanceof ValueRejected && rejected.size < rejectedValuesMax) {
-        rejected.set(key, { value, reason: outcome.reason.message });
+      } else if (outcome.reason instanceof ValueRejected) {
+        rejected.set(key, { value, error: outcome.reason });
       } else failure ??= outcome.reason as Error;
     }
     if (failure !== null) throw failure;
+    await this.handleRejections(writes);
   }
 
-  /** Purges some of the markers that have reached their age. Returns false if there are none. */
-  private async purgeOldMarkers(): Promise<boolean> {
-    const { index, stream } = this;
-    const keys = index.markersBefore(this.ports.clock.now() - this.settings.markerMs, purgesMax);
-    if (keys.length === 0 || !stream.canPurgeKeys(this.initialState)) return false;
-    this.signal.throwIfAborted();
-    const purge = async (key: string): Promise<void> => {
-      if (!(await stream.purge(key, index.get(key)?.revision ?? 0)))
-        throw new BucketError('conflict', `the delete marker of ${key} has been replaced`);
-      index.removeMarker(key);
-    };
-    await Promise.all(keys.map(purge));
-    return true;
+  /** Lets `write` repeat the writes for which room can be made. Throws if too many remain rejected. */
+  private async handleRejections(writes: readonly Write[]): Promise<void> {
+    const { rejected } = this;
+    const withoutRoom = writes.filter(({ key }) => rejected.get(key)?.error.isFull);
+    if (withoutRoom.length > 0 && (await this.makeRoom()))
+      for (const { key } of withoutRoom) rejected.delete(key);
+    if (rejected.size > rejectedValuesMax) for (const { error } of rejected.values()) throw error;
+  }
+
+  /** Ends a step of the work on all keys. Expired markers do not count towards the limit of keys. */
+  private async pause(): Promise<void> {
+    await this.makeRoom(this.index.size - this.settings.keysMax);
+    await this.bulkWork.pause(this.index.size);
+  }
+
+  /** Purges about `count` markers. Returns false if none may be purged. */
+  private makeRoom(count = batchKeysMax): Promise<boolean> {
+    const time = this.history.purgesAllMarkers ? Infinity : this.markerExpiry();
+    return this.markers.purgeBefore(time, count);
+  }
+
+  /** The markers from before this time have expired. */
+  private markerExpiry(): number {
+    return this.ports.clock.now() - this.settings.markerMs;
   }
 }

@@ -9,6 +9,12 @@ export interface StreamState {
   readonly replicas: number;
 }
 
+export interface Mirror {
+  readonly name: string;
+  /** Is 0 if the node cannot inspect the mirror. */
+  readonly lastSequence: number;
+}
+
 export interface StreamEntry {
   readonly key: string;
   readonly revision: number;
@@ -20,11 +26,14 @@ export interface StreamEntry {
 
 /** The stream behind one bucket. Every method throws `BucketError`. */
 export interface BucketStream {
+  readonly bucket: string;
   /** Returns null if the stream does not exist. Throws if its settings do not suit a writer. */
   inspect(): Promise<StreamState | null>;
   create(replicas: number): Promise<StreamState>;
   /** Makes `sequence` the next revision of an empty stream. */
   startAt(sequence: number): Promise<void>;
+  /** Lists the mirrors in the same account and domain that may follow a jump one sequence at a time. */
+  findSteppingMirrors(): Promise<Mirror[]>;
   /** Reads all entries in the order of their revisions, at least as far as `state` reaches. */
   read(state: StreamState): AsyncIterable<StreamEntry>;
   /** Asks the stream's leader for the entry of a key. */

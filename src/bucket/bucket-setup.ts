@@ -33,13 +33,16 @@ export async function findTakeOverReason(
 /** Creates the bucket and the status bucket if they are missing, and checks the node's permissions. */
 export async function createStreams(
   { name, replicas = 1 }: BucketSettings,
+  isUndeclared: boolean,
   ports: BucketPorts,
 ): Promise<void> {
   const [stream, statuses] = [await ports.openStream(name), await ports.openStream(STATUS_BUCKET)];
-  for (const one of [stream, statuses]) {
-    if ((await one.inspect()) === null) await prepareStream(one, replicas, ports.clock);
-    await one.checkWriteAccess();
-  }
+  const status = await (await BucketStatusKey.open(name, ports)).read();
+  const known = { used: status?.revision ?? 0, reserved: status?.reservedRevision, isUndeclared };
+  const state = await prepareStream(stream, replicas, ports.clock, known);
+  await stream.checkWriteAccess();
+  await prepareStream(statuses, state.replicas, ports.clock, { used: 0, isUndeclared });
+  await statuses.checkWriteAccess();
   await stream.checkReadAccess();
   await statuses.get(name);
 }

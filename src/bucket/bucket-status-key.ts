@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { BucketError } from './bucket-error.js';
 import type { BucketPorts, BucketStream } from './bucket-ports.js';
-import { prepareStream } from './prepare-stream.js';
+import { prepareStream, RESERVED_REVISIONS } from './prepare-stream.js';
 
 /** The bucket that holds the status of each other bucket, under that bucket's name. */
 export const STATUS_BUCKET = 'metad_status';
@@ -16,17 +16,22 @@ const statusSchema = z.object({
   /** At this revision, the bucket has every write that was acknowledged before `confirmedAt`. */
   revision: z.int().min(0),
   confirmedAt: z.iso.datetime(),
+  /** No entry has a higher revision, so a lost stream continues here. Release 0.7 omits the field. */
+  reservedRevision: z.int().min(0).optional(),
 });
 
 export type BucketStatus = z.infer<typeof statusSchema>;
 
+const UNCONFIRMED = { epoch: '', revision: 0, confirmedAt: NEVER };
 /** Stands for a value that metad cannot have written, and that therefore has another owner. */
-const UNREADABLE: BucketStatus = { incarnation: '?', epoch: '', revision: 0, confirmedAt: NEVER };
+const UNREADABLE: BucketStatus = { incarnation: '?', ...UNCONFIRMED };
 
 /** Reads and writes one bucket's entry in `metad_status`, which names the owning incarnation. */
 export class BucketStatusKey {
   /** The revision of the key when this object last read or wrote it. */
   revision = 0;
+  /** The status that this object last claimed or wrote. */
+  private owned: Omit<BucketStatus, 'incarnation'> = UNCONFIRMED;
 
   private constructor(
     private readonly stream: BucketStream,
@@ -54,6 +59,20 @@ export class BucketStatusKey {
   async write(status: Omit<BucketStatus, 'incarnation'>): Promise<void> {
     const value = JSON.stringify({ incarnation: this.ports.incarnation, ...status });
     this.revision = await this.stream.put(this.bucket, value, this.revision);
+    this.owned = status;
+  }
+
+  /** Must be called before the bucket gets an entry with this revision. Confirms nothing. */
+  async reserve(revision: number): Promise<void> {
+    if (revision > (this.owned.reservedRevision ?? 0))
+      await this.write({ ...this.owned, reservedRevision: revision + RESERVED_REVISIONS });
+  }
+
+  /** Returns a warning if the status has fewer replicas than its bucket, and otherwise null. */
+  async checkReplicas(bucketReplicas: number): Promise<string | null> {
+    const state = bucketReplicas > 1 ? await this.stream.inspect() : null;
+    if (state === null || state.replicas >= bucketReplicas) return null;
+    return `it has ${bucketReplicas} replicas but ${STATUS_BUCKET} has ${state.replicas}, and it stops without its status; run nats stream edit KV_${STATUS_BUCKET} --replicas ${bucketReplicas}`;
   }
 
   /** Describes the owner of a status, or returns null if it is this incarnation or nobody. */
@@ -65,17 +84,26 @@ export class BucketStatusKey {
 
   /**
    * Makes this incarnation the owner, and returns the status that it found. Throws `held` if the
-   * bucket has another owner, unless `takesOver` is set.
+   * bucket has another owner, unless `takesOver` is set. `usedRevision` is a revision that the key is
+   * known to have had.
    */
-  async claim(replicas: number, takesOver: boolean): Promise<BucketStatus | null> {
+  async claim(
+    replicas: number,
+    takesOver: boolean,
+    usedRevision = 0,
+  ): Promise<BucketStatus | null> {
     for (let attempt = 1; ; attempt += 1) {
       const status = await this.read();
       const owner = this.describeOtherOwner(status);
       if (owner !== null && !takesOver) throw new BucketError('held', owner);
-      if (owner === null && status !== null) return status;
+      if (owner === null && status !== null) {
+        this.owned = status;
+        return status;
+      }
       try {
-        await prepareStream(this.stream, replicas, this.ports.clock);
-        await this.write({ epoch: '', revision: status?.revision ?? 0, confirmedAt: NEVER });
+        await prepareStream(this.stream, replicas, this.ports.clock, { used: usedRevision });
+        const { revision = 0, reservedRevision } = status ?? {};
+        await this.write({ ...UNCONFIRMED, revision, reservedRevision });
         return status;
       } catch (error) {
         const isConflict = error instanceof BucketError && error.reason === 'conflict';

@@ -6,10 +6,10 @@ import { BucketError, type PassReason } from './bucket-error.js';
 import { BucketPass, type PassHistory } from './bucket-pass.js';
 import { defaultWriterSettings, type BucketPorts, type WriterSettings } from './bucket-ports.js';
 import { compareBucket } from './compare-bucket.js';
+import { formatTakeOverCommand } from './declaration-text.js';
 
 type Status = Pick<BucketWriterReport, 'state' | 'reason'>;
 
-const TAKE_OVER_ADVICE = 'to write it from this cluster, run metactl bucket set with --take-over';
 /** The reasons for a failed pass after which the next pass probably succeeds. */
 const REPAIRABLE: readonly PassReason[] = ['conflict', 'mismatch', 'reset', 'verification'];
 
@@ -25,6 +25,9 @@ export class BucketWriter {
     highestSequence: 0,
     rewriteThrough: 0,
     isRebuildDue: false,
+    purgesAllMarkers: false,
+    statusRevision: 0,
+    warning: null,
     confirmedAt: null,
   };
   private readonly verifications: PeriodicTask;
@@ -52,8 +55,7 @@ export class BucketWriter {
 
   start(): void {
     if (this.isRestored()) {
-      const reason = `it was declared before the cluster was restored; ${TAKE_OVER_ADVICE}`;
-      this.setStatus({ state: 'held', reason });
+      this.hold('it was declared before the cluster was restored');
       return;
     }
     this.verifications.start();
@@ -77,15 +79,17 @@ export class BucketWriter {
   }
 
   /** Writes every key again. Resolves when the result is confirmed, and throws if the writer fails. */
-  async rebuild(): Promise<void> {
+  async rebuild(purgesAllMarkers = false): Promise<void> {
     if (this.isRestored()) throw new BucketError('held', this.status.reason ?? '');
     this.history.isRebuildDue = true;
+    this.history.purgesAllMarkers ||= purgesAllMarkers;
     this.restart();
     if (this.rebuilding === null) {
       let end: (error: Error | null) => void = () => undefined;
       const done = new Promise<void>((resolve, reject) => {
         end = (error) => {
           this.rebuilding = null;
+          this.history.purgesAllMarkers = false;
           if (error === null) resolve();
           else reject(error);
         };
@@ -96,13 +100,14 @@ export class BucketWriter {
   }
 
   report(): BucketWriterReport {
-    const { index, confirmedAt } = this.history;
+    const { index, confirmedAt, warning } = this.history;
     const unconfirmedMs = this.ports.clock.now() - (confirmedAt ?? this.startedAt);
     return {
       ...this.status,
       keys: index?.keysWithValues ?? null,
       confirmedAt: confirmedAt === null ? null : new Date(confirmedAt).toISOString(),
       unconfirmedMs: Math.max(0, Math.round(unconfirmedMs)),
+      ...(warning !== null && { warning }),
     };
   }
 
@@ -156,8 +161,13 @@ export class BucketWriter {
       return;
     }
     if (reason !== 'held') this.setStatus({ state: 'failing', reason: message });
-    else this.setStatus({ state: 'held', reason: `${message}; ${TAKE_OVER_ADVICE}` });
+    else this.hold(message);
     this.rebuilding?.end(error);
+  }
+
+  private hold(cause: string): void {
+    const advice = `to write it from this cluster, run ${formatTakeOverCommand(this.declaration)}`;
+    this.setStatus({ state: 'held', reason: `${cause}; ${advice}` });
   }
 
   private setStatus(status: Status): void {

@@ -10,8 +10,10 @@ import { SystemLeaderRouter } from '../admin/system-leader-router.js';
 import { BucketAdministration } from './bucket-administration.js';
 import {
   bucketNameSchema,
+  rebuildBucketSchema,
   setBucketSchema,
   type BucketNameBody,
+  type RebuildBucketBody,
   type SetBucketBody,
 } from './request-schemas.js';
 
@@ -53,8 +55,8 @@ export class BucketOperations {
     return this.administration.verify(name);
   }
 
-  @MutatingAdminOperation('bucket.rebuild', bucketNameSchema)
-  async rebuild(body: BucketNameBody): Promise<BucketReply> {
+  @MutatingAdminOperation('bucket.rebuild', rebuildBucketSchema)
+  async rebuild(body: RebuildBucketBody): Promise<BucketReply> {
     await this.leader.caughtUp();
     this.administration.requireDeclaration(body.name);
     return this.onLeader('rewrite', body, () => this.rewrite(body));
@@ -77,9 +79,9 @@ export class BucketOperations {
     return this.leader.runIfLeader(async () => this.administration.list());
   }
 
-  @PeerOperation('bucket.rewrite', bucketNameSchema)
-  rewrite({ name }: BucketNameBody): Promise<BucketReply> {
-    return this.leader.runIfLeader(() => this.administration.rebuild(name));
+  @PeerOperation('bucket.rewrite', rebuildBucketSchema)
+  rewrite(body: RebuildBucketBody): Promise<BucketReply> {
+    return this.leader.runIfLeader(() => this.administration.rebuild(body));
   }
 
   @PeerOperation('bucket.withdraw', bucketNameSchema)

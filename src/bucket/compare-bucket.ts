@@ -42,7 +42,8 @@ export async function compareBucket(
       const found: Hashes = new Map();
       let count = 0;
       for await (const { key, value } of state === null ? [] : stream.read(state)) {
-        found.set(key, hashStoredValue(value));
+        if (value === null) found.delete(key);
+        else found.set(key, hashStoredValue(value));
         if (++count % batchKeysMax === 0) await bulkWork.pause(found.size);
       }
       feed.requestConfirmation(0);
@@ -79,17 +80,17 @@ async function readChangedKeys(feed: BucketFeed, bulkWork: BulkWork): Promise<Se
 }
 
 /**
- * Waits until the status has been written twice. The second confirmation began after this call, so
+ * Waits until the bucket has been confirmed twice. The second confirmation began after this call, so
  * it covers the snapshot, whatever the clocks of the two nodes say.
  */
 async function waitForWriter(name: string, ports: BucketPorts): Promise<void> {
   const { clock } = ports;
   const endsAt = clock.monotonic() + writerWaitMsMax;
   const statusKey = await BucketStatusKey.open(name, ports);
-  const revisions = new Set<number>();
+  const times = new Set<string | undefined>();
   for (;;) {
-    await statusKey.read();
-    if (revisions.add(statusKey.revision).size === 3 || clock.monotonic() >= endsAt) return;
+    times.add((await statusKey.read())?.confirmedAt);
+    if (times.size === 3 || clock.monotonic() >= endsAt) return;
     await delay(clock, writerCheckMs);
   }
 }

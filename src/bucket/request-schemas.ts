@@ -10,6 +10,8 @@ const name = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 
 export const bucketNameSchema = z.strictObject({ name });
 
+export const rebuildBucketSchema = z.strictObject({ name, purgeMarkers: z.boolean().optional() });
+
 export const setBucketSchema = z.strictObject({
   name: name.refine((text) => text !== STATUS_BUCKET, 'is reserved for the status of the buckets'),
   namespace: name.refine((text) => text !== ALL_NAMESPACES, 'must be a single namespace'),
@@ -30,4 +32,5 @@ export const setBucketSchema = z.strictObject({
 });
 
 export type BucketNameBody = z.infer<typeof bucketNameSchema>;
+export type RebuildBucketBody = z.infer<typeof rebuildBucketSchema>;
 export type SetBucketBody = z.infer<typeof setBucketSchema>;

@@ -60,7 +60,7 @@ function bucketRows(): Row[] {
     ['Characters of `key`', count(constant('request-schemas', 'keyTemplateCharsMax')), INVALID],
     ['Characters of `where` as JSON', count(constant('request-schemas', 'whereCharsMax')), INVALID],
     [
-      'Keys of a bucket, including delete markers',
+      'Keys of a bucket, including unexpired delete markers',
       count(constant('bucket-ports', 'keysMax')),
       'The bucket is `failing`',
     ],
@@ -73,6 +73,11 @@ function bucketRows(): Row[] {
       'Lost revisions that the writer regains',
       count(constant('bucket-pass', 'regainedSequencesMax')),
       'Only readers that follow `epoch` receive the repair',
+    ],
+    [
+      'Jump of the revisions under a mirror',
+      count(constant('prepare-stream', 'mirrorJumpMax')),
+      'The bucket is `failing` until the mirror is deleted',
     ],
     [
       'Wait for an answer from JetStream',

@@ -161,7 +161,7 @@ export {
 export type { FieldChange } from './presentation/record-diff.js';
 export { formatRelationTitle, incomingRelationsOf } from './presentation/relations.js';
 export { toNestedRecord } from './presentation/flat-record.js';
-export { formatMetactlCommand } from './presentation/command-line.js';
+export { formatMetactlCommand, quoteShellWord } from './presentation/command-line.js';
 export {
   formFieldsFromSchema,
   commandLabel,

@@ -25,6 +25,14 @@ describe('the health check of buckets', () => {
     });
   });
 
+  it("repeats the warning of a bucket's writer", async () => {
+    const items = [{ name: 'b', state: 'live', unconfirmedMs: 0, warning: 'the cause' }];
+    expect(await check(async () => ({ items }))).toEqual({
+      faults: [],
+      warnings: ['bucket b is at risk: the cause'],
+    });
+  });
+
   it('warns if the request fails, unless the node is of an earlier release', async () => {
     const failWith = (code) => check(() => Promise.reject(new MetadError(code, 'the cause')));
     expect(await failWith('UNKNOWN_COMMAND')).toEqual({ faults: [], warnings: [] });

@@ -17,6 +17,11 @@ export const findBucketProblems = (buckets: readonly BucketReply[]): string[] =>
         `bucket ${bucket.name} has not been confirmed for ${formatDuration(bucket.unconfirmedMs)}, and ${describeState(bucket)}`,
     );
 
+export const findBucketWarnings = (buckets: readonly BucketReply[]): string[] =>
+  buckets.flatMap(({ name, warning }) =>
+    warning ? [`bucket ${name} is at risk: ${warning}`] : [],
+  );
+
 /** Checks the buckets for `check health`. A failed request is only a warning. */
 export async function checkBuckets(
   requester: AdminRequester,
@@ -26,7 +31,7 @@ export async function checkBuckets(
     // The health check reports a missing leader by itself.
     const items = leader === null ? [] : (await requester.admin(leader, 'bucket', 'list')).items;
     const visible = requester.isForReaders ? items.map((one) => ({ ...one, reason: null })) : items;
-    return { faults: findBucketProblems(visible), warnings: [] };
+    return { faults: findBucketProblems(visible), warnings: findBucketWarnings(items) };
   } catch (error) {
     const isEarlierRelease = error instanceof MetadError && error.code === 'UNKNOWN_COMMAND';
     const warning = `the buckets were not checked: ${(error as Error).message}`;

@@ -8,8 +8,9 @@ const WRONG_SEQUENCE_CODES: readonly number[] = [
   JetStreamApiCodes.StreamWrongLastSequence,
   JetStreamApiCodes.StreamWrongLastSequenceUnknown,
 ];
-/** The limits of the account, of the server, of a message's size, and of the stream's store. */
-const NO_ROOM_CODES: readonly number[] = [10_002, 10_023, 10_054, 10_077];
+/** The limits of the account, of the server, and of the stream's store. */
+const NO_ROOM_CODES: readonly number[] = [10_002, 10_023, 10_077];
+const MESSAGE_TOO_LARGE_CODE = 10_054;
 
 export const isWrongSequence = (error: unknown): boolean =>
   error instanceof JetStreamApiError && WRONG_SEQUENCE_CODES.includes(error.code);
@@ -53,6 +54,9 @@ export function toWriteError(thrown: unknown, stream: string, key: string): Erro
     return new BucketError('mismatch', `the stream ${stream} was deleted, or has no leader`);
   const hasNoRoom = error instanceof JetStreamApiError && NO_ROOM_CODES.includes(error.code);
   const isTooLarge =
-    error instanceof errors.InvalidArgumentError && error.message.includes('max_payload');
-  return hasNoRoom || isTooLarge ? new ValueRejected(error.message) : toBucketError(error, stream);
+    (error instanceof JetStreamApiError && error.code === MESSAGE_TOO_LARGE_CODE) ||
+    (error instanceof errors.InvalidArgumentError && error.message.includes('max_payload'));
+  return hasNoRoom || isTooLarge
+    ? new ValueRejected(error.message, hasNoRoom)
+    : toBucketError(error, stream);
 }

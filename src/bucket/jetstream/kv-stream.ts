@@ -10,7 +10,7 @@ import {
 } from '@nats-io/jetstream';
 import { headers, nanos, type MsgHdrs, type NatsConnection } from '@nats-io/transport-node';
 import { BucketError } from '../bucket-error.js';
-import type { BucketStream, StreamEntry, StreamState } from '../bucket-ports.js';
+import type { BucketStream, Mirror, StreamEntry, StreamState } from '../bucket-ports.js';
 import {
   isFirstWriteFailure,
   isStreamMissing,
@@ -36,6 +36,8 @@ const consumerIdleMs = 60_000;
 const FETCH = { firstMessages: 16, messagesMax: 1_024, bytes: 1024 * 1024 };
 /** Before this version of nats-server, a restarted replica can repeat a key's purge for all keys. */
 const SAFE_PURGE_VERSION = '2.9.21';
+/** From this version on, a mirror with one replica is known to follow any jump in a single step. */
+const MIRROR_JUMP_VERSION = '2.10.27';
 
 export interface JetStreamApi {
   readonly connection: NatsConnection;
@@ -59,7 +61,7 @@ export class KvStream implements BucketStream {
 
   constructor(
     private readonly api: JetStreamApi,
-    private readonly bucket: string,
+    readonly bucket: string,
   ) {
     this.name = streamNameOf(bucket);
     this.keyPrefix = keyPrefixOf(bucket);
@@ -81,6 +83,20 @@ export class KvStream implements BucketStream {
 
   async startAt(sequence: number): Promise<void> {
     await this.api.manager.streams.purge(this.name, { seq: sequence }).catch(this.fail);
+  }
+
+  async findSteppingMirrors(): Promise<Mirror[]> {
+    const { streams } = this.api.manager;
+    const { alternates = [] } = await streams.info(this.name).catch(this.fail);
+    const mirrors: Mirror[] = [];
+    for (const { name } of alternates) {
+      if (name === this.name) continue;
+      // The node's role need not allow this request.
+      const info = await streams.info(name).catch(() => null);
+      if (info?.config.num_replicas !== 1 || !this.hasVersion(MIRROR_JUMP_VERSION))
+        mirrors.push({ name, lastSequence: info?.state.last_seq ?? 0 });
+    }
+    return mirrors;
   }
 
   async *read({ messages, lastSequence }: StreamState): AsyncGenerator<StreamEntry> {
@@ -130,10 +146,7 @@ export class KvStream implements BucketStream {
   }
 
   canPurgeKeys({ replicas }: StreamState): boolean {
-    const version = this.api.connection.info?.version ?? '';
-    return (
-      replicas === 1 || version.localeCompare(SAFE_PURGE_VERSION, 'en', { numeric: true }) >= 0
-    );
+    return replicas === 1 || this.hasVersion(SAFE_PURGE_VERSION);
   }
 
   async purge(key: string, revision: number): Promise<boolean> {
@@ -161,6 +174,11 @@ export class KvStream implements BucketStream {
     } finally {
       this.deleteConsumer(info);
     }
+  }
+
+  private hasVersion(earliest: string): boolean {
+    const version = this.api.connection.info?.version ?? '';
+    return version.localeCompare(earliest, 'en', { numeric: true }) >= 0;
   }
 
   private async publish(key: string, value: string | null, revision: number): Promise<number> {

@@ -248,7 +248,9 @@ describeWith(missingNatsServer() ?? missingGo(), 'buckets of a cluster', () => {
     const [backup, METAD_DATA_DIR] = ['backup', 'restored'].map((name) =>
       join(cluster.folder, name),
     );
+    await metactl('bucket set eu --kind site -n eu --fields cell');
     await metactl(`backup create ${backup}`);
+    await metactl('bucket set eu --kind site -n eu');
     await put('prod', { org: 'acme', name: 'after-the-backup' }, 'lost');
     for (let count = 0; count < 4; count += 1) await change();
     await expectCopiesToEqualRecords();
@@ -260,15 +262,21 @@ describeWith(missingNatsServer() ?? missingGo(), 'buckets of a cluster', () => {
     const restoring = new ProcessUnderTest(currentBuild.node, args, env);
     expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
     await cluster.launch('n1', { members: ['n1'], env }).ready();
-    expect(await metactl('bucket list')).toMatch(/^sites +prod +site +n1 +held .*--take-over/m);
+    const list = await metactl('bucket list');
+    expect(list).toMatch(/^sites +prod +site +n1 +held /m);
+    expect(list).toContain('bucket set eu --kind site --namespace eu --fields cell --take-over');
     expect(await metactl('bucket set sites --kind site -n prod', 4)).toMatch(
       /before the .* restored/,
     );
     expect(await metactl('bucket verify sites', 7)).toMatch(/^acme.after-the-backup +unexpected/m);
     expect(await brokers.entries('sites')).toEqual(before);
 
-    for (const [bucket, namespace] of Object.entries(NAMESPACES))
-      await metactl(`bucket set ${bucket} --kind site -n ${namespace} --take-over`);
+    expect(await metactl('bucket set sites --kind site -n prod --take-over')).not.toMatch(
+      /changed/,
+    );
+    expect(await metactl('bucket set eu --kind site -n eu --take-over')).toContain(
+      'The declaration has changed from --fields cell to whole records.',
+    );
     await expectCopiesToEqualRecords();
     expect(readers[0].cells).not.toHaveProperty(['acme.after-the-backup']);
   });

@@ -25,7 +25,7 @@ export class JetStreamBrokers {
     readonly manager: JetStreamManager,
   ) {}
 
-  static async start(count = 1): Promise<JetStreamBrokers> {
+  static async start(count = 1, settings = ''): Promise<JetStreamBrokers> {
     const folder = await mkdtemp(join(tmpdir(), 'metad-jetstream-'));
     const first = await testPort();
     const routes = Array.from({ length: count }, (_, at) => first + count + at);
@@ -34,6 +34,7 @@ export class JetStreamBrokers {
       directory: folder,
       clientPort: first + at,
       jetstream: true,
+      settings,
       ...(count > 1 && { cluster: { name: 'buckets', port, routes } }),
     }));
     const servers = await Promise.all(options.map((one) => NatsServer.start(one)));

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -164,6 +165,34 @@ describeWith(missingNatsServer(), 'the operations on buckets', () => {
     expect(await metactl('erase -n prod site acme/web --yes')).toMatch(
       /The bucket gold shows deleted keys .* JetStream's files/,
     );
+  });
+
+  it('purge the delete markers in a rebuild only when asked to', async () => {
+    const markers = async () => (await brokers.entries('gold')).filter(({ value }) => !value);
+    await metactl('bucket rebuild gold');
+    expect(await markers()).toHaveLength(2);
+    await put('db.1', 'eu-4');
+    await metactl('bucket verify gold');
+    await metactl('bucket rebuild gold --purge-markers');
+    expect(await markers()).toEqual([]);
+  });
+
+  it('repeat the declaration of a held bucket as a shell command, and show a change', async () => {
+    const set = 'bucket set held --kind site -n prod';
+    await metactl(`${set} --fields cell,tier --key s.{org}.{name} --where tier=gold cell!=it's,$x`);
+    await brokers.put('metad_status', 'held', 'of another owner');
+    const [, hint] = await eventually('the bucket is held', async () =>
+      /^held: .* run metactl (.*)$/m.exec(await metactl('bucket list')),
+    );
+    expect(await metactl(set, 4)).toContain(`to keep the declaration, run metactl ${hint}`);
+    const words = execFileSync('sh', ['-c', `printf '%s ' ${hint}`], { encoding: 'utf8' });
+    const reply = JSON.parse(await metactl(`${words}-o json`));
+    expect([reply.outcome, reply.state, reply.changes]).toEqual(['unchanged', 'live', undefined]);
+
+    const change = 'from --fields cell,tier to whole records.';
+    expect(await metactl(`${set} --dry-run`)).toContain(`The declaration would change ${change}`);
+    expect(await metactl(`${set} --take-over`)).toContain(`The declaration has changed ${change}`);
+    await metactl('bucket remove held');
   });
 
   it('do not delay commands while JetStream is frozen, which the health check reports', async () => {

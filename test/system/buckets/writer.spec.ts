@@ -127,6 +127,59 @@ describeWith(missingNatsServer(), 'a writer on one broker', () => {
     expect(await watched()).toEqual({ 'o.a': 'x', 'o.b': 'y' });
   });
 
+  describe.each(['the same', 'a new'])('with %s writer, a running watcher follows', (writer) => {
+    const remove = (bucket) => brokers.manager.streams.delete(`KV_${bucket}`);
+    const create = () => new Kvm(brokers.nats).create(rig.name);
+    const removeBoth = () => remove('metad_status').then(() => remove(rig.name));
+    const jumpWithoutStatus = writer === 'a new' ? Infinity : 10_000;
+
+    it.each([
+      ['purged', () => brokers.manager.streams.purge(`KV_${rig.name}`), 0],
+      ['deleted', () => remove(rig.name), 10_000],
+      ['created again', () => remove(rig.name).then(create), 10_000],
+      ['deleted with its status', removeBoth, jumpWithoutStatus],
+      ['created again without its status', () => removeBoth().then(create), jumpWithoutStatus],
+    ])('a bucket that is %s', async (_, lose, jumpMax) => {
+      await fill(rig, { 'o/a': 'x' });
+      const [watched, before] = [await rig.watch(), await rig.status()];
+      const frozen = rig.hold('inspect', 'put');
+      await frozen.reached();
+      await lose();
+      rig.place({ 'o/a': 'moved' });
+      if (writer === 'a new') rig.start();
+      frozen.release();
+      await rig.confirmed();
+      expect(await watched()).toEqual({ 'o.a': 'moved' });
+      expect((await rig.status()).revision - before.revision - 1).toBeLessThanOrEqual(jumpMax);
+    });
+  });
+
+  it('continues a lost bucket after the revisions that a former writer never confirmed', async () => {
+    await fill(rig, { 'o/a': 'x' });
+    rig.sites.barrierError = new MetadError('NO_LEADER', 'partition 2 has no leader');
+    await rig.reaches('failing');
+    const { confirmedAt } = await rig.status();
+    for (let round = 1; round <= 55; round += 1) {
+      rig.place(sitesUpTo(200, `c${round}`));
+      await eventually('the round is written', () => rig.writes.length === round * 200);
+    }
+    rig.writer.stop();
+    expect(await rig.status()).toMatchObject({ confirmedAt });
+    const watched = await rig.watch();
+    await brokers.manager.streams.delete(`KV_${rig.name}`);
+    rig.sites.barrierError = null;
+    await fill(rig, { 'o/a': 'moved' });
+    expect((await watched())['o.a']).toBe('moved');
+  });
+
+  it('continues a lost bucket after the status of release 0.7, and jumps only once', async () => {
+    const status = { incarnation: 'aa', epoch: 'e', revision: 1e15, confirmedAt: new Date(0) };
+    await new Kvm(brokers.nats).create('metad_status');
+    await brokers.put('metad_status', rig.name, status);
+    for (const cells of [{}, {}, { 'o/a': 'x' }]) await fill(rig, cells);
+    expect((await rig.status()).revision).toBe(1e15 + 10_001);
+  });
+
   it('purges old markers, except the newest entry, without a new pass', async () => {
     await fill(rig, { 'o/a': 'x', 'o/b': 'y', 'o/c': 'z' }, {}, { markerMs: 0 });
     rig.place({ 'o/a': null, 'o/b': null });

@@ -22,6 +22,8 @@ export interface BucketSetRequest extends BucketSettings {
 export interface BucketSetReply {
   readonly name: string;
   readonly outcome: 'created' | 'changed' | 'unchanged';
+  /** Describes each setting that differs from the previous declaration. Absent if none does. */
+  readonly changes?: readonly string[] | undefined;
   /** Present in a dry run. */
   readonly dryRun?:
     | {
@@ -61,6 +63,8 @@ export interface BucketWriterReport {
   readonly confirmedAt: string | null;
   /** The time since `confirmedAt`, or since the writer started if there is none. */
   readonly unconfirmedMs: number;
+  /** What endangers the bucket, and how to remedy it. */
+  readonly warning?: string | undefined;
 }
 
 export interface BucketReply extends BucketSettings, BucketWriterReport {

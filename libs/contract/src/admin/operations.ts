@@ -140,7 +140,10 @@ export interface AdminOperations {
   'bucket.set': Operation<BucketSetRequest, BucketSetReply>;
   'bucket.list': Operation<NoArguments, Items<BucketReply>>;
   'bucket.verify': Operation<BucketName, BucketComparison>;
-  'bucket.rebuild': Operation<BucketName, BucketReply>;
+  'bucket.rebuild': Operation<
+    BucketName & { readonly purgeMarkers?: boolean | undefined },
+    BucketReply
+  >;
   'bucket.remove': Operation<BucketName, BucketName>;
   'secret.status': Operation<NoArguments, SecretStatusReply>;
   'secret.activate': Operation<NoArguments, SecretActivateReply>;

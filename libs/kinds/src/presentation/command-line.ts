@@ -28,15 +28,15 @@ export function formatMetactlCommand({
   const set = Object.entries(data).flatMap(([name, value]) =>
     secrets.includes(name) && value !== null
       ? [assignedFromVariable(name)]
-      : assigned([name, value]).map(quoted),
+      : assigned([name, value]).map(quoteShellWord),
   );
   const flags = [
     '-n',
-    quoted(namespace),
+    quoteShellWord(namespace),
     ...(set.length > 0 ? ['--set', ...set] : []),
-    ...(expected.length > 0 ? ['--expect', ...expected.map(quoted)] : []),
+    ...(expected.length > 0 ? ['--expect', ...expected.map(quoteShellWord)] : []),
   ];
-  return ['metactl', 'cmd', quoted(command), ...flags].join(' ');
+  return ['metactl', 'cmd', quoteShellWord(command), ...flags].join(' ');
 }
 
 /** Formats `apiKey="${SECRET_API_KEY:?}"`, with which a shell refuses to run if the variable is unset. */
@@ -57,5 +57,5 @@ function assigned([name, value]: [string, unknown]): string[] {
 }
 
 /** Quotes a word for a POSIX shell if necessary. */
-const quoted = (word: string): string =>
+export const quoteShellWord = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BucketComparison, BucketReply } from '@metad/contract';
-import { describeState } from '../../../admin/health/bucket-problems.js';
+import { describeState, findBucketWarnings } from '../../../admin/health/bucket-problems.js';
 import { CheckFailedError, isTransientError, NoRespondersError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, integerFlag, keyValueFlag, stringFlag } from '../flags.js';
@@ -49,10 +49,14 @@ export const setBucket = subcommandWithRequestTimeout(
     const fields = flags.fields?.split(',').map((field) => field.trim());
     const bucket = { name, namespace, kind: declaration.kind, where, fields, key, replicas };
     const reply = await session.admin('_any', 'bucket', 'set', { ...bucket, takeOver, dryRun });
+    const { outcome, changes } = reply;
+    for (const change of changes ?? [])
+      printer.note(`The declaration ${dryRun ? 'would change' : 'has changed'} ${change}.`);
     if (reply.dryRun === undefined) {
       const filled = await waitUntilFilled(session, name, timeout);
       if (printer.format === 'table') printer.rows([{ ...filled }], COLUMNS);
-      else printer.value({ ...filled, outcome: reply.outcome });
+      else printer.value({ ...filled, outcome, ...(changes && { changes }) });
+      printWarnings(printer, [filled]);
       if (filled.state === 'live') return;
       throw new CheckFailedError(`the bucket is declared, but ${describeState(filled)}`);
     }
@@ -90,9 +94,22 @@ async function waitUntilFilled(
 }
 
 export const listBuckets = subcommandWithRequestTimeout({}, async (session) => {
-  const rows = replyItemsToTableRows(await session.admin('_any', 'bucket', 'list'));
-  session.printer.rows(rows, [...COLUMNS, markColumnToTruncateFirst(fieldColumn('reason'))]);
+  const { printer } = session;
+  const reply = await session.admin('_any', 'bucket', 'list');
+  printer.rows(replyItemsToTableRows(reply), [
+    ...COLUMNS,
+    markColumnToTruncateFirst(fieldColumn('reason')),
+  ]);
+  if (printer.format !== 'table') return;
+  // A terminal cuts off the end of a reason, which is where its command is.
+  for (const { name, reason } of reply.items)
+    if (reason !== null) printer.note(`${name}: ${reason}`);
+  printWarnings(printer, reply.items);
 });
+
+function printWarnings(printer: Printer, buckets: readonly BucketReply[]): void {
+  for (const warning of findBucketWarnings(buckets)) printer.note(`warning: ${warning}`);
+}
 
 export const verifyBucket = subcommandWithRequestTimeout(
   {},
@@ -124,10 +141,16 @@ function printDetails(printer: Printer, { differences, skipped }: BucketComparis
 }
 
 export const rebuildBucket = subcommandWithRequestTimeout(
-  {},
-  async (session, _flags, name) => {
+  {
+    purgeMarkers: booleanFlag(
+      'first remove delete markers of any age; a watcher that is behind can then miss deletions',
+    ),
+  },
+  async (session, { purgeMarkers }, name) => {
     const { printer } = session;
-    const bucket = await session.admin('_any', 'bucket', 'rebuild', { name });
+    // A node of release 0.7 rejects the option even if it is false.
+    const request = { name, ...(purgeMarkers && { purgeMarkers }) };
+    const bucket = await session.admin('_any', 'bucket', 'rebuild', request);
     if (printer.format === 'table') printer.rows([bucket], COLUMNS);
     else printer.value(bucket);
   },
