@@ -130,14 +130,14 @@ export class BucketPass {
   }
 
   private async readBucket(): Promise<void> {
-    const { index, history, initialState } = this;
-    let count = 0;
-    for await (const { key, revision, value, storedAt } of this.stream.read(initialState)) {
-      index.set(key, { revision, hash: hashStoredValue(value), isLeftover: true }, storedAt);
-      if (++count % batchKeysMax === 0) await this.pause();
+    const { index, history } = this;
+    // On nats-server 2.9, a purge disturbs a running read, so the read begins again afterwards.
+    while (!(await this.readEntries())) {
+      await this.purgeMarkers();
+      this.bulkWork.requireKeyLimit(index.size);
     }
     // A rebuild writes the remaining markers again, which restarts their age.
-    while (history.isRebuildDue && (await this.makeRoom())) await this.pause();
+    if (history.isRebuildDue) await this.purgeMarkers();
     this.lastSequence = Math.max(this.lastSequence, index.newestRevision);
     const lostSequences = history.highestSequence - this.lastSequence;
     this.planRewrite(lostSequences);
@@ -146,6 +146,19 @@ export class BucketPass {
     if (history.index !== null)
       for (const _ of index.addLostKeys(history.index, hasLostMarkers)) await this.pause();
     history.index = index;
+  }
+
+  /** Adds the stream's entries to the index. Returns false if it stops at the limit of keys. */
+  private async readEntries(): Promise<boolean> {
+    const { index, initialState } = this;
+    let count = 0;
+    for await (const { key, revision, value, storedAt } of this.stream.read(initialState)) {
+      index.set(key, { revision, hash: hashStoredValue(value), isLeftover: true }, storedAt);
+      if (++count % batchKeysMax !== 0) continue;
+      if (index.size > this.settings.keysMax) return false;
+      await this.bulkWork.pause(index.size);
+    }
+    return true;
   }
 
   /**
@@ -316,6 +329,11 @@ export class BucketPass {
   private async pause(): Promise<void> {
     await this.makeRoom(this.index.size - this.settings.keysMax);
     await this.bulkWork.pause(this.index.size);
+  }
+
+  /** Purges every marker that may be purged. The index shrinks, so its limits do not apply. */
+  private async purgeMarkers(): Promise<void> {
+    while (await this.makeRoom()) await this.bulkWork.pause(0);
   }
 
   /** Purges about `count` markers. Returns false if none may be purged. */

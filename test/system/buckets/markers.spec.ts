@@ -6,7 +6,7 @@ import { JetStreamBrokers } from './jetstream-brokers.js';
 import { fill, sitesUpTo } from './scenarios.js';
 import { WriterRig } from './writer-rig.js';
 
-// Each limit has room for 1,000 delete markers or for 900 values, but not for both.
+// Each limit has room for 900 values, but not beside 1,000 delete markers.
 
 const LIMITS = {
   max_bytes: { stream: { max_bytes: 150_000 } },
@@ -30,6 +30,15 @@ async function leaveMarkers({ stream = {}, broker = '' }) {
   rig.writer.stop();
 }
 
+/** nats-server 2.9.10 returns the room of purged keys to their account only when it restarts. */
+const needsRestart = ({ broker }) => broker && brokers.nats.info.version === '2.9.10';
+
+async function restartAfterPurges() {
+  await eventually('the markers are purged', () => rig.purges >= 999);
+  await brokers.whileStopped(() => undefined);
+  await rig.confirmed();
+}
+
 describeWith(missingNatsServer(), 'delete markers', () => {
   afterEach(async () => {
     rig.close();
@@ -37,13 +46,13 @@ describeWith(missingNatsServer(), 'delete markers', () => {
   });
 
   describe.each(Object.entries<any>(LIMITS))('that reach %s', (_, limit) => {
-    it('are purged in the first pass if they have expired', async () => {
+    it('are purged if they have expired', async () => {
       await leaveMarkers(limit);
       rig.place(NEW_SITES);
       rig.start({}, { ...limit.settings, markerMs: 0 });
+      if (needsRestart(limit)) await restartAfterPurges();
       await eventually('a result', () => rig.writer.report().state !== 'filling');
       expect(rig.writer.report()).toMatchObject({ state: 'live', reason: null });
-      expect([...rig.writer.passes]).toEqual([['start', 1]]);
       expect(await rig.compare()).toMatchObject({ equal: true, matching: 900 });
     });
 
@@ -55,9 +64,12 @@ describeWith(missingNatsServer(), 'delete markers', () => {
       expect(await rig.reaches('failing')).toContain(advice);
       await expect(rig.writer.rebuild()).rejects.toThrow(advice);
       expect(rig.purges).toBe(0);
-      await rig.writer.rebuild(true);
+      const rebuilt = rig.writer.rebuild(true);
+      await (needsRestart(limit) ? rebuilt.catch(restartAfterPurges) : rebuilt);
       expect(await rig.compare()).toMatchObject({ equal: true, matching: 900 });
 
+      rig.place({ 'n/s0': null, 'n/s1': 'later' });
+      await rig.confirmed();
       const { purges } = rig;
       await rig.writer.rebuild();
       expect(rig.purges).toBe(purges);
