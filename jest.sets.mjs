@@ -233,6 +233,7 @@ export const OUTSIDE_GATE = [
   'test/system/rich-kinds.spec.ts',
   'test/system/secrets/access.spec.ts',
   'test/system/secrets/client.spec.ts',
+  'test/system/secrets/files.spec.ts',
   'test/system/secrets/rotation.spec.ts',
   'test/system/semi-space.spec.ts',
   'test/system/silent-node.spec.ts',

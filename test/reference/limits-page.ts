@@ -1127,8 +1127,7 @@ ${limitTable(metactlRows())}
   all records.
 - Only [a restore](operations/layout.md#change-the-layout) changes the number of partitions or the gathered namespaces, and it ends the history.
 - While transactions span partitions, [one node writes all rows](reference/sql.md#whole-reads) of the shared tables.
-- Give all nodes the same amount of memory. Without a replication factor, a leader checks a command only
-  against its own memory, so it can accept more data than a smaller follower can hold.
+- Give all nodes [the same amount of memory](reference/nodes.md#memory).
 - A restart loads all records and replays the log entries after the last snapshots, so its duration
   grows with the number of records. [Benchmarks](benchmarks.md#restart) has the figures.
 - An indexed label that changes often is the most expensive write in PostgreSQL, because each change
