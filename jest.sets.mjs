@@ -121,7 +121,9 @@ export const OUTSIDE_GATE = [
   // These compile Go programs, or test KV buckets for a minute each.
   'examples/go-router/',
   'test/system/buckets/cluster.spec.ts',
+  'test/system/buckets/markers.spec.ts',
   'test/system/buckets/operations.spec.ts',
+  'test/system/buckets/replication.spec.ts',
   'test/system/buckets/writer.spec.ts',
   'test/system/go-module/',
   // These build an earlier release or test the support for release 0.1.
