@@ -70,6 +70,7 @@ export const SYSTEM_ONLY = [
   'test/property/written-kinds.spec.ts',
   'test/simulation/overload/',
   'test/simulation/planted-bugs.spec.ts',
+  'test/simulation/readers/invariant.spec.ts',
   'test/simulation/transactions.spec.ts',
   'test/simulation/transactions/planted-bugs.spec.ts',
   'test/simulation/whole-reads.spec.ts',

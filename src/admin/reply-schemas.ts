@@ -161,6 +161,17 @@ const bucket = z
     warning: text.optional().describe('What endangers the bucket'),
   })
   .meta({ title: 'Admin_Bucket' });
+const readerStatus = z
+  .object({
+    namespace: text,
+    kind: text,
+    reader: text,
+    instance: text,
+    state: z.enum(['current', 'behind', 'missing']),
+    behindMs: count,
+    maxStaleMs: z.number().nullable(),
+  })
+  .meta({ title: 'Admin_Reader' });
 const bucketComparison = z
   .object({
     name: text,
@@ -259,6 +270,11 @@ export const ADMIN_REPLY_SCHEMAS: {
   'bucket.verify': bucketComparison,
   'bucket.rebuild': bucket,
   'bucket.remove': z.object({ name: text }),
+  'reader.list': itemsOf(readerStatus).extend({
+    left: count.describe('The number of readers that are not listed'),
+    unavailablePartitions: z.array(count),
+  }),
+  'reader.forget': z.object({ removed: count, lapsed: count }),
   'quota.list': anyObject,
   'quota.set': anyObject,
   'record.set': anyObject,

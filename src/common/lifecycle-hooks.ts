@@ -10,6 +10,7 @@ const START_ORDER = [
   'events',
   'audit',
   'watch',
+  'readers',
   'buckets',
   'memory',
   'faults',

@@ -1,6 +1,7 @@
 import { MetadError, parseWithSchema } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
+import type { NamedReaders } from '@metad/state-machine';
 import { z } from 'zod';
 import type { InboxDelivery } from './inbox-delivery.js';
 import type { WatchSessions } from './session/watch-sessions.js';
@@ -48,10 +49,11 @@ export class WatchConfirmer {
 
   constructor(
     private readonly inboxDelivery: Pick<InboxDelivery, 'find'>,
-    private readonly sessions: Pick<WatchSessions, 'sendConfirmation'>,
+    private readonly sessions: Pick<WatchSessions, 'sendProgressAfter'>,
     private readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait'>,
     private readonly partitions: WatchPartitionStatusSource,
     private readonly clock: Clock,
+    private readonly readers: Pick<NamedReaders, 'register'>,
   ) {}
 
   /** Throws INVALID_ARGUMENT, NOT_FOUND, OVERLOADED, NO_LEADER or POSITION_NOT_REACHED. */
@@ -66,6 +68,8 @@ export class WatchConfirmer {
     }
     this.pending.set(watcher, pending + 1);
     try {
+      // The barrier must not start earlier; see rule 1 of `NamedReaders`.
+      if (watcher.named) await this.readers.register(watcher.namespace, watcher.named.reader);
       await this.deliver(watcher, await this.joinNextRound(watcher.filter), token);
       return { watchId };
     } finally {
@@ -91,7 +95,7 @@ export class WatchConfirmer {
   private async deliver(watcher: Watcher, indexes: Indexes, token: string): Promise<void> {
     const { clock } = this;
     const endsAt = clock.monotonic() + deliveryMsMax;
-    while (!this.sessions.sendConfirmation(watcher, indexes, token)) {
+    while (!this.sessions.sendProgressAfter(watcher, indexes, { confirmed: token })) {
       if (watcher.ended) throw notOpenError();
       if (clock.monotonic() >= endsAt) {
         const message = `the watch has not caught up with the leaders within ${deliveryMsMax} ms`;

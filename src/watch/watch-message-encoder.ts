@@ -119,7 +119,7 @@ export class WatchMessageEncoder {
     messages: number,
     behind: boolean,
     staleMs: number | null,
-    confirmed?: string,
+    purpose?: ProgressPurpose,
   ): Uint8Array {
     return encode({
       event: 'progress',
@@ -127,7 +127,7 @@ export class WatchMessageEncoder {
       messages,
       ...(behind && { behind }),
       ...(staleMs !== null && { staleMs }),
-      ...(confirmed !== undefined && { confirmed }),
+      ...purpose,
     });
   }
 
@@ -144,6 +144,9 @@ export class WatchMessageEncoder {
     return encode({ event: 'reset', reason, available, ...details });
   }
 }
+
+/** The field of a progress message that answers a `confirm`, or that asks a named reader to report. */
+export type ProgressPurpose = { readonly confirmed: string } | { readonly report: true };
 
 /**
  * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING, CONNECTION_LOST or CLOSED, the

@@ -8,6 +8,8 @@ import {
   parseWithSchema,
   type ClusterLogPosition,
 } from '@metad/contract';
+import { readerIdentitySchema } from '@metad/contract/requests';
+import type { Reader } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { z } from 'zod';
@@ -29,6 +31,7 @@ export interface OpenWatch {
   readonly heartbeat: boolean;
   readonly snapshotBatches: boolean;
   readonly watchDefaults: boolean;
+  readonly reader: Reader | null;
 }
 
 interface CloseWatch {
@@ -46,6 +49,7 @@ const openSchema = z.strictObject({
   heartbeat: z.boolean().default(false),
   snapshotBatches: z.boolean().default(false),
   watchDefaults: z.boolean().default(false),
+  reader: readerIdentitySchema.optional(),
   // The transport passes a request with this field only to the node that it names.
   node: name.optional(),
 });
@@ -69,18 +73,19 @@ export function parseOpenWatchRequest(
   inboxes: ReplySubjectPolicy,
   parseFilter: (filter: unknown) => WatchFilter,
 ): OpenWatch {
-  const { watchId, inbox, filter, from, consistency, heartbeat, snapshotBatches, watchDefaults } =
-    parseWithSchema(openSchema, value);
+  const { inbox, filter, from, consistency, reader, ...rest } = parseWithSchema(openSchema, value);
   if (!inboxes.isClientInbox(inbox, namespace)) {
     throw invalidFieldError('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
+  const parsed = parseFilter(filter);
+  const { kind } = parsed;
+  if (reader && kind === null)
+    throw invalidFieldError('filter.kind', 'is required for a named reader');
   return {
-    watchId,
+    ...rest,
     inbox,
-    heartbeat,
-    snapshotBatches,
-    watchDefaults,
-    filter: parseFilter(filter),
+    reader: reader && kind !== null ? { ...reader, kind } : null,
+    filter: parsed,
     from: parseWatchStart(from, incarnation),
     consistency: parseWatchConsistency(consistency),
   };

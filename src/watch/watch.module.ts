@@ -1,4 +1,6 @@
 import { Module } from '@nestjs/common';
+import { NamedReaders } from '@metad/state-machine';
+import { CommandModule } from '../command/command.module.js';
 import { ReadEventsHandler } from './read-events.handler.js';
 import { EventFeed } from './channel/event-feed.js';
 import { EventConsumersLifecycle } from './channel/event-consumers-lifecycle.js';
@@ -11,10 +13,13 @@ import { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchMessageEncoder } from './watch-message-encoder.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
+import { NodeReaderPorts } from './readers/node-reader-ports.js';
+import { ReaderSweeper } from './readers/reader-sweeper.js';
+import { ReaderOperations } from './readers/reader.operations.js';
 import { RefusalDelayer } from './refusal-delayer.js';
 
 /**
- * Provides watches, the event feed and the `Catchup` query.
+ * Provides watches, named readers, the event feed and the `Catchup` query.
  *
  * Invariants:
  * - A watch receives each partition's matching events in log order, without gaps or duplicates, or
@@ -23,6 +28,7 @@ import { RefusalDelayer } from './refusal-delayer.js';
  *   never delays other watchers.
  */
 @Module({
+  imports: [CommandModule],
   controllers: [WatchController],
   providers: [
     RefusalDelayer,
@@ -31,6 +37,14 @@ import { RefusalDelayer } from './refusal-delayer.js';
     EventConsumersLifecycle,
     InboxDelivery,
     LocalRecordReader,
+    NodeReaderPorts,
+    {
+      provide: NamedReaders,
+      inject: [NodeReaderPorts],
+      useFactory: (ports: NodeReaderPorts) => new NamedReaders(ports),
+    },
+    ReaderOperations,
+    ReaderSweeper,
     SnapshotBarrier,
     WatchHub,
     WatchMessageEncoder,

@@ -12,6 +12,7 @@ import {
   type WatchConsistency,
   type WatchFilter,
 } from '@metad/kinds/queries';
+import { NamedReaders } from '@metad/state-machine';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -22,6 +23,7 @@ import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { LocalRecordReader } from './local-record-reader.js';
+import { ReaderRequests } from './readers/reader-requests.js';
 import { watchMetrics } from './session/watch-metrics.js';
 import { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchConfirmer } from './watch-confirmer.js';
@@ -49,6 +51,7 @@ const stalePingDelayMs = 300;
 @Injectable()
 export class WatchService implements OnModuleInit {
   private readonly watchConfirmer: WatchConfirmer;
+  private readonly readerRequests: ReaderRequests;
   private readonly sweeps: PeriodicTask;
   private readonly heartbeats: PeriodicTask;
   private readonly places: ReplySubjectPolicy;
@@ -65,6 +68,7 @@ export class WatchService implements OnModuleInit {
     private readonly hooks: LifecycleHooks,
     @Inject(MetricsRegistry) private readonly metrics: Pick<MetricsRegistry, 'expose'>,
     @Inject(SnapshotBarrier) private readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait'>,
+    private readonly readers: NamedReaders,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
     this.places = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
@@ -74,7 +78,9 @@ export class WatchService implements OnModuleInit {
       snapshotBarrier,
       partitions,
       clock,
+      readers,
     );
+    this.readerRequests = new ReaderRequests(readers, inboxDelivery, partitions, kinds);
     this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
     this.heartbeats = new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats());
     kinds.known.onChange(({ registry }) => sessions.resetIfDefaultsChanged(registry));
@@ -106,7 +112,7 @@ export class WatchService implements OnModuleInit {
     this.inboxDelivery.stop();
   }
 
-  /** Handles a NATS request that opens or closes a watch on an inbox, or a ping. */
+  /** Handles any request on a watch subject. */
   async openOrClose(incoming: IncomingRequest): Promise<object> {
     const { namespace: inBody, ...given } = omitEmptyWatchFields(incoming.read().value);
     incoming.rejectRepeatedNames();
@@ -115,6 +121,10 @@ export class WatchService implements OnModuleInit {
     const scope = incoming.names.join('.');
     if (request['ping'] === true) return this.answerPing(namespace, request['filter']);
     if (request['confirm'] !== undefined) return this.watchConfirmer.confirm(scope, given);
+    if (request['report'] !== undefined) return this.readerRequests.report(scope, given);
+    if (request['unregister'] !== undefined)
+      return this.readerRequests.unregister(namespace, request);
+    if (request['wait'] !== undefined) return this.readerRequests.checkWait(namespace, request);
     const closing = parseCloseWatchRequest(request);
     if (closing === null)
       return this.kinds.withRefresh(() => this.openInbox(namespace, scope, request));
@@ -203,11 +213,19 @@ export class WatchService implements OnModuleInit {
     const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>
       this.adapter.watchFilter(namespace, filter, this.kinds.known),
     );
-    const { watchId, filter, from, consistency, heartbeat, watchDefaults } = request;
+    const { watchId, filter, from, consistency, heartbeat, watchDefaults, reader } = request;
+    const isUnnamed = reader !== null && !(await this.readers.admit(namespace, reader));
     await this.prepare(filter, from, consistency);
     const watcher = this.inboxDelivery.open(scope, request, (sink) =>
       this.openSession(filter, from, sink, watchDefaults),
     );
+    if (reader !== null) {
+      watcher.named = this.readers.attach(namespace, reader, {
+        isEnded: () => watcher.ended,
+        requestReport: ({ indexes }) =>
+          this.sessions.sendProgressAfter(watcher, indexes, { report: true }),
+      });
+    }
     // A consumer that has left a failed node learns from `progress` that it is current again.
     if (heartbeat && typeof from !== 'string') watcher.progressAt = -Infinity;
     // Return the start position, so that a client can resume without a gap even if it loses its
@@ -224,6 +242,7 @@ export class WatchService implements OnModuleInit {
       ...(heartbeat && { heartbeatMs }),
       ...(position !== null && { position }),
       ...(staleMs !== null && { staleMs }),
+      ...(isUnnamed && { unnamed: true }),
       ...(declaration && { declaration }),
       ...(applied && { kindGeneration: applied.generation }),
       ...(watcher.defaultsHash !== null && { defaultsHash: watcher.defaultsHash }),

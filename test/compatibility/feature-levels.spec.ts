@@ -32,6 +32,7 @@ const GOLDEN_FILE_OF = {
   markedRewrites: 'capacity-uses',
   buckets: 'buckets',
   secretFields: 'secret-fields',
+  namedReaders: 'named-readers',
   countedWrites: 'counted-writes',
   backupVerifications: 'backup-verifications',
   secretChecks: 'secret-checks',

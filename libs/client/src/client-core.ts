@@ -62,6 +62,8 @@ export class ClientCore {
   readonly denialWarnings = new DenialWarnings((warning, key) => this.warnOnce(warning, key));
   /** For each cache with `persist`, a promise that resolves after the cache's last save. */
   readonly savingCaches = new Set<Promise<void>>();
+  /** The named caches that may be registered, by their ids. */
+  readonly namedCaches = new Map<string, { close(): Promise<void> }>();
   private readonly restoredListeners = new Set<() => void>();
   private readonly denialListeners = new Set<(subject: string) => void>();
   private readonly closers = new Set<() => void>();

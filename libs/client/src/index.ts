@@ -178,3 +178,5 @@ export {
 export type { ConnectionEvents } from './wire/connection-status-tracker.js';
 export { systemClock } from './wire/system-clock.js';
 export type { WireConnection, WireMessage } from './wire/wire-connection.js';
+export type { ReaderStatus, ReaderWaitReply } from '@metad/contract';
+export type { WaitForReadersOptions } from './watch/wait-for-readers.js';

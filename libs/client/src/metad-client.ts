@@ -6,6 +6,7 @@ import {
   type QueryReply,
   type AdminOperations,
   type JobReply,
+  type ReaderWaitReply,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import {
@@ -105,7 +106,9 @@ import { readReply, type ParsedReplyBody } from './wire/reply.js';
 import { CacheFile } from './watch/cache-file.js';
 import { CACHED_DECLARATION, RecordCache, type CacheOptions } from './watch/record-cache.js';
 import { checkMaxStaleMs } from './watch/staleness-bound.js';
-import { Watch } from './watch/watch.js';
+import { NamedReader } from './watch/named-reader.js';
+import { waitForReaders, type WaitForReadersOptions } from './watch/wait-for-readers.js';
+import { NAMED_READER, Watch } from './watch/watch.js';
 import type { RecordFilter, WatchOptions } from './watch/watch-types.js';
 import { createWatchTransport } from './watch/watch-wire.js';
 import type { WireConnection } from './wire/wire-connection.js';
@@ -344,6 +347,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     checkMaxStaleMs(options.maxStaleMs);
     const { core, namespace } = this;
     const { maxStaleMs, persist } = options;
+    const reader = NamedReader.create(core, namespace, kind, options);
     // A confirmation stays valid after a reload, so the new snapshot must have the confirmed
     // writes.
     const consistency =
@@ -368,16 +372,30 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       watchDefaults: !isBuiltIn(kind),
       consistency,
       retryDenied: options.retryDenied,
+      ...(reader && { [NAMED_READER]: reader }),
     });
     const position = (): string | undefined => this.session.position();
     const warnOnce = core.warnOnce.bind(core);
-    const context = { clock: core.clock, declaration, position, warnOnce, file, saved };
+    const context = { clock: core.clock, declaration, position, warnOnce, file, saved, reader };
     const cache = new RecordCache(namespace, watch, filter, options, context);
     if (file !== undefined) {
       const ended: Promise<void> = cache.ended().then(() => void core.savingCaches.delete(ended));
       core.savingCaches.add(ended);
     }
+    if (reader) core.namedCaches.set(reader.identity.id, cache);
     return cache;
+  }
+
+  /**
+   * Waits until no cache of the kind with the option `reader` can return data from before a write. The
+   * result says which readers that covers. At the timeout, throws DEADLINE_EXCEEDED and names the others.
+   */
+  async waitForReaders(
+    kind: string,
+    options: WaitForReadersOptions = {},
+  ): Promise<ReaderWaitReply> {
+    this.core.warnOfUnknownOptions('waitForReaders', options);
+    return waitForReaders(this.core, this.namespace, kind, options);
   }
 
   /** Returns a router that resolves keys from a local copy of a shard map. Await `ready()` first. */
@@ -553,6 +571,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const { handles } = this.core;
     const handlesClosed = handles.closeAll();
     if (!handles.isEmpty) await handlesClosed;
+    const named = [...this.core.namedCaches.values()];
+    if (named.length > 0) await Promise.allSettled(named.map((cache) => cache.close()));
     this.core.close();
     if (this.core.savingCaches.size > 0) await Promise.all(this.core.savingCaches);
     await this.closeConnection();

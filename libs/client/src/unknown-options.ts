@@ -11,6 +11,7 @@ import type {
 } from './client-options.js';
 import { isPlainObject } from './copy.js';
 import type { CacheOptions } from './watch/record-cache.js';
+import type { WaitForReadersOptions } from './watch/wait-for-readers.js';
 import type { WatchOptions } from './watch/watch-types.js';
 import type { RequesterOptions } from './wire/nats-requester.js';
 import type { OpenConnectionOptions } from './wire/open-connection.js';
@@ -88,6 +89,8 @@ export const OPTION_NAMES = {
     consistency: true,
     maxStaleMs: true,
     persist: true,
+    reader: true,
+    instance: true,
     indexes: true,
     freeze: true,
     retryDenied: true,
@@ -95,6 +98,14 @@ export const OPTION_NAMES = {
     onError: true,
   }),
   admin: optionNames<AdminOptions>({ node: true, timeoutMs: true }),
+  waitForReaders: optionNames<WaitForReadersOptions>({
+    position: true,
+    expect: true,
+    assumeBoundMs: true,
+    timeoutMs: true,
+    signal: true,
+    onProgress: true,
+  }),
   waitForJob: optionNames<WaitForJobOptions>({ signal: true, onProgress: true }),
 };
 

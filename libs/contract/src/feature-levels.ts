@@ -120,6 +120,8 @@ export const LEVEL_OF = {
 
   /** Under a retention period, housekeeping entries do not count toward `maxEntries`. */
   countedWrites: 8,
+  /** The log may contain `readers` entries, which register named readers. */
+  namedReaders: 8,
   /** Partition 0 records the verifications of backups. */
   backupVerifications: 8,
   /** A check may have `bindsSecrets`, which does not bind a resealing. */

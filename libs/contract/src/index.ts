@@ -129,3 +129,13 @@ export {
   type BackupVerification,
   type BackupVerificationResult,
 } from './backup-verification.js';
+export type {
+  ReaderForgetReply,
+  ReaderForgetRequest,
+  ReaderIdentity,
+  ReaderListReply,
+  ReaderListRequest,
+  ReaderStatus,
+  ReaderWaitReply,
+} from './admin/reader-replies.js';
+export { READER_INSTANCE_PATTERN, READER_LIMITS } from './readers.js';

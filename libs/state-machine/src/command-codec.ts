@@ -6,6 +6,7 @@ import { type CarriedEntry } from './carried/carried-entry.js';
 import type { InheritedAge, LeaderClockReading } from './log-clock.js';
 import { FEATURE_LEVELS, assertFeatureLevelSupported, UnreadableEntry } from './feature-level.js';
 import type { StateMachineSettings } from './machine-settings.js';
+import type { ReadersEntryPayload } from './readers/reader-table.js';
 import type { EraseEntryPayload } from './retention/erasure.js';
 import type { RetainEntryPayload } from './retention/partition-retention.js';
 import type { SystemCommand } from './system/system-state.js';
@@ -51,6 +52,7 @@ const TYPES = [
   'resolve',
   'forget',
   'kindsFragment',
+  'readers', // Written only at cluster feature level 8 or higher.
 ] as const;
 /**
  * Type of a decoded log entry. The stored type `provedCommand` (a command with an authenticated
@@ -79,6 +81,7 @@ interface Payloads {
   readonly prepare: PrepareEntryPayload;
   readonly resolve: ResolveEntryPayload;
   readonly forget: ForgetEntryPayload;
+  readonly readers: ReadersEntryPayload;
 }
 
 interface CommandEntry extends LogEntryHeaderFields {

@@ -211,3 +211,12 @@ export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';
 export type { UnparsedRecord } from './records/stored-record.js';
 export type { PartitionProgress } from './layout-change.js';
 export { describeSpreadNamespace, needsGatheredNamespace } from './managed/capacity.js';
+export { NamedReaders, READER_SWEEP_MS } from './readers/named-readers.js';
+export type { NamedWatch } from './readers/named-watch.js';
+export type {
+  KindScope,
+  ReaderCallHandlers,
+  ReaderCalls,
+  ReaderPorts,
+} from './readers/reader-ports.js';
+export type { Reader, ReadersEntryPayload, ReaderTable } from './readers/reader-table.js';

@@ -3,6 +3,7 @@ import type { DomainEvent, RecordChange, StoredRecord } from '@metad/eventsourci
 import type { KindDeclaration } from '@metad/kinds';
 import { applyUnchecked } from './apply-unchecked.js';
 import type { RestoreOrRecoveryEntryPayload } from './command-codec.js';
+import { ReaderTable } from './readers/reader-table.js';
 import { EntryExecution } from './state/entry-execution.js';
 import type { UserPartitionState } from './state/machine-state.js';
 import { TransactionTable } from './transactions/transaction-table.js';
@@ -22,6 +23,8 @@ export function beginPartitionIncarnation(
   const { clock, index, term, level, records, kinds } = state;
   // The restore has resolved every part, and the logs will reuse the indexes that were lost.
   state.transactions = new TransactionTable();
+  // The restored readers may have ended long ago. Those that still run register again.
+  state.readers = new ReaderTable();
   // Partition 0 may have been restored to an earlier revision of the retention policy.
   if (state.retention !== null) state.retention = { ...state.retention, revision: 0 };
   if (level < LEVEL_OF.risingFences) {

@@ -44,6 +44,7 @@ import {
 } from './machine-settings.js';
 import { beginPartitionIncarnation } from './new-incarnation.js';
 import type { ApplyResult, DryRunResult, CommandOutcome } from './outcome.js';
+import { ReaderTable, type ReadersEntryPayload } from './readers/reader-table.js';
 import type { Probe, ProbeAnswer } from './references/probe.js';
 import { ReferenceReader } from './references/reference-reader.js';
 import { RequestExecutor } from './request-executor.js';
@@ -183,6 +184,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     return this.state.partialKindsDiff;
   }
 
+  /** The registrations of named readers. Callers must not modify them. */
+  get readers(): ReaderTable {
+    return this.state.readers;
+  }
+
   get transactions(): TransactionsView {
     return this.transactionsReader;
   }
@@ -275,7 +281,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     }
     if (state.retention !== null && decoded.type !== 'retain' && decoded.type !== 'digest') {
       state.retention.lastWrite = entry.index;
-      if (decoded.type !== 'expiry') countWrite(state.retention);
+      if (decoded.type !== 'expiry' && decoded.type !== 'readers') countWrite(state.retention);
     }
     return this.applyDecoded(decoded, attachment);
   }
@@ -466,6 +472,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         this.rules.participant.forget(JSON.parse(decoded.body) as ForgetEntryPayload);
         this.dispatch(NOTHING_DONE);
         return undefined;
+      case 'readers':
+        return this.applyReaders(JSON.parse(decoded.body) as ReadersEntryPayload);
       case 'incarnation':
         this.dispatch({
           ...NOTHING_DONE,
@@ -479,6 +487,13 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       case 'system':
         throw new UnreadableEntry('a system command in a user partition');
     }
+  }
+
+  private applyReaders(payload: ReadersEntryPayload): string[] {
+    const { readers, index, clock } = this.state;
+    const registered = readers.apply(payload, index, clock.age);
+    this.dispatch(NOTHING_DONE);
+    return registered;
   }
 
   private applyRetain(payload: RetainEntryPayload): RetentionEntryResult {
@@ -674,6 +689,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       latestTime: 0,
       retention: null,
       transactions: new TransactionTable(),
+      readers: new ReaderTable(),
     };
   }
 
@@ -705,4 +721,5 @@ type EntryResult =
   | readonly CommandResult[]
   | EraseResult
   | ResolveResult
+  | readonly string[]
   | undefined;

@@ -46,6 +46,7 @@ export class FakeSites {
       new LifecycleHooks(),
       { expose: () => undefined },
       barrier,
+      null as never,
     );
     const consensus = { linearize: async () => asLogIndex(0) };
     const directory = {

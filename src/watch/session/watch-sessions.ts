@@ -11,7 +11,11 @@ import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import { WatchHub } from '../channel/watch-hub.js';
 import { LocalRecordReader } from '../local-record-reader.js';
-import { WatchMessageEncoder, type WatchResetReason } from '../watch-message-encoder.js';
+import {
+  WatchMessageEncoder,
+  type ProgressPurpose,
+  type WatchResetReason,
+} from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource, WatchRecordSource, WatchSink } from '../watch-ports.js';
 import { watchStartIndex, type WatchStartPosition } from '../watch-request.js';
 import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
@@ -89,6 +93,13 @@ export class WatchSessions {
     return this.watchers.size;
   }
 
+  /** Counts the open watches that can receive records of a kind in a namespace. */
+  countOfKind(namespace: string, kind: string): number {
+    const isOfKind = ({ filter }: Watcher): boolean =>
+      (filter.namespace ?? namespace) === namespace && (filter.kind ?? kind) === kind;
+    return [...this.watchers].filter(isOfKind).length;
+  }
+
   /**
    * Fetches the heads of the watched partitions that are on other nodes. Call this method before
    * `open`. Throws NO_LEADER if no replica of such a partition answers.
@@ -164,26 +175,30 @@ export class WatchSessions {
   }
 
   /**
-   * Sends a progress message with `token` if the watch has been sent every event up to `indexes`.
+   * Sends a progress message if the watch has been sent every event up to `indexes`.
    * Returns false if it has not, or if its flow-control window is full.
    */
-  sendConfirmation(
+  sendProgressAfter(
     watcher: Watcher,
     indexes: ReadonlyMap<PartitionId, number>,
-    token: string,
+    purpose: ProgressPurpose,
   ): boolean {
     const { hub, messages } = this;
     if (!hub.follows(watcher) || !watcher.hasRoom) return false;
+    const isReport = 'report' in purpose;
+    // The position of a wait may omit partitions, but a confirmation must cover them all.
     const isSent = (partition: PartitionId): boolean =>
       watcher.positionIn(partition, hub.cursorOf(partition)) >=
-      (indexes.get(partition) ?? Infinity);
+      (indexes.get(partition) ?? (isReport ? 0 : Infinity));
     if (!partitionsForFilter(watcher.filter, this.partitions).every(isSent)) return false;
     const staleMs = this.staleMsOf(watcher.filter);
     const isBehind = watcher.behind.size > 0;
     if (!isBehind) watcher.progressAt = this.clock.monotonic();
     watcher.isReportedStale = staleMs !== null;
     watcher.send(
-      messages.progress(hub.positionOf(watcher), watcher.messages, isBehind, staleMs, token),
+      messages.progress(hub.positionOf(watcher), watcher.messages, isBehind, staleMs, purpose),
+      // The request for an acknowledgement reveals a reader whose inbox is gone.
+      isReport,
     );
     return true;
   }

@@ -1,6 +1,7 @@
 import { ALL_NAMESPACES } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
+import type { NamedWatch } from '@metad/state-machine';
 import type { ChangeSelection } from '../../events/change-selection.js';
 import type { WatchSink } from '../watch-ports.js';
 import { FlowControlWindow, type FlowControlLimits } from './flow-control-window.js';
@@ -58,6 +59,8 @@ export class Watcher {
   isReportedStale = false;
   /** The hash of the kind's defaults when the watch was opened. Null without `watchDefaults`. */
   defaultsHash: string | null = null;
+  /** Null unless the watch belongs to a named reader. */
+  named: NamedWatch | null = null;
   /** Number of messages sent to this watcher. */
   messages = 0;
 

@@ -236,7 +236,7 @@ export class ShardView {
       const written = client.position();
       return core.clock.after(progressCheckMs, () => {
         const isBehind = [maps.standing(), locks.standing()].some(
-          ({ position }) => position !== '' && !new RequiredPosition(written, position).isReached,
+          ({ position }) => position !== '' && !new RequiredPosition([written], position).isReached,
         );
         if (isBehind) this.reopen();
         else cancel = checkLater();

@@ -9,6 +9,7 @@ import type { Watch } from './watch.js';
 import type { CacheFile, SavedCache } from './cache-file.js';
 import { CacheSaver } from './cache-saver.js';
 import { IndexedRecords, type IndexFunction } from './indexed-records.js';
+import type { NamedReader, ReaderOptions } from './named-reader.js';
 import { buildWatchFilterTest, copyFilter } from './record-filter.js';
 import { RequiredPosition } from './required-position.js';
 import { StalenessBound } from './staleness-bound.js';
@@ -43,12 +44,11 @@ interface CacheContext {
   /** The file of the option `persist`, and the result of reading it. */
   readonly file?: CacheFile | undefined;
   readonly saved?: SavedCache | Error | null | undefined;
+  readonly reader?: NamedReader | undefined;
 }
 
-export interface CacheOptions<R extends RecordBody> extends Pick<
-  WatchOptions,
-  'consistency' | 'retryDenied'
-> {
+export interface CacheOptions<R extends RecordBody>
+  extends ReaderOptions, Pick<WatchOptions, 'consistency' | 'retryDenied'> {
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
   /**
@@ -243,14 +243,20 @@ export class RecordCache<R extends RecordBody> {
     return this.running;
   }
 
-  /** Closes the watch. The records are no longer updated, but remain readable within `maxStaleMs`. */
+  /**
+   * Closes the watch. The records are no longer updated, but remain readable within `maxStaleMs`.
+   * The reads of a named cache fail instead, because it gives up its registration.
+   */
   async close(): Promise<void> {
     this.isClosed = true;
     this.watch.close();
     await this.running;
+    if (this.context?.reader) await this.context.reader.unregister();
   }
 
   private checkReadable(): void {
+    if (this.isClosed && this.context?.reader)
+      throw new MetadError('POSITION_NOT_REACHED', 'the named cache is closed');
     if (this.fileStatus === 'foreign') {
       const message =
         'the saved records are from another cluster or from before a restore, and the cache is reloading';
@@ -325,6 +331,9 @@ export class RecordCache<R extends RecordBody> {
       else if (this.waiting.length === 0)
         this.warn('failed', `will never load its records: ${failure.message}`);
       this.settle(failure);
+      // A loaded cache keeps serving, so it stays registered.
+      if (!this.isLoaded)
+        this.context?.reader?.unregister().catch((cause: unknown) => this.report(cause));
     } finally {
       this.stalenessBound?.stop();
       this.cancelReload?.();
@@ -340,7 +349,10 @@ export class RecordCache<R extends RecordBody> {
       case 'snapshot':
         return void this.coming?.put(this.keyOf(message.record), message.record as R);
       case 'snapshot-end':
-        this.required = new RequiredPosition(this.ownWrites, message.position);
+        this.required = new RequiredPosition(
+          [this.ownWrites, this.context?.reader?.reported],
+          message.position,
+        );
         this.stalenessBound?.requestIfReopened();
         return this.required.isReached ? this.complete() : this.scheduleReload();
       case 'change':
@@ -352,12 +364,14 @@ export class RecordCache<R extends RecordBody> {
     }
   }
 
-  private progress({ position, confirmed }: ProgressMessage): void {
+  private progress({ position, confirmed, report }: ProgressMessage): void {
     this.advance(position);
     const { stalenessBound } = this;
     stalenessBound?.requestIfReopened();
-    // During a reload, the confirmed changes are in a copy that reads do not use yet.
-    if (stalenessBound === null || confirmed === undefined || this.coming !== null) return;
+    // During a reload, the changes up to the position are in a copy that reads do not use yet.
+    if (this.coming !== null) return;
+    if (report) void this.context?.reader?.report(position, (one) => this.watch.report(one));
+    if (stalenessBound === null || confirmed === undefined) return;
     stalenessBound.recordConfirmation(confirmed);
     if (stalenessBound.isMet) this.becomeReady();
   }
@@ -451,6 +465,7 @@ export class RecordCache<R extends RecordBody> {
   private notify(record: R | null, before: R | null): void {
     try {
       const result: unknown = this.options.onChange?.(record, before);
+      this.context?.reader?.trackCall(result);
       if (result instanceof Promise) result.catch((error: unknown) => this.report(error));
     } catch (error) {
       this.report(error);

@@ -1,6 +1,6 @@
 import { parseLogPosition } from '@metad/contract';
 
-/** Tracks whether a watch that began with a snapshot has reached a given log position. */
+/** Tracks whether a watch that began with a snapshot has reached the given log positions. */
 export class RequiredPosition {
   /** The required index of each partition in which the watch has not reached that index. */
   private readonly missing = new Map<number, number>();
@@ -10,14 +10,16 @@ export class RequiredPosition {
    * record. A position of another incarnation (from before a restore) can never be reached, and
    * therefore requires nothing.
    */
-  constructor(required: string | undefined, snapshotPosition: string) {
-    if (required === undefined) return;
-    const wanted = parseLogPosition(required);
-    const snapshot = parseLogPosition(snapshotPosition);
-    if (wanted.incarnation !== snapshot.incarnation) return;
-    for (const [partition, index] of snapshot.indexes) {
-      const wantedIndex = wanted.indexes.get(partition) ?? 0;
-      if (index < wantedIndex) this.missing.set(partition, wantedIndex);
+  constructor(required: readonly (string | undefined)[], snapshotPosition: string) {
+    for (const position of required) {
+      if (position === undefined) continue;
+      const [wanted, snapshot] = [parseLogPosition(position), parseLogPosition(snapshotPosition)];
+      if (wanted.incarnation !== snapshot.incarnation) continue;
+      for (const [partition, index] of snapshot.indexes) {
+        const wantedIndex = wanted.indexes.get(partition) ?? 0;
+        if (wantedIndex > (this.missing.get(partition) ?? index))
+          this.missing.set(partition, wantedIndex);
+      }
     }
   }
 

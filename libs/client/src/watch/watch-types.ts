@@ -84,6 +84,8 @@ export interface ProgressMessage {
   readonly position: string;
   /** The token of the `requestConfirmation` call that this message answers. */
   readonly confirmed?: string;
+  /** Set if the node asks a named reader to report this position. */
+  readonly report?: true;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { ERROR_CODES, MetadError } from '@metad/contract';
 import { retryBackoffMs, retryAfterMsOf } from '../call/backoff.js';
 import { noReplyError } from '../call/call.js';
 import { uuidV7 } from '../call/uuid-v7.js';
@@ -124,6 +124,9 @@ async function ping(
   const { node, staleMs } = reply;
   return typeof node === 'string' ? { node, isStale: staleMs !== undefined } : {};
 }
+
+export const mayRetry = ({ code }: MetadError): boolean =>
+  ERROR_CODES[code].retryable || code === 'DEADLINE_EXCEEDED';
 
 /** Returns true if the broker, and not a node, has denied the request. */
 export const isDeniedByBroker = (error: unknown): boolean =>

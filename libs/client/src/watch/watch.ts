@@ -1,10 +1,11 @@
-import { ERROR_CODES, MetadError } from '@metad/contract';
+import { MetadError } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
 import { AcknowledgementMonitor } from './acknowledgement-monitor.js';
 import { convertChange } from './convert-change.js';
 import { DeliveryMonitor } from './delivery-monitor.js';
 import { HeartbeatMonitor } from './heartbeat-monitor.js';
+import type { NamedReader } from './named-reader.js';
 import { copyFilter } from './record-filter.js';
 import { StalenessTracker } from './staleness-tracker.js';
 import { WatchCursor } from './watch-cursor.js';
@@ -19,7 +20,7 @@ import type {
   WatchTransport,
   WatchStatus,
 } from './watch-types.js';
-import { isDeniedByBroker, rejectsField } from './watch-wire.js';
+import { isDeniedByBroker, mayRetry, rejectsField } from './watch-wire.js';
 
 /**
  * Maximum number of messages buffered for the consumer. Flow control normally keeps the buffer
@@ -35,12 +36,17 @@ const checkMs = 1_000;
 /** Interval at which a watch without heartbeats looks for a node that sends them. */
 const upgradeCheckMs = 30_000;
 
+/** The option in which a named cache passes its reader. */
+export const NAMED_READER = Symbol('reader');
+
 type Wire = { readonly event: string } & Readonly<Record<string, unknown>>;
 /** The fields of the request to open a watch that nodes before 0.5 reject. */
 interface LivenessFields {
   readonly heartbeat?: true;
   readonly node?: string | undefined;
 }
+/** The fields of the request to open a watch that nodes before 0.7 or 0.8 reject. */
+type NewerFields = Readonly<Record<string, unknown>>;
 interface SnapshotBatch {
   readonly records: readonly SnapshotMessage['record'][];
   readonly position: string;
@@ -141,7 +147,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
   constructor(
     private readonly ports: WatchTransport,
     filter: RecordFilter,
-    private readonly options: WatchOptions = {},
+    private readonly options: WatchOptions & {
+      readonly [NAMED_READER]?: NamedReader | undefined;
+    } = {},
   ) {
     this.filter = copyFilter(filter);
     this.stalenessTracker = new StalenessTracker(ports, this.filter, (node) => this.moveTo(node));
@@ -208,13 +216,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
    * effect before this call. Returns null while the watch is not open or is loading a snapshot.
    */
   requestConfirmation(token: string): Promise<unknown> | null {
-    const { session, node } = this;
-    if (session === null || this.opening || this.inSnapshot) return null;
-    const request = { confirm: session.id, inbox: session.inbox.subject, node, token };
-    return this.ports.open(request).catch((error: unknown) => {
-      if (isDeniedByBroker(error)) this.ports.warnOfDenial?.();
-      throw error;
-    });
+    return this.inSnapshot ? null : this.sendToNode('confirm', { token });
+  }
+
+  /** Answers a `progress` message with `report`. A lost answer does no harm, because the node asks again. */
+  report(position: string): void {
+    this.sendToNode('report', { position })?.catch(() => undefined);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage, void, void> {
@@ -236,6 +243,17 @@ export class Watch implements AsyncIterable<WatchMessage> {
     for (const leave of this.leave) leave();
     this.endSession();
     this.resume();
+  }
+
+  /** Sends a request about the open watch to its node. Returns null while the watch is not open. */
+  private sendToNode(verb: 'confirm' | 'report', fields: object): Promise<unknown> | null {
+    const { session, node } = this;
+    if (session === null || this.opening) return null;
+    const request = { [verb]: session.id, inbox: session.inbox.subject, node, ...fields };
+    return this.ports.open(request).catch((error: unknown) => {
+      if (isDeniedByBroker(error)) this.ports.warnOfDenial?.();
+      throw error;
+    });
   }
 
   /** Returns the next buffered message, if there is one. Acknowledges the previous message. */
@@ -335,7 +353,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.losses > 1) await this.ports.backoff(this.losses - 1);
     let liveness: LivenessFields = { heartbeat: true, node };
     let snapshotBatches = this.options.snapshotBatches === true;
-    let watchDefaults = this.options.watchDefaults === true;
+    let newer = this.newerFields();
     for (let attempt = 1; !this.ended; attempt += 1) {
       if (this.choosesNode && liveness.heartbeat && liveness.node === undefined) {
         liveness = { heartbeat: true, node: (await this.ports.ping?.())?.node };
@@ -343,7 +361,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       }
       try {
         const open = (): Promise<void> =>
-          this.ended ? Promise.resolve() : this.openOnce(liveness, snapshotBatches, watchDefaults);
+          this.ended ? Promise.resolve() : this.openOnce(liveness, snapshotBatches, newer);
         // Only a new watch waits in the send window, so that many new watches cannot delay one that must resume.
         await ((this.heardAt === null ? this.ports.runInTurn?.(open) : null) ?? open());
         return;
@@ -358,12 +376,13 @@ export class Watch implements AsyncIterable<WatchMessage> {
           snapshotBatches = false;
           continue;
         }
-        if (watchDefaults && rejectsField(error, 'watchDefaults')) {
-          // Nodes before 0.7 reject the field. Omit it only for a named node that has rejected it,
+        const accepted = Object.entries(newer).filter(([name]) => !rejectsField(error, name));
+        if (accepted.length < Object.keys(newer).length) {
+          // Omit a field only for a named node that has rejected it,
           // because a newer node would otherwise serve the watch without it for good.
           const mayChoose = liveness.heartbeat && liveness.node === undefined;
           const chosen = mayChoose ? (await this.ports.ping?.())?.node : undefined;
-          if (chosen === undefined) watchDefaults = false;
+          if (chosen === undefined) newer = Object.fromEntries(accepted);
           else liveness = { heartbeat: true, node: chosen };
           continue;
         }
@@ -376,15 +395,23 @@ export class Watch implements AsyncIterable<WatchMessage> {
         await this.ports.backoff(attempt, error);
         if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
         liveness = { heartbeat: true };
-        watchDefaults = this.options.watchDefaults === true;
+        newer = this.newerFields();
       }
     }
+  }
+
+  private newerFields(): NewerFields {
+    const { watchDefaults, [NAMED_READER]: reader } = this.options;
+    return {
+      ...(watchDefaults === true && { watchDefaults }),
+      ...(reader && { reader: reader.identity }),
+    };
   }
 
   private async openOnce(
     liveness: LivenessFields,
     snapshotBatches: boolean,
-    watchDefaults: boolean,
+    newer: NewerFields,
   ): Promise<void> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
@@ -408,7 +435,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       inbox: inbox.subject,
       ...(from === 'snapshot' && consistency !== undefined && { consistency }),
       ...(from === 'snapshot' && snapshotBatches && { snapshotBatches }),
-      ...(watchDefaults && { watchDefaults }),
+      ...newer,
       ...liveness,
     });
     // Ignore the reply if the watch was closed while the open request was in flight.
@@ -426,6 +453,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
         this.leaveSilentNode(node),
       );
     }
+    if (newer['reader'] === undefined || reply['unnamed'] === true)
+      this.options[NAMED_READER]?.warnOfNoRegistration();
     this.node = reply['node'];
     this.stalenessTracker.opened(reply['node']);
     this.stalenessTracker.recordReport(reply['staleMs']);
@@ -536,7 +565,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     } else this.answer(reply);
   }
 
-  private onProgress({ position, behind, staleMs, confirmed }: Wire, reply: string): void {
+  private onProgress({ position, behind, staleMs, confirmed, report }: Wire, reply: string): void {
     this.stalenessTracker.recordReport(staleMs);
     if (behind !== true) this.stalenessTracker.recordCaughtUp();
     this.blockedSince = null;
@@ -545,6 +574,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       event: 'progress',
       position: String(position),
       ...(typeof confirmed === 'string' && { confirmed }),
+      ...(report === true && { report }),
     };
     const hidden = this.options.progress !== true;
     if (hidden && this.buffer.length === 0 && this.taken === null) this.answer(reply);
@@ -653,6 +683,3 @@ function parseWire(data: Uint8Array): Wire {
     return { event: 'unreadable' };
   }
 }
-
-const mayRetry = ({ code }: MetadError): boolean =>
-  ERROR_CODES[code].retryable || code === 'DEADLINE_EXCEEDED';

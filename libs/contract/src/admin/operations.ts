@@ -5,6 +5,12 @@ import type {
   BucketSetRequest,
 } from './bucket-replies.js';
 import type {
+  ReaderForgetReply,
+  ReaderForgetRequest,
+  ReaderListReply,
+  ReaderListRequest,
+} from './reader-replies.js';
+import type {
   ClusterReplicasReply,
   HistoryCopies,
   FeatureLevelRaiseResult,
@@ -145,6 +151,8 @@ export interface AdminOperations {
     BucketReply
   >;
   'bucket.remove': Operation<BucketName, BucketName>;
+  'reader.list': Operation<ReaderListRequest, ReaderListReply>;
+  'reader.forget': Operation<ReaderForgetRequest, ReaderForgetReply>;
   'secret.status': Operation<NoArguments, SecretStatusReply>;
   'secret.activate': Operation<NoArguments, SecretActivateReply>;
   'quota.list': Operation<NoArguments>;

@@ -64,9 +64,14 @@ export class PartitionMap {
 
   /** Returns the partition of a gathered namespace, or null for a spread one. */
   gatheredPartition(namespace: string): PartitionId | null {
+    return this.isGathered(namespace) ? this.homeOf(namespace) : null;
+  }
+
+  /** Returns the partition that has a namespace's named readers, and its records if it is gathered. */
+  homeOf(namespace: string): PartitionId {
     const place = this.placeOf(namespace);
     if (typeof place === 'number') return asPartitionId(place);
-    return place ? this.ownerOf(getPrefixPartitionKey(`namespaces/${namespace}`)) : null;
+    return this.ownerOf(getPrefixPartitionKey(`namespaces/${namespace}`));
   }
 
   isGathered(namespace: string): boolean {

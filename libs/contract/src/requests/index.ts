@@ -27,3 +27,9 @@ export {
 } from './request-body.js';
 export type { RequestBody } from './request-body.js';
 export { omitZeroValues, rejectZeroValue } from './zero-values.js';
+export {
+  readerIdentitySchema,
+  readerReportSchema,
+  readerWaitSchema,
+  unregisterReaderSchema,
+} from './reader-requests.js';

@@ -7,7 +7,7 @@ import type { RetentionPolicy, RevisedRetentionPolicy } from './retention-policy
  * old enough. The age comes from the leaders' monotonic clocks, so a wrong wall clock cannot make
  * a mark look old. The age does not advance while the partition has no leader.
  *
- * Even an idle partition gets housekeeping entries: no-ops, `digest` and `retain` entries, and
+ * Even an idle partition gets housekeeping entries: no-ops, `digest`, `retain` and `readers` entries, and
  * checkpoints of its leases. A retention period limits their number, so under a policy that has one,
  * they do not count toward `maxEntries`. They would otherwise displace the history.
  */

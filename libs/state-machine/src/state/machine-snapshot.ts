@@ -26,6 +26,7 @@ import {
 import type { LeaseSchedule } from '../records/lease-schedule.js';
 import type { KindAndNamespace } from '../records/kind-namespace-pairs.js';
 import type { DeduplicationSnapshot } from '../deduplication/deduplication-table.js';
+import type { ReaderTableSnapshot } from '../readers/reader-table.js';
 import type { PartitionRetention } from '../retention/partition-retention.js';
 import type { EntryReference } from '../transactions/transaction-entries.js';
 import {
@@ -85,6 +86,8 @@ interface Header {
   readonly transactions?: TransactionTableHeader;
   /** Never present below feature level 4. */
   readonly partialKindsDiff?: PartialKindsDiff;
+  /** Never present below feature level 8. */
+  readonly readers?: ReaderTableSnapshot;
 }
 
 interface Footer {
@@ -102,6 +105,7 @@ const headerOf = ({
   retention,
   transactions,
   partialKindsDiff,
+  readers,
   ...state
 }: UserPartitionState): Header => ({
   clock: { ...clock },
@@ -118,6 +122,7 @@ const headerOf = ({
   ...(retention !== null && { retention: { ...retention } }),
   ...(!transactions.isEmpty && { transactions: transactions.header() }),
   ...(partialKindsDiff !== null && { partialKindsDiff }),
+  ...(readers.sinceAge !== null && { readers: readers.capture() }),
 });
 
 /**
@@ -302,6 +307,7 @@ function readHeader(state: UserPartitionState, header: Header): void {
   if (header.level >= LEVEL_OF.retention) state.latestTime = header.latestTime ?? header.clock.time;
   state.retention = header.retention ?? null;
   if (header.transactions !== undefined) state.transactions.restoreHeader(header.transactions);
+  if (header.readers !== undefined) state.readers.restore(header.readers);
   state.remembered.forgotten.restore(header.forgotten);
   state.records.leases.grantAll(header.granted);
   if (header.grace !== undefined) state.records.leases.beginGrace(header.grace);

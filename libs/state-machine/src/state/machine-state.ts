@@ -5,6 +5,7 @@ import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
 import type { DeduplicationTable } from '../deduplication/deduplication-table.js';
+import type { ReaderTable } from '../readers/reader-table.js';
 import type { PartitionRetention } from '../retention/partition-retention.js';
 import type { TransactionTable } from '../transactions/transaction-table.js';
 
@@ -35,6 +36,7 @@ export interface UserPartitionState {
   /** Null until the first entry that applies a retention policy, moves the horizon or erases. */
   retention: PartitionRetention | null;
   transactions: TransactionTable;
+  readers: ReaderTable;
 }
 
 /** The joined fragments of a change of kinds that is still incomplete. See `kinds-fragments.ts`. */

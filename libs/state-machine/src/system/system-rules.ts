@@ -134,6 +134,7 @@ function initCluster(
   const begun = { clusterId, incarnation, featureLevel, began, members, kinds };
   return acceptSystemCommand({
     ...begun,
+    ...(featureLevel >= LEVEL_OF.namedReaders && { hasAllReaders: true }),
     ...initialBusinessRulesFingerprints(rules),
     ...(began.replicas !== undefined && { placement: initialPlacement(began, began.replicas) }),
   });

@@ -42,6 +42,8 @@ export interface SystemState {
    * upgraded. Absent until the level is first raised.
    */
   readonly levelKnownBy?: string;
+  /** Set if the cluster began at a level with named readers, and has never been restored. */
+  readonly hasAllReaders?: true;
   /**
    * The configuration with which the cluster was created. It determines the initial Raft
    * configuration of every partition.

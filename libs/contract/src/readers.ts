@@ -1,0 +1,17 @@
+export const READER_INSTANCE_PATTERN = /^[\w.-]{1,64}$/;
+
+export const READER_LIMITS = {
+  /** The two limits on registrations are rules of the log, so they change only with a feature level. */
+  perNamespaceMax: 4_096,
+  perPartitionMax: 16_384,
+  /** Maximum number of names in the `expect` of a wait. */
+  expectedMax: 256,
+  /** Maximum number of readers or names in one list of a reply. */
+  listedMax: 1_000,
+  /** Maximum number of requests of waits that a leader handles at once for one namespace. */
+  waitsMax: 256,
+  /** A registration with a bound lapses once no node has had its watch for this long. */
+  lapseMs: 15_000,
+  /** The default for the longest bound of a reader that has not been able to register yet. */
+  assumeBoundMs: 60_000,
+} as const;

@@ -1,0 +1,201 @@
+import {
+  ALL_NAMESPACES,
+  invalidFieldError,
+  LEVEL_OF,
+  MetadError,
+  parseLogPosition,
+  READER_LIMITS,
+  type ReaderForgetReply,
+  type ReaderForgetRequest,
+  type ReaderListReply,
+  type ReaderListRequest,
+  type ReaderStatus,
+  type ReaderWaitReply,
+} from '@metad/contract';
+import { featureLevelError } from '../feature-level.js';
+import { NamedWatch, type ReportingWatch } from './named-watch.js';
+import { ReaderMonitor } from './reader-monitor.js';
+import type {
+  ReaderCallHandlers,
+  ReaderPorts,
+  SurveyReply,
+  SurveyRequest,
+  WaitRequest,
+} from './reader-ports.js';
+import { ReaderRegistrar } from './reader-registrar.js';
+import { limitStatuses, nullIfUnavailable } from './reader-rules.js';
+import { readerKeyOf, type Reader, type ReaderAddress } from './reader-table.js';
+import { ReaderWaits } from './reader-waits.js';
+import { RegistrationBatcher } from './registration-batcher.js';
+
+/** The interval at which the owner must call `NamedReaders.sweep`. */
+export const READER_SWEEP_MS = 5_000;
+/** A watch opens after this time even if its reader could not be registered yet. */
+const admissionMsMax = 1_000;
+
+/**
+ * One node's part in named readers. A registration is replicated, because the dangerous reader is one that
+ * has lost its watch and keeps serving. Progress is not: a leader asks the nodes, which ask the readers.
+ *
+ * Invariant: after a wait for a write is done, no named cache with a bound returns data from before that
+ * write. Three rules give this.
+ *
+ * 1. The barrier of a confirmation starts only after `register` has found the reader registered and not
+ *    lapsed. A reader that a wait did not list is thus confirmed only after the write.
+ * 2. A registration with a bound is removed only when its cache has closed, or a bound after it has lapsed.
+ *    Its earlier confirmations have expired by then.
+ * 3. A named cache never goes back behind a position that it has reported.
+ */
+export class NamedReaders {
+  /** Answers the calls of other nodes. */
+  readonly handlers: ReaderCallHandlers;
+  private readonly watches = new Set<NamedWatch>();
+  private readonly monitor: ReaderMonitor;
+  private readonly batcher: RegistrationBatcher;
+
+  constructor(private readonly ports: ReaderPorts) {
+    const survey: ReaderCallHandlers['survey'] = (request) => this.surveyWatches(request);
+    this.monitor = new ReaderMonitor(ports, survey);
+    const registrar = new ReaderRegistrar(ports);
+    const waits = new ReaderWaits(ports, this.monitor);
+    this.handlers = {
+      register: (request) => registrar.update(request),
+      remove: (request) => registrar.forget(request),
+      check: (request) => waits.check(request),
+      led: (request) => this.monitor.list(request),
+      survey,
+    };
+    this.batcher = new RegistrationBatcher((request) =>
+      ports.askLeader('register', request, this.handlers.register),
+    );
+  }
+
+  /**
+   * Ensures that the reader is registered at some moment after the call. Returns false if the feature
+   * level has no named readers. Throws QUOTA_EXCEEDED, or NOT_FOUND if the reader has closed.
+   */
+  async register(namespace: string, reader: Reader): Promise<boolean> {
+    if (!(await this.isEnabled())) return false;
+    const { withoutRoom, closed } = await this.batcher.register(namespace, reader);
+    if (withoutRoom.includes(readerKeyOf(reader))) throw tooManyReadersError(namespace);
+    if (closed.includes(readerKeyOf(reader)))
+      throw new MetadError('NOT_FOUND', 'a reader with this id has been closed');
+    return true;
+  }
+
+  /** Like `register`, before a watch opens. If the leader is unavailable, a sweep registers the reader. */
+  admit(namespace: string, reader: Reader): Promise<boolean> {
+    requireSingleNamespace(namespace);
+    return new Promise((resolve, reject) => {
+      const cancel = this.ports.clock.after(admissionMsMax, () => resolve(true));
+      const fail = (error: Error): void =>
+        error instanceof MetadError && error.code !== 'QUOTA_EXCEEDED'
+          ? resolve(true)
+          : reject(error);
+      this.register(namespace, reader).finally(cancel).then(resolve, fail);
+    });
+  }
+
+  attach(namespace: string, reader: Reader, watch: ReportingWatch): NamedWatch {
+    const named = new NamedWatch(namespace, reader, watch, this.ports.clock);
+    this.watches.add(named);
+    return named;
+  }
+
+  /** Removes a registration at once, so the reads of its cache must already fail. */
+  async unregister(namespace: string, address: ReaderAddress): Promise<void> {
+    requireSingleNamespace(namespace);
+    if (await this.isEnabled()) await this.batcher.unregister(namespace, address);
+  }
+
+  async checkWait(request: WaitRequest): Promise<ReaderWaitReply> {
+    requireSingleNamespace(request.namespace);
+    await this.requireLevel();
+    return this.ports.askLeader('check', request, this.handlers.check);
+  }
+
+  async forget(request: ReaderForgetRequest): Promise<ReaderForgetReply> {
+    requireSingleNamespace(request.namespace);
+    await this.requireLevel();
+    return this.ports.askLeader('remove', request, this.handlers.remove);
+  }
+
+  async list({ namespace: given, kind }: ReaderListRequest): Promise<ReaderListReply> {
+    const { ports } = this;
+    await this.requireLevel();
+    const namespace = given === ALL_NAMESPACES ? undefined : given;
+    const replies = await ports.askMembers('led', { namespace, kind }, this.handlers.led);
+    const answered = [...replies.values()].filter((reply) => reply !== null);
+    // During an election, two nodes may both describe a reader.
+    const byName = new Map(
+      answered
+        .flatMap(({ items }) => items)
+        .map((one) => [`${one.namespace}/${one.kind}/${one.instance}`, one]),
+    );
+    const { items, left } = limitStatuses([...byName.values()]);
+    const led = new Set(answered.flatMap(({ partitions }) => partitions));
+    const needed = namespace === undefined ? ports.partitions() : [ports.partitionOf(namespace)];
+    return {
+      items,
+      left: answered.reduce((sum, reply) => sum + reply.left, left),
+      unavailablePartitions: needed.filter((partition) => !led.has(partition)),
+    };
+  }
+
+  /** Describes the readers of the partitions that this node leads, as of the last sweep or wait. */
+  describeLed(): ReaderStatus[] {
+    return this.monitor.describe();
+  }
+
+  /** Registers the connected readers that lack a registration, and surveys those of the led partitions. */
+  async sweep(): Promise<void> {
+    const registrations = this.openWatches().map(({ namespace, reader }) =>
+      this.register(namespace, reader).catch(nullIfUnavailable),
+    );
+    await Promise.all([...registrations, this.monitor.sweep()]);
+  }
+
+  private async surveyWatches(request: SurveyRequest): Promise<SurveyReply> {
+    const select = (): NamedWatch[] =>
+      this.openWatches().filter(
+        ({ namespace, reader }) => namespace === request.namespace && reader.kind === request.kind,
+      );
+    if (request.position !== null) {
+      const target = parseLogPosition(request.position);
+      await Promise.all(select().map((named) => named.awaitReport(target)));
+    }
+    const watches = select();
+    const reports = new Map(watches.map(({ reported }) => [reported, [] as string[]]));
+    for (const { reported, reader } of watches) reports.get(reported)?.push(reader.id);
+    return {
+      reports: [...reports],
+      unnamedWatches: this.ports.countWatches(request) - watches.length,
+    };
+  }
+
+  private openWatches(): NamedWatch[] {
+    for (const named of this.watches) if (named.watch.isEnded()) this.watches.delete(named);
+    return [...this.watches];
+  }
+
+  private async isEnabled(): Promise<boolean> {
+    return (await this.ports.readLevel()) >= LEVEL_OF.namedReaders;
+  }
+
+  private async requireLevel(): Promise<void> {
+    const level = await this.ports.readLevel();
+    if (level < LEVEL_OF.namedReaders)
+      throw featureLevelError('a named reader', LEVEL_OF.namedReaders, level);
+  }
+}
+
+function requireSingleNamespace(namespace: string): void {
+  if (namespace === ALL_NAMESPACES)
+    throw invalidFieldError('namespace', `must not be ${ALL_NAMESPACES} for a named reader`);
+}
+
+function tooManyReadersError(namespace: string): MetadError {
+  const { perNamespaceMax: max, perPartitionMax } = READER_LIMITS;
+  const message = `a namespace can have ${max} named readers, and a partition ${perPartitionMax}; remove missing ones with metactl reader forget, and give caches maxStaleMs or instance, so that their registrations end`;
+  return new MetadError('QUOTA_EXCEEDED', message, { limit: 'readers', max, namespace });
+}

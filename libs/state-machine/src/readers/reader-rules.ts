@@ -1,0 +1,35 @@
+import {
+  MetadError,
+  READER_LIMITS,
+  type ClusterLogPosition,
+  type ReaderStatus,
+} from '@metad/contract';
+import type { Reader } from './reader-table.js';
+
+/** The clock that measures a bound here may run faster than that of the reader. */
+export const withClockMargin = (boundMs: number): number => boundMs * 1.1;
+
+/** A report names the partitions that can match the reader's filter, so only those are compared. */
+export const reaches = (report: ClusterLogPosition | null, target: ClusterLogPosition): boolean =>
+  report?.incarnation === target.incarnation &&
+  [...report.indexes].every(([partition, index]) => index >= (target.indexes.get(partition) ?? 0));
+
+export const instanceOf = ({ instance, id }: Reader): string => `${instance}/${id}`;
+
+/** Keeps the readers that fit into a reply, beginning with those that are furthest behind. */
+export function limitStatuses(all: readonly ReaderStatus[]): {
+  items: ReaderStatus[];
+  left: number;
+} {
+  const nameOf = (one: ReaderStatus): string => `${one.namespace} ${one.reader} ${one.instance}`;
+  const items = all
+    .toSorted((a, b) => b.behindMs - a.behindMs || (nameOf(a) < nameOf(b) ? -1 : 1))
+    .slice(0, READER_LIMITS.listedMax);
+  return { items, left: all.length - items.length };
+}
+
+/** Turns the failure of a call that a later round repeats into null. Other errors are bugs. */
+export function nullIfUnavailable(error: unknown): null {
+  if (error instanceof MetadError) return null;
+  throw error;
+}

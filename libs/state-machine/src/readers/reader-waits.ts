@@ -1,0 +1,113 @@
+import {
+  MetadError,
+  parseLogPosition,
+  READER_LIMITS,
+  type ReaderStatus,
+  type ReaderWaitReply,
+} from '@metad/contract';
+import type { ReaderMonitor } from './reader-monitor.js';
+import type { ReaderPorts, WaitRequest } from './reader-ports.js';
+import { limitStatuses, withClockMargin } from './reader-rules.js';
+import type { Registration } from './reader-table.js';
+
+/** The reason of a wait names at most this many readers. */
+const namedMax = 10;
+
+type Coverage = Pick<ReaderWaitReply, 'covered' | 'pending'>;
+
+/**
+ * Answers the requests of waits, on the leader of the namespace's partition. A client repeats its
+ * request until the wait is done, so no node keeps the state of a wait.
+ */
+export class ReaderWaits {
+  private readonly running = new Map<string, number>();
+
+  constructor(
+    private readonly ports: ReaderPorts,
+    private readonly monitor: ReaderMonitor,
+  ) {}
+
+  async check(request: WaitRequest): Promise<ReaderWaitReply> {
+    const { namespace } = request;
+    const { waitsMax: max } = READER_LIMITS;
+    const count = (): number => this.running.get(namespace) ?? 0;
+    if (count() >= max) {
+      const message = `namespace ${namespace} already has ${max} waits for readers`;
+      throw new MetadError('OVERLOADED', message, { limit: 'readerWaits', max, namespace });
+    }
+    this.running.set(namespace, count() + 1);
+    try {
+      return await this.evaluate(request);
+    } finally {
+      if (count() > 1) this.running.set(namespace, count() - 1);
+      else this.running.delete(namespace);
+    }
+  }
+
+  private async evaluate(request: WaitRequest): Promise<ReaderWaitReply> {
+    const { ports, monitor } = this;
+    const { namespace, kind, expect, assumeBoundMs } = request;
+    const position = request.position ?? (await ports.readPosition(request));
+    const table = await ports.readTable(namespace);
+    const incompleteMs = withClockMargin(assumeBoundMs) - ports.registeringMs(namespace);
+    const listed = table.list(namespace).filter((one) => one.kind === kind);
+    const group = { namespace, kind, registrations: listed };
+    const survey = await monitor.survey(group, position);
+    const registrations = await monitor.retire(group);
+    const { covered, pending } = this.classify(registrations, position, request);
+    const absent = expect.filter((name) => !registrations.some((one) => one.name === name));
+    const reason = describeObstacles(pending, absent, incompleteMs);
+    return {
+      done: reason === '',
+      position,
+      covered: covered.slice(0, READER_LIMITS.listedMax),
+      pending: limitStatuses(pending).items,
+      ...survey,
+      buckets: ports.bucketsOf(request),
+      ...(reason !== '' && { reason }),
+    };
+  }
+
+  private classify(
+    registrations: readonly Registration[],
+    position: string,
+    { namespace, waitedMs }: WaitRequest,
+  ): Coverage {
+    const [target, now] = [parseLogPosition(position), this.ports.clock.monotonic()];
+    const covered = new Map<string, { reader: string; answered: number; expired: number }>();
+    const pending: ReaderStatus[] = [];
+    for (const one of registrations) {
+      const progress = this.monitor.progressOf(namespace, one);
+      const hasAnswered = progress.hasReached(target);
+      if (hasAnswered || waitedMs >= withClockMargin(one.maxStaleMs ?? Infinity)) {
+        const counts = covered.get(one.name) ?? { reader: one.name, answered: 0, expired: 0 };
+        counts[hasAnswered ? 'answered' : 'expired'] += 1;
+        covered.set(one.name, counts);
+      } else pending.push(progress.describe(namespace, one, now, false));
+    }
+    return {
+      covered: [...covered.values()].sort((a, b) => (a.reader < b.reader ? -1 : 1)),
+      pending,
+    };
+  }
+}
+
+/** Returns an empty text if nothing keeps the wait from being done. */
+function describeObstacles(
+  pending: readonly ReaderStatus[],
+  absent: readonly string[],
+  incompleteMs: number,
+): string {
+  const obstacles = pending
+    .slice(0, namedMax)
+    .map(({ reader, instance, state }) => `${reader} ${instance} is ${state}`);
+  if (pending.length > namedMax)
+    obstacles.push(`${pending.length} readers in all have not answered`);
+  if (absent.length > 0) obstacles.push(`no reader is registered as ${absent.join(' or ')}`);
+  if (incompleteMs > 0) {
+    obstacles.push(
+      `after a restore or a new feature level, readers have another ${Math.ceil(incompleteMs / 1_000)} s to register`,
+    );
+  }
+  return obstacles.join('; ');
+}

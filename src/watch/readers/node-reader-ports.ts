@@ -1,0 +1,159 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { formatMultiPartitionPosition, LEVEL_OF } from '@metad/contract';
+import type { Clock, PartitionId } from '@metad/foundation';
+import { parseWatchFilter, partitionsForFilter } from '@metad/kinds/queries';
+import {
+  declaredBucketsOf,
+  encodeJsonLogEntry,
+  type KindScope,
+  type ReaderCallHandlers,
+  type ReaderCalls,
+  type ReaderPorts,
+  type ReadersEntryPayload,
+  type ReaderTable,
+} from '@metad/state-machine';
+import { LeaderWaitQueue } from '../../command/leader-wait-queue.js';
+import { CLOCK } from '../../common/tokens.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
+import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
+import { LeaseExpiryProposer } from '../../consensus/log/lease-expiry-proposer.js';
+import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
+import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
+import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
+import { WatchSessions } from '../session/watch-sessions.js';
+import { SnapshotBarrier } from '../snapshot-barrier.js';
+
+const readMs = 2_000;
+/** A `check` or `led` includes a survey, which can wait for a silent node. */
+const TIMEOUT_MS = { register: 1_000, remove: 4_000, check: 4_000, survey: 1_500, led: 4_000 };
+
+/** Connects `NamedReaders` to this node's consensus, peers and watches. */
+@Injectable()
+export class NodeReaderPorts implements ReaderPorts {
+  /** When this node first served the incarnation at a feature level with named readers. */
+  private registering: { readonly incarnation: string; readonly since: number } | null = null;
+
+  constructor(
+    @Inject(CLOCK) readonly clock: Clock,
+    private readonly consensus: ConsensusService,
+    private readonly machines: PartitionStateMachines,
+    private readonly directory: PartitionDirectory,
+    private readonly kinds: KnownKinds,
+    private readonly peers: PeerAdminClient,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly leaseExpiryProposer: LeaseExpiryProposer,
+    private readonly snapshotBarrier: SnapshotBarrier,
+    private readonly sessions: WatchSessions,
+  ) {}
+
+  /** Starts the time of `registeringMs`. Call this method once the node accepts watches. */
+  start(): void {
+    this.directory.onChange(({ incarnation, featureLevel }) => {
+      if (featureLevel >= LEVEL_OF.namedReaders && incarnation !== this.registering?.incarnation)
+        this.registering = { incarnation, since: this.clock.monotonic() };
+    });
+  }
+
+  async readLevel(): Promise<number> {
+    if (this.directory.cluster().featureLevel < LEVEL_OF.namedReaders)
+      await this.consensus.linearize(SYSTEM_PARTITION, readMs);
+    return this.directory.cluster().featureLevel;
+  }
+
+  partitions(): readonly PartitionId[] {
+    return this.directory.map().partitions();
+  }
+
+  partitionOf(namespace: string): PartitionId {
+    return this.directory.map().homeOf(namespace);
+  }
+
+  ledTables(): ReadonlyMap<PartitionId, ReaderTable> {
+    const { consensus, machines } = this;
+    const led = consensus.ledPartitions().filter((partition) => machines.has(partition));
+    return new Map(led.map((partition) => [partition, machines.user(partition).readers]));
+  }
+
+  async readTable(namespace: string): Promise<ReaderTable> {
+    const { consensus } = this;
+    const partition = this.partitionOf(namespace);
+    if (!consensus.serves(partition))
+      throw proposalDroppedError(partition, 'notLeader', consensus.leaderOf(partition));
+    await consensus.linearize(partition, readMs);
+    return requireLocalMachine(this.machines, partition).readers;
+  }
+
+  commit(payload: ReadersEntryPayload): Promise<readonly string[]> {
+    // The calling node may have learned of the level before this one.
+    const level = Math.max(this.directory.cluster().featureLevel, LEVEL_OF.namedReaders);
+    const stamp = createLogEntryHeaderFields(this.clock, level);
+    const entry = encodeJsonLogEntry('readers', stamp, payload);
+    return this.consensus.propose(this.partitionOf(payload.namespace), entry);
+  }
+
+  /** The partition's age outlasts a restart, but counts only from the first registration. */
+  registeringMs(namespace: string): number {
+    if (this.directory.cluster().hasAllReaders) return Infinity;
+    const partition = this.partitionOf(namespace);
+    const { sinceAge } = requireLocalMachine(this.machines, partition).readers;
+    return Math.max(
+      sinceAge === null ? 0 : this.leaseExpiryProposer.ageNow(partition) - sinceAge,
+      this.registering === null ? 0 : this.clock.monotonic() - this.registering.since,
+    );
+  }
+
+  async readPosition({ namespace, kind }: KindScope): Promise<string> {
+    const filter = parseWatchFilter(namespace, { kind }, this.kinds);
+    const partitions = partitionsForFilter(filter, this.directory.map());
+    const indexes = await this.snapshotBarrier.wait(partitions, filter);
+    return formatMultiPartitionPosition(this.directory.cluster().incarnation, indexes);
+  }
+
+  countWatches({ namespace, kind }: KindScope): number {
+    return this.sessions.countOfKind(namespace, kind);
+  }
+
+  bucketsOf({ namespace, kind }: KindScope): readonly string[] {
+    return declaredBucketsOf(this.directory.cluster())
+      .items.filter((bucket) => bucket.namespace === namespace && bucket.kind === kind)
+      .map(({ name }) => name);
+  }
+
+  askLeader<Call extends 'register' | 'remove' | 'check'>(
+    call: Call,
+    request: ReaderCalls[Call][0],
+    local: ReaderCallHandlers[Call],
+  ): Promise<ReaderCalls[Call][1]> {
+    const { consensus } = this;
+    return this.leaderWaitQueue.withRetries(() => {
+      const leader = consensus.leaderOf(this.partitionOf(request.namespace));
+      if (leader === null || leader === consensus.node.self) return local(request);
+      return this.peers.ask<ReaderCalls[Call][1]>(
+        leader,
+        'reader',
+        call,
+        request,
+        TIMEOUT_MS[call],
+      );
+    });
+  }
+
+  async askMembers<Call extends 'survey' | 'led'>(
+    call: Call,
+    request: ReaderCalls[Call][0],
+    local: ReaderCallHandlers[Call],
+  ): Promise<ReadonlyMap<string, ReaderCalls[Call][1] | null>> {
+    const ask = (node: string): Promise<ReaderCalls[Call][1] | null> =>
+      node === this.consensus.node.self
+        ? local(request)
+        : this.peers.askOrNull(node, 'reader', call, request, TIMEOUT_MS[call]);
+    const members = this.directory.members();
+    return new Map(
+      await Promise.all(members.map(async (node) => [node, await ask(node)] as const)),
+    );
+  }
+}
