@@ -30,7 +30,7 @@ export interface RetentionMark extends Horizon {
 /** Counts the entries other than housekeeping. Every entry from before the count began is included. */
 interface WriteCounts {
   readonly now: number;
-  /** The count at the horizon, or an upper limit of it if the horizon was not at a mark. */
+  /** The count at the horizon, or a lower limit of it if the horizon was not at a mark. */
   readonly atHorizon: number;
 }
 
@@ -110,13 +110,13 @@ export function applyRetain(
   const now = withWrites(retention, entry);
   if ('through' in payload) {
     const { through } = payload;
-    if (through === 'now') return moveHorizon(retention, now);
-    return through.index <= now.index ? moveHorizon(retention, through) : retention;
+    if (through === 'now') return moveHorizon(retention, now, now);
+    return through.index <= now.index ? moveHorizon(retention, through, now) : retention;
   }
   const { policy } = payload;
   // A leader that has not yet learned of a longer policy must not trim by the shorter one.
   if (policy.revision < retention.revision) return retention;
-  const moved = moveHorizon(retention, horizonByPolicy(retention, policy, now));
+  const moved = moveHorizon(retention, horizonByPolicy(retention, policy, now), now);
   return { ...moved, revision: policy.revision, marks: marksAfter(moved, policy, now) };
 }
 
@@ -155,15 +155,19 @@ const writesAt = ({ index, writes }: CountedHorizon): number => writes ?? index;
 const counterOf = ({ keepMs }: RetentionPolicy): ((point: CountedHorizon) => number) =>
   keepMs === null ? ({ index }) => index : writesAt;
 
-function moveHorizon(retention: PartitionRetention, { index, at }: Horizon): PartitionRetention {
+function moveHorizon(
+  retention: PartitionRetention,
+  { index, at }: Horizon,
+  now: RetentionMark,
+): PartitionRetention {
   const { horizon, writes } = retention;
   if (index <= horizon.index) return retention;
   const marks = retention.marks.filter((mark) => mark.index > index);
   const moved = { ...retention, horizon: { index, at: Math.max(at, horizon.at) }, marks };
   if (writes === undefined) return moved;
   const before = retention.marks.at(-marks.length - 1) ?? countedHorizon(retention);
-  const limit = marks[0] === undefined ? writes.now : writesAt(marks[0]);
-  const atHorizon = Math.min(writesAt(before) + index - before.index, limit);
+  const next = marks[0] ?? now;
+  const atHorizon = Math.max(writesAt(before), writesAt(next) - (next.index - index));
   return { ...moved, writes: { now: writes.now, atHorizon } };
 }
 
@@ -183,9 +187,9 @@ function horizonByPolicy(
   // the next mark may be so recent that it would remove much more than the policy asks for.
   const removed = count(now) - maxEntries;
   const next = marks.find((mark) => count(mark) >= removed) ?? now;
-  if (count(next) - removed <= (2 * maxEntries) / MARKS_PER_PERIOD) return next;
-  const before = marks.findLast((mark) => count(mark) < removed) ?? byAge;
-  return { index: (before.index + removed - count(before)) as LogIndex, at: next.at };
+  const excess = count(next) - removed;
+  const isNear = excess <= (2 * maxEntries) / MARKS_PER_PERIOD;
+  return isNear ? next : { index: (next.index - excess) as LogIndex, at: next.at };
 }
 
 function marksAfter(

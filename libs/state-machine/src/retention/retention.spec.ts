@@ -132,7 +132,8 @@ describe('the horizon', () => {
     lead(policy, 1_000, write);
     expect(keptWrites()).toBe(70);
     for (const burst of [40, 3, 350, 20]) {
-      lead(policy, 300, () => write(burst));
+      idle(1);
+      lead(policy, 100, () => write(burst));
       expect(keptWrites()).toBeGreaterThanOrEqual(75);
       expect(keptWrites()).toBeLessThanOrEqual(100);
     }
