@@ -185,13 +185,17 @@ function changedRecords(
   const changesState = `${stateOf('c')} IS DISTINCT FROM c.previous AND ${differsFromBefore(stateOf)}`;
   const changesAnyField = `c.record IS NOT NULL
     AND (${stateOf('c')} IS DISTINCT FROM c.previous OR ${secretsOf('c')} IS DISTINCT FROM c.previous_secrets)
-    AND (${differsFromBefore(stateOf)} OR ${differsFromBefore(secretsOf)})`;
+    AND (${differsFromBefore(stateOf)} OR c.has_new_secrets AND ${differsFromBefore(secretsOf)})`;
   const revivesOrDeletes = `(${stateOf('before')} IS NULL) <> (${stateOf('now')} IS NULL)`;
+  const withPrevious = `SELECT ${CHANGE}, ${IS_REWRITE_SQL} OR ${IS_RESEALING_SQL} AS keeps_values,
+      lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous,
+      lag(${secretsOf('c')}, 1, ${secretsOf('before')}) OVER (ORDER BY c.index, c.step) AS previous_secrets
+    FROM change c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}`;
+  // Sealed texts also differ after a resealing, so they count only once another write has changed them.
   const others = `SELECT * FROM (
-      SELECT ${CHANGE}, ${IS_REWRITE_SQL} OR ${IS_RESEALING_SQL} AS keeps_values,
-        lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous,
-        lag(${secretsOf('c')}) OVER (ORDER BY c.index, c.step) AS previous_secrets
-      FROM change c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}
+      SELECT *, bool_or(NOT c.keeps_values AND ${secretsOf('c')} IS DISTINCT FROM c.previous_secrets)
+        OVER (ORDER BY c.index, c.step) AS has_new_secrets
+      FROM (${withPrevious}) c
     ) c
     WHERE (c.index, c.step) > ${FIRST} AND ${name} IS DISTINCT FROM ${by} AND NOT c.keeps_values
       AND (${changesState} OR ${revivesOrDeletes} AND ${changesAnyField}) ${newest}`;
