@@ -144,6 +144,7 @@ export const OUTSIDE_GATE = [
   'test/system/releases/gathered.spec.ts',
   'test/system/releases/manual.spec.ts',
   'test/system/releases/migration/',
+  'test/system/releases/named-readers.spec.ts',
   'test/system/releases/placement.spec.ts',
   'test/system/rules-change.spec.ts',
   // These take more than a minute.
@@ -151,6 +152,7 @@ export const OUTSIDE_GATE = [
   'test/property/kinds.spec.ts',
   'test/simulation/planted-bugs.spec.ts',
   'test/simulation/transactions/planted-bugs.spec.ts',
+  'test/simulation/readers/invariant.spec.ts',
   'test/system/application-modules.spec.ts',
   'test/system/backup-retention.spec.ts',
   'test/system/cascades.spec.ts',
@@ -171,6 +173,7 @@ export const OUTSIDE_GATE = [
   'test/system/projection-changing-kinds.spec.ts',
   'test/system/projection-distant-node.spec.ts',
   'test/system/projection-kills.spec.ts',
+  'test/system/reader-failures.spec.ts',
   'test/system/reference-capacity.spec.ts',
   'test/system/reference-races.spec.ts',
   'test/system/replica-moves.spec.ts',

@@ -1,4 +1,9 @@
-import { DEFAULT_API_LIMITS, MAX_FIELD_ERRORS, type ErrorCode } from '@metad/contract';
+import {
+  DEFAULT_API_LIMITS,
+  MAX_FIELD_ERRORS,
+  READER_LIMITS,
+  type ErrorCode,
+} from '@metad/contract';
 import {
   DELETION_FIELDS,
   FILTER_VALUES_MAX,
@@ -611,6 +616,22 @@ function readRows(): Row[] {
       count(sourceConstant('src/watch/watch-confirmer.ts', 'pendingMax')),
       error('OVERLOADED', 'confirmations'),
     ],
+    [
+      '[Named readers](reference/readers.md)',
+      `${count(READER_LIMITS.perNamespaceMax)} per namespace, ${count(READER_LIMITS.perPartitionMax)} per partition`,
+      error('QUOTA_EXCEEDED', 'readers'),
+    ],
+    [
+      'Concurrent waits for the readers of a namespace',
+      count(READER_LIMITS.waitsMax),
+      error('OVERLOADED', 'readerWaits'),
+    ],
+    [
+      'Names in the `expect` of a wait',
+      count(READER_LIMITS.expectedMax),
+      error('INVALID_ARGUMENT'),
+    ],
+    ['Readers in a list', count(READER_LIMITS.listedMax), 'Those furthest behind are listed'],
     [
       'Unacknowledged messages of a watch',
       `${unanswered}, or ${bytes(sourceConstant(window, 'bytesMax'))}`,

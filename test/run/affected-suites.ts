@@ -43,7 +43,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/telemetry/': /observability|tracing/,
   'src/testing/': /own-kinds/,
   'src/transport/': /broker|permissions|regained|renewed|topology|account-import/,
-  'src/watch/': /watch|event-feed|caches|go-router|go-module/,
+  'src/watch/': /watch|reader|event-feed|caches|go-router|go-module/,
   'test/contract/managed-fields': /managed-fields|conformance\/contract|application-modules/,
   'test/operators/': /operators/,
   'test/system/releases/relations-upgrade': /upgrade/,

@@ -113,6 +113,10 @@ export class NodeReaderPorts implements ReaderPorts {
     return formatMultiPartitionPosition(this.directory.cluster().incarnation, indexes);
   }
 
+  async fetchHeads({ namespace, kind }: KindScope): Promise<void> {
+    await this.sessions.prepare(parseWatchFilter(namespace, { kind }, this.kinds));
+  }
+
   countWatches({ namespace, kind }: KindScope): number {
     return this.sessions.countOfKind(namespace, kind);
   }

@@ -160,7 +160,8 @@ export class NamedReaders {
       this.openWatches().filter(
         ({ namespace, reader }) => namespace === request.namespace && reader.kind === request.kind,
       );
-    if (request.position !== null) {
+    if (request.position !== null && select().length > 0) {
+      void this.ports.fetchHeads?.(request).catch(nullIfUnavailable);
       const target = parseLogPosition(request.position);
       await Promise.all(select().map((named) => named.awaitReport(target)));
     }

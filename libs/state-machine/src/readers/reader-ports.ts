@@ -83,6 +83,8 @@ export interface ReaderPorts {
   registeringMs(namespace: string): number;
   /** Returns a position that covers every write of the kind that was acknowledged before the call. */
   readPosition(scope: KindScope): Promise<string>;
+  /** Lets this node's watches pass the entries of remote partitions that have no change for them. */
+  fetchHeads?(scope: KindScope): Promise<void>;
   /** Counts this node's open watches, named or not, that can receive records of the kind. */
   countWatches(scope: KindScope): number;
   bucketsOf(scope: KindScope): readonly string[];
