@@ -14,6 +14,7 @@ import { withSynchronousStandby } from './postgres-placements.js';
 
 const FULL = { records: 100_000, rounds: 5, seconds: 2 };
 const QUICK = { records: 1_000, rounds: 1, seconds: 0.5 };
+const GUARDED_MOVES = 'moves under a condition';
 const cells = 300;
 const slots = 1e9;
 const outstanding = { metad: 256, postgres: 32 };
@@ -22,7 +23,11 @@ const CELL = {
   kind: 'cell',
   about: 'A place for clusters',
   key: ['cell'],
-  fields: { slots: { type: 'integer', min: 0 }, free: { type: 'integer', remainderOf: 'slots' } },
+  fields: {
+    slots: { type: 'integer', min: 0 },
+    free: { type: 'integer', remainderOf: 'slots' },
+    state: { type: 'enum', values: ['active', 'draining'], default: 'active' },
+  },
 } as const;
 const PLAIN = {
   kind: 'plain',
@@ -35,6 +40,13 @@ const CLUSTER = {
   kind: 'cluster',
   references: [{ kind: 'cell', by: ['cell'] }],
   fields: { ...PLAIN.fields, brokers: { ...PLAIN.fields.brokers, consumes: 'cell.free' } },
+} as const;
+const GUARDED = {
+  ...CLUSTER,
+  kind: 'guarded',
+  references: [
+    { kind: 'cell', by: ['cell'], whenSet: { open: { rule: "target.state == 'active'" } } },
+  ],
 } as const;
 
 /** The trigger locks the cells in the order of their names, because two moves could deadlock otherwise. */
@@ -49,11 +61,12 @@ const SCHEMA = `
     RETURN NULL;
   END $$`;
 
-/** Writes a record of the kind `plain` or `cluster`. */
-type Put = (kind: 'plain' | 'cluster', name: string, cell: string) => Promise<unknown>;
+/** Writes a record. Only metad has the kind `guarded`. */
+type Put = (kind: 'plain' | 'cluster' | 'guarded', name: string, cell: string) => Promise<unknown>;
 type Timing = typeof FULL;
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at);
+const movedRecordsOf = ({ records }: Pick<Timing, 'records'>): number => Math.min(records, 10_000);
 const randomCell = (): string => `c${Math.floor(Math.random() * cells)}`;
 
 /** Compares moves and placements with plain puts, in metad and in PostgreSQL with a trigger. */
@@ -83,11 +96,15 @@ async function measureMetad(options: VersusOptions, timing: Timing): Promise<Fig
   const servers = await startMetad({ ...options, isGathered: true, directory });
   const connection = { servers: servers.natsUrl, namespace: 'bench', timeoutMs: 60_000 };
   const metad = await MetadClient.connect(connection);
-  const handles = { plain: metad.kind(PLAIN), cluster: metad.kind(CLUSTER) };
+  const handles = {
+    plain: metad.kind(PLAIN),
+    cluster: metad.kind(CLUSTER),
+    guarded: metad.kind(GUARDED),
+  };
   const put: Put = (kind, name, cell) =>
     handles[kind].put({ name, cell, brokers: 3 }, { brief: true });
   try {
-    for (const written of [CELL, PLAIN, { ...PLAIN, kind: 'cluster' }])
+    for (const written of [CELL, PLAIN, GUARDED, { ...PLAIN, kind: 'cluster' }])
       await metad.admin('kind.apply', { written });
     await forEachConcurrently(numbers(cells), outstanding.metad, (at) =>
       metad.kind(CELL).put({ cell: `c${at}`, slots }),
@@ -95,12 +112,16 @@ async function measureMetad(options: VersusOptions, timing: Timing): Promise<Fig
     await forEachConcurrently(numbers(timing.records), outstanding.metad, (at) =>
       put('cluster', `r${at}`, randomCell()),
     );
+    await forEachConcurrently(numbers(movedRecordsOf(timing)), outstanding.metad, (at) =>
+      put('guarded', `r${at}`, randomCell()),
+    );
     const added = await addRuleDuringMoves(metad, put, timing);
     await servers.settled?.();
-    const { rows, placed } = await measureLoads(put, outstanding.metad, timing, async () =>
-      servers.settled?.(),
-    );
-    await checkRemainders(metad, timing.records + placed);
+    const { rows, placed } = await measureLoads(put, outstanding.metad, timing, {
+      settle: async () => servers.settled?.(),
+      hasConditions: true,
+    });
+    await checkRemainders(metad, timing.records + placed, movedRecordsOf(timing));
     return [...rows, added];
   } finally {
     await metad.close();
@@ -128,10 +149,17 @@ async function addRuleDuringMoves(metad: MetadClient, put: Put, timing: Timing):
   return { name: 'adding the rule', unit: 's', value: (performance.now() - startedAt) / 1_000 };
 }
 
-async function checkRemainders(metad: MetadClient, records: number): Promise<void> {
+async function checkRemainders(
+  metad: MetadClient,
+  records: number,
+  guarded: number,
+): Promise<void> {
   const used = new Map<string, number>();
-  for (const { data } of await readRecords(metad.kind(CLUSTER), records))
-    used.set(data.cell, (used.get(data.cell) ?? 0) + data.brokers);
+  const consumers = [
+    ...(await readRecords(metad.kind(CLUSTER), records)),
+    ...(await readRecords(metad.kind(GUARDED), guarded)),
+  ];
+  for (const { data } of consumers) used.set(data.cell, (used.get(data.cell) ?? 0) + data.brokers);
   for (const { id, data } of await readRecords(metad.kind(CELL), cells))
     assert(data.free === slots - (used.get(id) ?? 0), `${id} has a wrong remainder`);
 }
@@ -155,13 +183,14 @@ async function measureLoads(
   put: Put,
   callers: number,
   { records, rounds, seconds }: Timing,
-  settle?: () => Promise<unknown>,
+  { settle, hasConditions }: { settle?: () => Promise<unknown>; hasConditions?: true } = {},
 ): Promise<{ rows: Figure[]; placed: number }> {
   let [written, placed] = [0, 0];
-  const next = (): string => `r${(written += 1) % Math.min(records, 10_000)}`;
+  const next = (): string => `r${(written += 1) % movedRecordsOf({ records })}`;
   const loads = {
     puts: () => put('plain', next(), randomCell()),
     moves: () => put('cluster', next(), randomCell()),
+    ...(hasConditions && { [GUARDED_MOVES]: () => put('guarded', next(), randomCell()) }),
     placements: () => put('cluster', `new${(placed += 1)}`, 'c0'),
   };
   const results: Record<string, number>[] = [];
@@ -182,6 +211,10 @@ async function measureLoads(
       value: median(results.map((one) => Number(one[name]) / Number(one['puts']))),
     },
   ]);
+  if (hasConditions) {
+    const value = median(results.map((one) => Number(one[GUARDED_MOVES]) / Number(one['moves'])));
+    rows.push({ name: `${GUARDED_MOVES}, of moves`, unit: 'ratio', value });
+  }
   return { rows, placed };
 }
 

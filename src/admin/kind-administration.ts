@@ -254,7 +254,7 @@ export class KindAdministration {
     const definition = registry.kind(kind);
     if (!definition || !needsGatheredNamespace(definition)) return [];
     if (Object.values(this.directory.map().data.gathered ?? {}).some(Boolean)) return [];
-    return [describeSpreadNamespace(kind, 'every namespace of this cluster')];
+    return [describeSpreadNamespace(definition, 'every namespace of this cluster')];
   }
 
   /** Returns warnings about the users' views that read a column which a declaration removes. */

@@ -18,7 +18,7 @@ const BINARY_OPERATOR = /^(&&|\|\||[=!<>]=|[?+]\s|\.\w+\()/;
  * Matches the accidental string literal in `a == '' || b == ''` after YAML has read each `''` as
  * `'`.
  */
-const CODE_BETWEEN_QUOTES = /^'[\s)]*(&&|\|\|).*(\b(self|oldSelf)\b.*|[=!]=\s*)'$/s;
+const CODE_BETWEEN_QUOTES = /^'[\s)]*(&&|\|\|).*(\b(self|oldSelf|target)\b.*|[=!]=\s*)'$/s;
 
 /** Examines the declarations and CRDs in a document, whose aliases must have been expanded. */
 export function findChangedExpressions(document: Document, text: string): ChangedExpression[] {
@@ -106,10 +106,15 @@ function inField(node: unknown): unknown[] {
   if (!isMap(node)) return [];
   const members = membersOf(node);
   const valuesOf = (name: string): unknown[] => [...membersOf(members.get(name)).values()];
+  const references = members.get('references');
   return [
     members.get('from'),
-    ...valuesOf('checks').map((check) => membersOf(check).get('rule')),
-    ...[members.get('of'), ...valuesOf('fields')].flatMap(inField),
+    ...['checks', 'whenSet'].flatMap(valuesOf).map((check) => membersOf(check).get('rule')),
+    ...[
+      members.get('of'),
+      ...valuesOf('fields'),
+      ...(isSeq(references) ? references.items : []),
+    ].flatMap(inField),
   ];
 }
 

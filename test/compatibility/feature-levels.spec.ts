@@ -36,6 +36,7 @@ const GOLDEN_FILE_OF = {
   countedWrites: 'counted-writes',
   backupVerifications: 'backup-verifications',
   secretChecks: 'secret-checks',
+  referenceConditions: 'reference-conditions',
   briefRepliesAfterDrops: 'dropped-replies',
 };
 

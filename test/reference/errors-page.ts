@@ -57,7 +57,7 @@ const MANAGED_FIELD_RULES: readonly Rule[] = [
   [
     'namespace-gathered',
     'RULE_VIOLATED',
-    'The kind consumes capacity through a reference, and the namespace is spread.',
+    'The kind consumes capacity through a reference or has `whenSet`, and the namespace is spread.',
   ],
   [
     'being-deleted',
@@ -120,7 +120,7 @@ const CONSTRAINT_RULES: readonly Rule[] = [
   [
     'check',
     'RULE_VIOLATED',
-    'The check named `check` is false or cannot be evaluated. `field` is the path of its value; for a check of the kind, `fields` lists the fields that it reads.',
+    'The check named `check` is false or cannot be evaluated. `field` is the path of its value; for a check of the kind, `fields` lists the fields that it reads. For a condition on a reference, `target` has the `kind` and `id` of the target.',
   ],
 ];
 

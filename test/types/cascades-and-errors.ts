@@ -10,7 +10,13 @@ const ProjectKind = defineKind({
   reconciled: true,
   lastError: true,
   fields: { plan: { type: 'id', checks: { short: { rule: 'size(self) < 9' } } } },
-  references: [{ kind: 'plan', by: ['plan'] }],
+  references: [
+    {
+      kind: 'plan',
+      by: ['plan'],
+      whenSet: { sold: { rule: 'target.isSold', message: 'not sold' } },
+    },
+  ],
   checks: { named: { rule: 'self.plan != self.project', message: 'choose another name' } },
 });
 

@@ -126,6 +126,8 @@ export const LEVEL_OF = {
   backupVerifications: 8,
   /** A check may have `bindsSecrets`, which does not bind a resealing. */
   secretChecks: 8,
+  /** A reference may have `whenSet`. */
+  referenceConditions: 8,
   /** In a cluster with secret fields, the removal of a field makes the remembered replies brief. */
   briefRepliesAfterDrops: 8,
 } as const;

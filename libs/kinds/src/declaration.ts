@@ -51,6 +51,8 @@ export interface ReferenceDeclaration {
   readonly by: readonly string[];
   /** The name by which `consumes` refers to the target. Defaults to `kind`. */
   readonly as?: string;
+  /** Conditions over `self` and `target` that a write must meet when it sets the reference. */
+  readonly whenSet?: Readonly<Record<string, Omit<CheckDeclaration, 'bindsSecrets'>>>;
 }
 
 /** Declares that each record of a kind lowers a remainder of the record that `kind` and `by` name. */

@@ -44,6 +44,7 @@ import type { EntryExecution } from './state/entry-execution.js';
 import { checkConvertedSize } from './records/converted-size.js';
 import { parentKeyOf } from './records/parent-key.js';
 import type { RecordStore } from './records/record-store.js';
+import { ConditionChecker } from './references/condition-checker.js';
 
 /** A command that is ready to run: its id and deadline have already been checked. */
 interface RunnableCommand {
@@ -64,6 +65,7 @@ interface RunnableCommand {
 export class CommandRunner {
   private readonly registry: KindRegistry;
   private readonly managedFieldRules: ManagedFieldRules;
+  private readonly conditionChecker: ConditionChecker;
 
   constructor(
     kinds: ActiveKinds,
@@ -72,6 +74,7 @@ export class CommandRunner {
   ) {
     this.registry = kinds.registry;
     this.managedFieldRules = new ManagedFieldRules(kinds, store);
+    this.conditionChecker = new ConditionChecker(kinds.registry, store);
   }
 
   /** Runs one command, batch or transaction. A rejected command changes nothing. */
@@ -164,7 +167,7 @@ export class CommandRunner {
       const cause = this.withChildKinds(decision.rejection, address, execution.context.level);
       return this.refusedAt(cause, before, execution);
     }
-    const refusal = this.applyDecision(address, before, decision, execution);
+    const refusal = this.applyDecision(address, before, decision, execution, command.command);
     if (refusal !== null) return this.refusedAt(refusal, before, execution);
     const changed = decision.events.length > 0 || decision.renews !== null;
     const after = changed ? this.store.get(kind.kind, command.namespace, key) : before;
@@ -233,7 +236,7 @@ export class CommandRunner {
       const before = this.store.get(kind.kind, command.namespace, key);
       const decision = this.decide(address, before, command, execution);
       if (!decision.accepted) unknown.add(key);
-      else this.applyDecision(address, before, decision, execution);
+      else this.applyDecision(address, before, decision, execution, command.command);
     }
     const report = definition.report?.(command.data, unknown);
     const events = report === undefined ? [] : [report];
@@ -247,6 +250,7 @@ export class CommandRunner {
   ): CommandOutcome {
     const reads: (StoredRecord | null)[] = [];
     const [changePositions, readPositions]: [number[], number[]] = [[], []];
+    const deferred: { check: () => Rejection | null; at: number; name: string }[] = [];
     let last = { at: -1, outcome: accepted(execution, false, [], null) };
     for (const [step, given] of commands.entries()) {
       const { command: name, data, expect = null, knownFields, ifExists } = given;
@@ -254,18 +258,18 @@ export class CommandRunner {
       const at = positions[step] as number;
       const command = { namespace, command: name, data, expect, knownFields, ifExists };
       const outcome = this.run(command, execution);
-      if (!outcome.accepted) {
-        this.undo(execution);
-        const { rejection: cause } = outcome;
-        const message = `commands.${at} (${name}): ${cause.message}`;
-        const details = { ...cause.details, at, command: name };
-        return { ...outcome, rejection: { ...cause, message, details } };
-      }
+      if (!outcome.accepted) return this.rejectStep(outcome, at, name, execution);
+      for (const check of execution.deferredChecks.splice(0)) deferred.push({ check, at, name });
       while (changePositions.length < execution.changes.length) changePositions.push(at);
       if (!isReadOnlyStep(name)) last = { at, outcome };
       if (name !== GET_STEP_NAME) continue;
       reads.push(outcome.record);
       readPositions.push(at);
+    }
+    for (const { check, at, name } of deferred) {
+      const cause = check();
+      if (cause !== null)
+        return this.rejectStep(refused(cause, null, execution), at, name, execution);
     }
     if (execution.context.level >= LEVEL_OF.mergedBatchChanges) {
       execution.join(this.isWhole, changePositions);
@@ -283,6 +287,20 @@ export class CommandRunner {
       reads,
       positions: { events: execution.positions, reads: readPositions, record: last.at },
     };
+  }
+
+  /** Rolls back all steps, and names the rejected one. */
+  private rejectStep(
+    outcome: RejectedCommandOutcome,
+    at: number,
+    command: string,
+    execution: EntryExecution,
+  ): RejectedCommandOutcome {
+    this.undo(execution);
+    const { rejection: cause } = outcome;
+    const message = `commands.${at} (${command}): ${cause.message}`;
+    const details = { ...cause.details, at, command };
+    return { ...outcome, rejection: { ...cause, message, details } };
   }
 
   /** Runs a batch, or a transaction whose steps all belong to this partition. */
@@ -340,12 +358,13 @@ export class CommandRunner {
     before: StoredRecord | null,
     decision: Decision & { accepted: true },
     execution: EntryExecution,
+    command: string,
   ): Rejection | null {
     if (decision.renews !== null && before !== null) {
       this.renew(address, decision.renews, before, execution);
     }
     if (decision.events.length === 0) return null;
-    return this.applyEvents(address, before, decision.events, execution);
+    return this.applyEvents(address, before, decision.events, execution, command);
   }
 
   private renew(
@@ -384,6 +403,7 @@ export class CommandRunner {
     before: StoredRecord | null,
     events: readonly DomainEvent[],
     execution: EntryExecution,
+    command: string,
   ): Rejection | null {
     const { changes, steps, recordBytes } = execution;
     const changesBefore = changes.length;
@@ -394,7 +414,13 @@ export class CommandRunner {
       const after = recordAfterEvent({ kind, namespace, key }, from, event, version, execution);
       const hash = after === null ? undefined : recordHash(after);
       const bytes = hash === undefined ? 0 : hash.bytes;
-      const refusal = after && this.checkWrite(kind, from, after, bytes, execution);
+      // The conditions come last, so an import that overrides one with `SetRecord` bypasses no other rule.
+      const refusal =
+        after &&
+        (this.checkWrite(kind, from, after, bytes, execution) ??
+          (command === SET_RECORD_COMMAND_NAME
+            ? null
+            : this.conditionChecker.checkWrite(kind.declaration, from, after, execution)));
       if (refusal !== null) {
         this.undoTo(execution, changesBefore, stepsBefore);
         execution.recordBytes = recordBytes;

@@ -210,7 +210,7 @@ export type { KindChangeGrowth } from './kind-change/growth-estimate.js';
 export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';
 export type { UnparsedRecord } from './records/stored-record.js';
 export type { PartitionProgress } from './layout-change.js';
-export { describeSpreadNamespace, needsGatheredNamespace } from './managed/capacity.js';
+export { describeSpreadNamespace, needsGatheredNamespace } from './references/spread-namespace.js';
 export { NamedReaders, READER_SWEEP_MS } from './readers/named-readers.js';
 export type { NamedWatch } from './readers/named-watch.js';
 export type {

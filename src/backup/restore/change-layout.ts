@@ -1,7 +1,13 @@
 import { findLayoutError, PartitionMap, type Layout } from '@metad/contract';
 import { RecordSetDigest, type StoredRecord } from '@metad/eventsourcing';
 import { formatByteSize, invariant, type PartitionId } from '@metad/foundation';
-import { CLAIM_KIND, type DynamicKindSet, type KindRegistry } from '@metad/kinds/rules';
+import type { KindDeclaration } from '@metad/kinds';
+import {
+  CLAIM_KIND,
+  type DynamicKindSet,
+  type KindRegistry,
+  whyGathered,
+} from '@metad/kinds/rules';
 import {
   effectiveQuotas,
   lockKeyOfRecord,
@@ -65,7 +71,7 @@ export async function redistribute(
       const machine = machines.get(partition) as PartitionStateMachine;
       const declaration = machine.kinds.registry.kind(record.kind)?.declaration;
       if (declaration && layoutViolation(declaration, record, map) !== null)
-        throw mustGather(record);
+        throw mustGather(record, declaration);
       if (machine.records.size >= recordsPerPartitionMax) throw partitionFull(partition);
       machine.adopt(record);
     }
@@ -90,9 +96,12 @@ function routingKeyOf(registry: KindRegistry, { kind, namespace, key }: StoredRe
   return routingKey;
 }
 
-const mustGather = ({ kind, namespace }: StoredRecord): RestoreRefused =>
+const mustGather = (
+  { kind, namespace }: StoredRecord,
+  declaration: KindDeclaration,
+): RestoreRefused =>
   new RestoreRefused(
-    `the namespace ${namespace} has records of the kind ${kind}, which consumes capacity through a reference: add ${namespace} to --gather, or remove that rule and make a new backup`,
+    `the namespace ${namespace} has records of the kind ${kind}, which ${whyGathered(declaration)}: add ${namespace} to --gather, or remove that rule and make a new backup`,
   );
 
 const partitionFull = (partition: PartitionId): RestoreRefused =>

@@ -18,6 +18,10 @@ export interface Write {
   readonly after: RecordData | null;
   /** The write's place in an order that is likely to fit. Lower ranks exchange capacity first. */
   readonly rank?: number;
+  /** The targets that other writes must change before this write meets its conditions on them. */
+  readonly awaitedTargets?: readonly Pick<SlotDemand, 'kind' | 'id'>[];
+  /** True if the record is among the `awaitedTargets` of another write. */
+  readonly isAwaited?: boolean;
 }
 
 interface Amount {
@@ -47,7 +51,8 @@ interface ValueDemand extends Amount {
 
 /**
  * A record offers `allSlots` to its children, and as many to its referrers, each of which takes one.
- * A creation releases all slots, and a deletion takes all.
+ * A creation releases all slots, and a deletion takes all. The change of an awaited target
+ * releases slots of a third sort to the writes that await it.
  */
 interface SlotDemand extends Amount {
   readonly type: 'slot';
@@ -59,6 +64,7 @@ interface SlotDemand extends Amount {
 const SLOT_RULES = {
   children: { one: 'parent-exists', all: 'removed-without-dependents' },
   referrers: { one: 'reference-exists', all: 'in-use' },
+  conditions: { one: 'check', all: 'check' },
 } as const;
 
 export type Demand = CapacityDemand | ValueDemand | SlotDemand;
@@ -80,6 +86,7 @@ export function demandsOf(write: Write): Demand[] {
     ...parentSlots(write),
     ...asTarget,
     ...targetSlots(write),
+    ...conditionSlots(write),
     ...capacityDemands(write),
     ...valueDemands(write),
   ];
@@ -133,6 +140,16 @@ function targetSlots(write: Write): SlotDemand[] {
     ...slotsOnlyIn(write.after, write.before, 1),
   ];
 }
+
+const conditionSlots = (write: Write): SlotDemand[] => [
+  ...slotsOf(
+    write,
+    'conditions',
+    { kind: write.kind.kind, id: write.id },
+    write.isAwaited ? -allSlots : 0,
+  ),
+  ...(write.awaitedTargets ?? []).flatMap((target) => slotsOf(write, 'conditions', target, 1)),
+];
 
 /** Lists the references that one state of a record has and another lacks. */
 export function targetsOnlyIn(
@@ -235,6 +252,8 @@ export function shortageError(demand: Demand, free: number): MetadError {
   }
   if (demand.type !== 'slot')
     return error(`another ${kind} would have the same ${demand.fields.join(' and ')}`);
+  if (demand.relation === 'conditions')
+    return error(`${kind} ${demand.id} would not be changed first`);
   return error(
     `${kind} ${demand.id} would ${amount === allSlots ? `still have ${demand.relation}` : 'not exist'}`,
   );
@@ -254,6 +273,8 @@ export function releaseResolves(
     );
   }
   if (demand.type !== 'slot') return isJsonEqual(details['fields'], demand.fields);
+  if (demand.relation === 'conditions')
+    return isJsonEqual(details['target'], { kind: demand.kind, id: demand.id });
   if (demand.amount !== allSlots) return released >= allSlots;
   return (
     released >=

@@ -61,7 +61,7 @@ export function orderSteps<W extends Write>(
       const interim = interimStateOf(write, releases, states);
       if (interim === null) continue;
       steps.push({ write, interim });
-      sumDemands(checkedDemands({ ...write, after: interim }), taken);
+      sumDemands(checkedDemands({ ...write, after: interim, isAwaited: false }), taken);
       waiting.delete(step);
       waiting.set({ write, replaces: interim }, checkedDemands({ ...write, before: interim }));
       return true;

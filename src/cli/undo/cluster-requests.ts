@@ -14,6 +14,7 @@ import { fetchQueryPages } from '../metactl/records/query-request.js';
 import { isPermissionDeniedError } from '../metactl/session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../metactl/session/metactl-session.js';
 import { sendSetRecord } from '../metactl/session/send-set-record.js';
+import type { TargetReader } from '../planner/conditions.js';
 import { buildRevertRequest, formatChangedRecord, recordsMax } from './changed-record.js';
 import type { RevertSender } from './execute-plan.js';
 import type { UndoChecks } from './plan.js';
@@ -54,7 +55,7 @@ export function createUndoChecks(
   session: MetactlSession,
   meta: CommandMeta,
   isPreview: boolean,
-): UndoChecks {
+): UndoChecks & { readonly readTarget: TargetReader } {
   function optional<A, R>(
     name: string,
     fallback: R,
@@ -76,15 +77,14 @@ export function createUndoChecks(
       }
     };
   }
-  const readRemainder: UndoChecks['readRemainder'] = async ({
-    kind: name,
-    namespace,
-    id,
-    remainder,
-  }) => {
+  const readTarget: TargetReader = async ({ kind: name, namespace, id }) => {
     const kind = await session.kinds.find(name);
     const stored = kind && (await readStoredRecord(session, { kind, namespace, id }));
-    return stored === null ? 0 : Number(stored.data[remainder] ?? Infinity);
+    return kind && stored && { kind, data: stored.data };
+  };
+  const readRemainder: UndoChecks['readRemainder'] = async (demand) => {
+    const stored = await readTarget(demand);
+    return stored === null ? 0 : Number(stored.data[demand.remainder] ?? Infinity);
   };
   let kinds: Promise<readonly KindDeclaration[]> | undefined;
   const listChildren: UndoChecks['listChildren'] = async ({ kind, namespace, id }) => {
@@ -111,6 +111,7 @@ export function createUndoChecks(
   return {
     listChildren: optional('listing the children', [], listChildren),
     readRemainder: optional('reading a capacity', Infinity, readRemainder),
+    readTarget: optional('reading the target of a condition', null, readTarget),
     dryRun: optional('a dry run', null, createRevertSender(session, meta, { dryRun: true })),
   };
 }

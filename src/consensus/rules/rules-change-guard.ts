@@ -93,7 +93,7 @@ export class RulesChangeGuard {
     this.decisionJournal.record(partition, machine.appliedIndex(), decisionDigest(machine));
   }
 
-  /** Throws if the program removes the target kind of a reference, or lets its records expire. */
+  /** Throws if the program removes the target kind of a reference, lets its records expire, or breaks a condition. */
   private async checkReferences(): Promise<void> {
     const state = await this.readSystemState();
     if (state === null) return;

@@ -143,6 +143,13 @@ export {
   referenceName,
   referencesOnlyIn,
 } from './references/reference-names.js';
+export { conditionsOf, hasConditions, whyGathered } from './references/conditions.js';
+export {
+  checkCondition,
+  conditionBudget,
+  dueConditionsOf,
+  type DueCondition,
+} from './references/run-conditions.js';
 export { findReferringKind, referenceTargetErrors } from './references/target-errors.js';
 export { withUnknownFieldsKept } from './known-fields.js';
 export {

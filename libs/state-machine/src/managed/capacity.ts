@@ -1,12 +1,7 @@
 // Keeps remainders from falling below zero. While a kind change is pending, a write must also fit
 // under the pending declarations, so that a record that has been checked stays within its capacity.
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
-import {
-  amountIn,
-  remainderFields,
-  type KindDefinition,
-  usesThroughReferences,
-} from '@metad/kinds/rules';
+import { amountIn, remainderFields, type KindDefinition } from '@metad/kinds/rules';
 import { LEVEL_OF } from '@metad/contract';
 import type { ConsumedTotals } from '../records/consumed-totals.js';
 
@@ -61,15 +56,6 @@ export function shortageRejection(
     ...(level >= LEVEL_OF.capacityTargets && { target: { kind, id } }),
   });
 }
-
-/** Returns true if a kind's current or pending declaration consumes through a reference. */
-export const needsGatheredNamespace = ({ declaration, next }: KindDefinition): boolean =>
-  usesThroughReferences(declaration).length > 0 ||
-  usesThroughReferences((next ?? { declaration }).declaration).length > 0;
-
-export const describeSpreadNamespace = (kind: string, namespace: string): string =>
-  `the kind ${kind} consumes capacity through a reference, which needs a gathered namespace, but ${namespace} is spread; ` +
-  'set METAD_GATHERED_NAMESPACES for a new cluster, or change the layout with metad restore --gather';
 
 /**
  * Returns a remainder of `record` that the pending kind changes would make negative, or null if

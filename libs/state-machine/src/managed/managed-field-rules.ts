@@ -21,16 +21,11 @@ import {
 } from '@metad/kinds/rules';
 import type { RecordAddress } from '../next-record.js';
 import type { RecordStore } from '../records/record-store.js';
-import {
-  checkCapacity,
-  checkConsumption,
-  describeSpreadNamespace,
-  needsGatheredNamespace,
-  shortageRejection,
-} from './capacity.js';
+import { checkCapacity, checkConsumption, shortageRejection } from './capacity.js';
 import { checkNewChild } from './lifecycle.js';
 import type { CapacityTarget } from '../records/consumed-totals.js';
 import { parentKeyOf } from '../records/parent-key.js';
+import { describeSpreadNamespace, needsGatheredNamespace } from '../references/spread-namespace.js';
 import type { EntryExecution } from '../state/entry-execution.js';
 
 /** The change of a record's remainders that a change of its consumer causes. */
@@ -57,7 +52,7 @@ export class ManagedFieldRules {
     this.affected = affectedKinds(kinds.registry);
   }
 
-  /** Returns false for a kind whose writes need no check of capacity or lifecycle. */
+  /** Returns false for a kind whose writes need no check of capacity, lifecycle or layout. */
   appliesTo(kind: KindDefinition): boolean {
     return this.affected.has(kind);
   }
@@ -124,7 +119,7 @@ export class ManagedFieldRules {
     isGathered: boolean,
   ): Rejection | null {
     if (!isGathered && needsGatheredNamespace(kind)) {
-      const message = describeSpreadNamespace(kind.kind, namespace);
+      const message = describeSpreadNamespace(kind, namespace);
       return rejection('RULE_VIOLATED', 'namespace-gathered', message);
     }
     const { parent } = kind.declaration;
@@ -204,6 +199,7 @@ const affectedKinds = memoizeByObject(
         (kind) =>
           usesManagedFields(kind.declaration) ||
           usesManagedFields((kind.next ?? kind).declaration) ||
+          needsGatheredNamespace(kind) ||
           defersDeletion(parentKindOf(registry, kind)?.declaration ?? {}),
       ),
     ),

@@ -15,12 +15,12 @@ import {
   type KindRegistry,
   type RecordBlockingKindChange,
   capacityKindNames,
-  usesThroughReferences,
 } from '@metad/kinds/rules';
 import type { PartitionMap } from '@metad/contract';
-import { findNegativeRemainder, describeSpreadNamespace } from '../managed/capacity.js';
+import { findNegativeRemainder } from '../managed/capacity.js';
 import { hasOutdatedManagedFields, unmanagedBytesOf } from '../managed/managed-field-rules.js';
 import type { PartitionStateMachine } from '../partition-state-machine.js';
+import { describeSpreadNamespace, needsGatheredNamespace } from '../references/spread-namespace.js';
 import { checkConvertedSize } from './converted-size.js';
 import type { RecordStore } from './record-store.js';
 
@@ -45,21 +45,16 @@ export function* findBlockingRecords(
   layout: NamespaceLayout,
 ): Scan {
   const { declaration, next } = kind;
-  const rewrites = next && needsFinalRewrite(declaration, next.declaration);
-  if (!next || (!rewrites && !defersDeletion(declaration)))
-    return yield* findConstraintViolations(records, kind, level);
-  const violationOf = createConstraintCheck(records, kind, level);
+  if (!next) return yield* findConstraintViolations(records, kind, level);
+  const checkConstraints = createConstraintCheck(records, kind, level);
+  const violationOf = (record: StoredRecord): string | null =>
+    layoutViolation(next.declaration, record, layout) ?? checkConstraints(record);
+  const rewrites = needsFinalRewrite(declaration, next.declaration);
+  if (!rewrites && !defersDeletion(declaration)) return yield* scan(records, kind, violationOf);
   const reasonOf = (owner: KindDefinition, record: StoredRecord): string | null =>
     managedFieldViolation(records, owner, record) ??
     (rewrites ? sizeViolation(owner, record, settings.recordBytesMax) : null);
-  yield* scan(
-    records,
-    kind,
-    (record) =>
-      layoutViolation(next.declaration, record, layout) ??
-      violationOf(record) ??
-      reasonOf(kind, record),
-  );
+  yield* scan(records, kind, (record) => violationOf(record) ?? reasonOf(kind, record));
   if (!changesCapacity(declaration, next.declaration)) return;
   const consumed = [declaration, next.declaration].flatMap(capacityKindNames);
   for (const target of otherKindsWithRemainders(kinds.registry, kind)) {
@@ -73,13 +68,13 @@ export type NamespaceLayout = Pick<PartitionMap, 'isGathered'>;
 
 /** Returns the reason why a record of a declaration cannot be in its namespace, or null if it can. */
 export const layoutViolation = (
-  kind: KindDeclaration,
+  declaration: KindDeclaration,
   { namespace }: StoredRecord,
   layout: NamespaceLayout,
 ): string | null =>
-  usesThroughReferences(kind).length === 0 || layout.isGathered(namespace)
+  !needsGatheredNamespace({ declaration }) || layout.isGathered(namespace)
     ? null
-    : describeSpreadNamespace(kind.kind, namespace);
+    : describeSpreadNamespace({ declaration }, namespace);
 
 /**
  * Finds the records that violate their kind's current or pending declaration, or block its removal.

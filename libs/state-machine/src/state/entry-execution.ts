@@ -1,5 +1,5 @@
 import type { CumulativeLeaderTimeMs } from '@metad/foundation';
-import type { DecideContext, RecordChange, StoredRecord } from '@metad/eventsourcing';
+import type { DecideContext, RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
 import type { ClaimChange } from '../transactions/claim-change.js';
 
 const NO_POSITIONS: readonly number[] = [];
@@ -20,6 +20,8 @@ export class EntryExecution {
   readonly steps: (StoredRecord | null)[] = [];
   /** Lease renewals whose new expiry time must be written to the projection tables. */
   readonly prolonged: RecordChange[] = [];
+  /** The checks that wait for the last step of a batch or transaction. */
+  readonly deferredChecks: (() => Rejection | null)[] = [];
   /** Total size, in bytes, of the records that the command's result refers to. */
   recordBytes = 0;
   /** The number of changes that have used up a version, but are merged or have no event. */

@@ -2,6 +2,7 @@ import { MetadError, type RecordBody } from '@metad/contract';
 import { desiredStateOf, isBeingDeleted, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
 import { describeMissingTarget, capacityKindNames } from '@metad/kinds/rules';
 import { CliRejectedError } from '../../errors.js';
+import { rejectingTargetOf, reviewConditions } from '../../planner/conditions.js';
 import {
   isShortage,
   parentIdOf,
@@ -21,6 +22,7 @@ import {
   type ApplyRequest,
   type DocumentWrite,
 } from './atomic-write.js';
+import { convertedData } from './computed-data.js';
 import {
   checkSecretTexts,
   describeDocumentError,
@@ -109,7 +111,7 @@ export class ApplyPlanner {
     const { atomic, dryRun } = this.options;
     if (atomic) checkFitsTransaction(changes);
     const { rounds, rejected } = await planWrites(
-      changes.map(toWrite),
+      await this.checkConditions(changes.map(toWrite)),
       (demand) => this.readRemainder(demand),
       (write) => atomic ?? write,
     );
@@ -133,6 +135,23 @@ export class ApplyPlanner {
         await writeAtomically(this.writer, request, { dryRun: true });
     }
     return requests;
+  }
+
+  /** Throws if a write cannot meet a condition on a reference. Returns the writes with the order that they need. */
+  private async checkConditions(writes: readonly DocumentWrite[]): Promise<DocumentWrite[]> {
+    const { ordered, unmet } = await reviewConditions(
+      writes,
+      async (address) => {
+        const kind = await this.findKind(address.kind);
+        const stored = await this.readTarget({ ...address, kind });
+        return stored && { kind, data: convertedData(kind, stored.data) };
+      },
+      ({ change }) => change.command !== undefined,
+    );
+    for (const { write, error } of unmet)
+      this.addProblems(error, write.change.desired.document, write.change.desired);
+    this.throwProblems();
+    return ordered;
   }
 
   /** Returns the records that the documents name, parents first, without validating their data. */
@@ -291,8 +310,10 @@ export class ApplyPlanner {
     return stored;
   }
 
-  /** Returns true if another document may create the parent or target that a dry run has missed. */
+  /** Returns true if another document may create or change the parent or target that failed a dry run. */
   private mayLackInput({ kind, namespace, data }: DesiredRecord, error: unknown): boolean {
+    const target = rejectingTargetOf(error);
+    if (target !== undefined) return this.inputs.has(`${target.kind} ${namespace}/${target.id}`);
     const rule = error instanceof MetadError && error.details['rule'];
     if (rule !== 'parent-exists') return rule === 'reference-exists';
     return this.inputs.has(`${kind.parent?.kind} ${namespace}/${parentIdOf(kind, data)}`);

@@ -54,6 +54,33 @@ describe('an import', () => {
     expect(await burstsOf(200)).toEqual([200, ...Array<number>(total - 200).fill(1)]);
   });
 
+  it('keeps the order between the lines of a condition and those of its target', async () => {
+    const references = [{ kind: 'cell', by: ['cell'], whenSet: { open: { rule: 'target.open' } } }];
+    const cell = { kind: 'cell', key: ['name'], fields: {}, commands: {} };
+    const kinds = { cell, shop: { ...cell, kind: 'shop', references } };
+    async function* records() {
+      for (const [at, kind] of ['cell', 'shop', 'shop', 'cell'].entries())
+        yield parseImportLine(at + 1, JSON.stringify({ kind, data: { name: `n${at}` } }), 'prod');
+    }
+    const running = new Set();
+    const overlaps = [];
+    const send = async ({ number }) => {
+      overlaps.push([...running.add(number)]);
+      await nextTurn();
+      running.delete(number);
+      return 'applied';
+    };
+    const events = { onProgress: () => undefined, onState: async () => undefined };
+    await new Importer(
+      { send },
+      { find: async (name) => kinds[name] },
+      { concurrency: 8 },
+      events,
+      null,
+    ).run(records());
+    expect(overlaps).toEqual([[1], [2], [2, 3], [4]]);
+  });
+
   it('hashes its input as earlier releases do', () => {
     expect(addLineToImportInputHash('a', 'Århus')).toBe(
       'fG2m8K3uysjIIrUpiQI_etvQjeAXHr3q3QY4qXdNXqk',

@@ -1,6 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { isBeingDeleted, recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { isPermanentRejection, isTransientError, UsageError } from '../../errors.js';
+import { sharesCondition } from '../../planner/conditions.js';
 import { isShortage } from '../../planner/demands.js';
 import { PathLayouts, pathsOf, type LineContent, type Paths } from '../../planner/line-paths.js';
 import { StreamOrder } from '../../planner/stream-order.js';
@@ -92,6 +93,8 @@ export class Importer {
   /** The number of rows without data that this run has read. They have no outcome. */
   emptyRows = 0;
   private readonly order = new StreamOrder();
+  /** The kinds of the lines since the importer last waited for a condition. */
+  private readonly recentKinds = new Set<KindDeclaration>();
   private readonly layouts: PathLayouts;
   /** The records of the lines that have been read ahead and are not in flight yet. */
   private readonly readAhead = new Set<string>();
@@ -232,6 +235,7 @@ export class Importer {
       return;
     }
     if (kind !== undefined) this.events.onAccepted?.(line, kind);
+    if (kind !== undefined && !this.recentKinds.has(kind)) await this.admitKind(kind);
     const paths = pathsOf(command, layout);
     const sent = { line, pending, content: command, path: paths[0], paths, startedAt: 0 };
     if (kind !== undefined && canTrade(kind)) await this.startAfterReading(kind, sent);
@@ -242,6 +246,15 @@ export class Importer {
       this.savedAt = now;
       await this.events.onState(this.state(false));
     }
+  }
+
+  /** A condition must see the earlier changes of its target and no later one, and a patch need not name that target. */
+  private async admitKind(kind: KindDeclaration): Promise<void> {
+    if ([...this.recentKinds].some((other) => sharesCondition(kind, other))) {
+      await this.drain();
+      this.recentKinds.clear();
+    }
+    this.recentKinds.add(kind);
   }
 
   private async markIfSecret(line: ImportLine): Promise<ImportLine> {

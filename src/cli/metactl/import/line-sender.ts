@@ -1,6 +1,7 @@
 import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
+import { rejectingTargetOf } from '../../planner/conditions.js';
 import {
   convertedData,
   droppedFieldsIn,
@@ -17,7 +18,7 @@ import {
 } from '../session/kind-declaration-resolver.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
 import type { ImportRequest, ImportTarget } from './import-target.js';
-import { commandsToRecreateRecord } from './record-commands.js';
+import { commandsToRecreateRecord, type RecordCommand } from './record-commands.js';
 
 type Outcome = CommandReply['outcome'];
 
@@ -44,6 +45,11 @@ interface CommandOrigin {
   readonly path: readonly string[];
   readonly dryRun: boolean;
   readonly isProbe: boolean;
+}
+
+interface RecordSteps extends Record<'creation' | 'writes' | 'claims', readonly RecordCommand[]> {
+  /** Says why `creation` has a `SetRecord`, if it has one. */
+  readonly reason: string;
 }
 
 /**
@@ -153,7 +159,6 @@ export class LineSender {
   }
 
   private async sendRecord(origin: CommandOrigin, record: ImportRecord): Promise<Outcome> {
-    const { namespace } = record;
     const kind = await this.kinds.find(record.kind);
     if (kind === null) {
       const message = `there is no kind ${record.kind}; create it with metactl kind apply`;
@@ -182,13 +187,40 @@ export class LineSender {
       data: { kind: kind.kind, id: recordKeyOf(kind, data), data },
       expect: { absent: true },
     };
-    const creation = transitions ?? [overwrite];
+    try {
+      const reason = 'ordinary commands cannot give a new record these enum values';
+      const creation = transitions ?? [overwrite];
+      return await this.sendSteps(origin, record, kind, { creation, writes, claims, reason });
+    } catch (error) {
+      if (rejectingTargetOf(error) === undefined) throw error;
+      // The record may be older than the state of its target. The server checks the conditions last, so
+      // the other rules allow this write at the version that it has seen.
+      const { message: reason, details } = error as MetadError;
+      const version = Number(details['version'] ?? 0);
+      const creation = [{ ...overwrite, ...(version > 0 && { expect: { version } }) }];
+      const seed = `${origin.seed}\0condition`;
+      return this.sendSteps({ ...origin, seed }, record, kind, {
+        creation,
+        writes,
+        claims,
+        reason,
+      });
+    }
+  }
+
+  private async sendSteps(
+    origin: CommandOrigin,
+    record: ImportRecord,
+    kind: KindDeclaration,
+    { creation, writes, claims, reason }: RecordSteps,
+  ): Promise<Outcome> {
+    const { namespace } = record;
     const steps = [...creation, ...writes, ...claims];
     const outcomes = new Set<Outcome>();
     let exists = false;
     for (const [index, step] of steps.entries()) {
       if (exists && index < creation.length) continue;
-      const isOverwrite = step === overwrite;
+      const isOverwrite = step.command === 'SetRecord';
       try {
         const command = { namespace, ...step };
         const own = { ...origin, seed: `${index}\n${origin.seed}` };
@@ -198,7 +230,7 @@ export class LineSender {
             : (await this.sendCommand(own, command, isOverwrite)).outcome,
         );
       } catch (error) {
-        if (isOverwrite && isPermissionDeniedError(error)) throw overwriteNotPermitted();
+        if (isOverwrite && isPermissionDeniedError(error)) throw overwriteNotPermitted(reason);
         // A record that already exists is only updated, under the kind's usual rules.
         exists = index < creation.length && hasCode(error, 'PRECONDITION_FAILED');
         if (exists) continue;
@@ -260,8 +292,8 @@ const hasCode = (error: unknown, code: MetadError['code']): boolean =>
 const isComputedFieldError = (error: unknown): boolean =>
   error instanceof MetadError && error.details['rule'] === 'computed-field';
 
-const overwriteNotPermitted = (): MetadError =>
+const overwriteNotPermitted = (reason: string): MetadError =>
   new MetadError(
     'RULE_VIOLATED',
-    'ordinary commands cannot give a new record these enum values; importing it requires permission for the admin operation record.set',
+    `${reason}; importing the record requires permission for the admin operation record.set`,
   );

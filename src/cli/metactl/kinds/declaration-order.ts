@@ -2,7 +2,7 @@
 // that have not been validated yet.
 import { isObject } from '@metad/foundation';
 import { parseRemainderName, consumedNameOf } from '@metad/kinds/rules';
-import type { CapacityUse } from '@metad/kinds';
+import { lifecycleFieldsOf, type CapacityUse } from '@metad/kinds';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import type { KindSource } from './kind-source.js';
 import { sortKinds, sortKindsParentsFirst } from './parents-first.js';
@@ -25,6 +25,22 @@ const membersOf = (declaration: unknown, option: string): unknown[] =>
 const usedNamesOf = (declaration: unknown): string[] =>
   (membersOf(declaration, 'uses') as CapacityUse[]).map(consumedNameOf);
 
+/** Matches a path such as `target.spec.zone`, without a method that is called on it. */
+const TARGET_PATH = /(?<![\w.'"])target(?:\.\w+\b(?!\())+/g;
+
+const targetPathsOf = (reference: unknown): string[][] =>
+  membersOf(reference, 'whenSet')
+    .flatMap((check) => String(optionOf(check, 'rule')).match(TARGET_PATH) ?? [])
+    .map((path) => path.split('.').slice(1));
+
+/** Returns true if a kind or an object declares a path. The keys of a map need no declaration. */
+function declaresPath(owner: unknown, [name, ...rest]: readonly string[]): boolean {
+  if (name === undefined || !isObject(owner)) return true;
+  if (membersOf(owner, 'key').includes(name) || name in lifecycleFieldsOf(owner)) return true;
+  const field = optionOf(owner, 'fields', name);
+  return optionOf(field, 'type') === 'object' ? declaresPath(field, rest) : field !== undefined;
+}
+
 /** `ancestors` names the kind's ancestors, beginning with its parent. */
 function* requirementsOf(
   declaration: unknown,
@@ -32,7 +48,12 @@ function* requirementsOf(
 ): Generator<Requirement> {
   const references = membersOf(declaration, 'references');
   for (const reference of references)
-    yield { kind: optionOf(reference, 'kind'), isMetBy: (target) => !optionOf(target, 'ttl') };
+    yield {
+      kind: optionOf(reference, 'kind'),
+      isMetBy: (target) =>
+        !optionOf(target, 'ttl') &&
+        targetPathsOf(reference).every((path) => declaresPath(target, path)),
+    };
   const names = [declaration, ...membersOf(declaration, 'fields')].flatMap((one) =>
     optionOf(one, 'consumes'),
   );

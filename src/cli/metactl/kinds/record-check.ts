@@ -18,6 +18,7 @@ import {
   createFieldDefaultsApplier,
   describeMissingTarget,
   hasChecks,
+  hasConditions,
   KindRegistry,
   needsFinalRewrite,
   targetsOf,
@@ -233,12 +234,14 @@ const blockingRecordName = ({ kind, namespace, id }: RecordBlockingKindChange): 
 
 /** Removes the rules that the store cannot check: it has no claims or targets, and may have no parents. */
 function locallyChecked(
-  { written, declaration: { parent, uses } }: KindVersion,
+  { written, declaration }: KindVersion,
   hasParents: boolean,
 ): RawKindDeclaration {
   const { uniqueInNamespace: _uniqueInNamespace, references, ...local } = written;
-  // The names in `consumes` need their references.
-  const rest = uses && references ? { ...local, references } : local;
+  const { parent, uses } = declaration;
+  // The names in `consumes` need their references, and the check of the layout needs the conditions.
+  const rest =
+    (uses || hasConditions(declaration)) && references ? { ...local, references } : local;
   return parent === undefined || hasParents
     ? rest
     : { ...rest, parent: { ...parent, required: false } };

@@ -1,6 +1,7 @@
 import { LEVEL_OF, MetadError, type CommandMeta } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { writesOf } from '../../planner/write-planner.js';
+import { describeBypassedConditions } from '../../undo/bypassed-conditions.js';
 import { addCascadedRecords } from '../../undo/cascaded-records.js';
 import { createRevertSender, createUndoChecks } from '../../undo/cluster-requests.js';
 import { executeUndoPlan } from '../../undo/execute-plan.js';
@@ -95,7 +96,8 @@ export const undoChanges = subcommandWithRequestTimeout(
     const batches = selection.writes.length === 0 ? [] : await fetchBatches(session, request);
     const by = which.actor === undefined ? '' : ` by ${which.actor}`;
     const meta = { actor, reason: reason ?? `undo of changes${by} since ${since}` };
-    const plan = await planUndo(selection, batches, createUndoChecks(session, meta, !apply));
+    const checks = createUndoChecks(session, meta, !apply);
+    const plan = await planUndo(selection, batches, checks);
     const planned = plan.reverts.length;
     const isTable = printer.format === 'table';
     if (isTable) show(session, buildUndoReport(plan));
@@ -104,6 +106,8 @@ export const undoChanges = subcommandWithRequestTimeout(
         `warning: ${plan.separateCount} records that changed together are reverted one at a time, because they exceed the limits of a transaction or the feature level is below ${LEVEL_OF.setRecordSteps}`,
       );
     }
+    for (const warning of await describeBypassedConditions(plan, checks.readTarget))
+      printer.note(formatTableCell(warning));
     const expected = findPartialBatches(batches, { since, records, plan, refused: [] });
     warnAboutPartialBatches(session, expected);
     if (apply && planned > 0 && !yes) await confirm(`Revert ${planned} records?`);

@@ -13,6 +13,7 @@ import {
   type RecordSearch,
 } from '../records/record-address.js';
 import { RecordPage } from '../records/record-page.js';
+import { ReferenceConditions } from '../records/reference-conditions.js';
 import { SearchForm } from '../records/search-form.js';
 import { useAsyncResult, usePolledResult } from '../records/use-answer.js';
 
@@ -50,6 +51,7 @@ export function RecordsPage({ place }: { readonly place: readonly string[] }) {
       {asked.fault && !isKnown && <ErrorBanner>{asked.fault}</ErrorBanner>}
       {isKnown && (
         <>
+          {search.id === '' && <ReferenceConditions kind={kind} />}
           <SearchForm {...{ search, kind }} kinds={kinds.answer ?? []} />
           {search.id === '' ? (
             <RecordBrowser key={kind.kind} {...{ kind, search, place }} />

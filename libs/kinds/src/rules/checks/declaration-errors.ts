@@ -4,6 +4,7 @@ import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
 import { walkFields } from '../dynamic/read-fields.js';
 import { ExpressionError, UnknownInputError } from '../expressions/expression-error.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
+import { compileReferenceCondition, hasConditions } from '../references/conditions.js';
 import { checkCompilerOf, hasChecks, recordAsField } from './kind-checks.js';
 
 const { allChecksMax, allCharsMax } = CHECK_LIMITS;
@@ -12,9 +13,9 @@ const { allPatternsSizeMax } = DECLARATION_LIMITS;
 /** Matches the path of a declaration in a list or a map. A field may itself be named `of`. */
 const REPEATED = /^(fields\.[^.]+\.)+of\./;
 
-/** Validates the checks of a kind and of its fields. Yields an error for every check that fails. */
+/** Validates the checks of a kind, its fields and its references. Yields an error for every check that fails. */
 export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
-  if (!hasChecks(kind)) return;
+  if (!hasChecks(kind) && !hasConditions(kind)) return;
   let [count, length, patternSize] = [0, 0, 0];
 
   const excess = (): string | null => {
@@ -30,9 +31,13 @@ export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
     path: string,
     field: FieldDeclaration,
     check: CheckDeclaration,
+    compiler = checkCompilerOf(field),
   ): string | null => {
+    count += 1;
+    length += check.rule.length;
+    if (excess() !== null) return excess();
     try {
-      const condition = checkCompilerOf(field)(check);
+      const condition = compiler(check);
       patternSize += condition.patternSize;
       return condition.readsOldSelf && REPEATED.test(path)
         ? 'cannot use oldSelf inside a list or a map; put the check on the list or map'
@@ -50,9 +55,7 @@ export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
   ]) {
     for (const [name, check] of Object.entries(field.checks ?? {})) {
       const path = `${at && `${at}.`}checks.${name}`;
-      count += 1;
-      length += check.rule.length;
-      const reason = excess() ?? compile(path, field, check);
+      const reason = compile(path, field, check);
       if (reason !== null) yield { field: `${path}.rule`, reason };
       else if (
         check.bindsSecrets !== undefined &&
@@ -62,6 +65,15 @@ export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
           field: `${path}.bindsSecrets`,
           reason: 'is allowed only in a check of the kind that uses oldSelf',
         };
+    }
+  }
+  for (const [at, { whenSet = {} }] of (kind.references ?? []).entries()) {
+    for (const [name, check] of Object.entries(whenSet)) {
+      const field = `references.${at}.whenSet.${name}.rule`;
+      const reason = compile(field, recordAsField(kind), check, (one) =>
+        compileReferenceCondition(kind, one),
+      );
+      if (reason !== null) yield { field, reason };
     }
   }
 }

@@ -140,13 +140,30 @@ function findOwnFailure(
 }
 
 function toRejection({ check, path, self, isError }: Failure, budget: WorkBudget): Rejection {
-  const { name, inputs, rule } = check;
+  const { name, inputs } = check;
   const field = path.slice(1);
   const details = { check: name, ...(field === '' ? { fields: inputs } : { field }) };
-  const prefix = field === '' ? '' : `${field}: `;
+  const absent = inputs.filter((input) => (self as JsonRecordData)[input] === undefined);
+  return checkRejection(check, { subject: field, details, isError, absent }, budget);
+}
+
+interface FailureReport extends Pick<Failure, 'isError'> {
+  /** The field or target with which the message begins. It may be empty. */
+  readonly subject: string;
+  readonly details: Readonly<Record<string, unknown>>;
+  /** The inputs that have no value. */
+  readonly absent: readonly string[];
+}
+
+export function checkRejection(
+  check: Check,
+  { subject, details, isError, absent }: FailureReport,
+  budget: WorkBudget,
+): Rejection {
+  const { name, rule } = check;
+  const prefix = subject === '' ? '' : `${subject}: `;
   if (budget.exceededMax !== null) return budget.rejectionOf(`${prefix}the check ${name}`, details);
   const text = check.message ?? `the check ${name} requires ${rule.trim().replace(/\s+/g, ' ')}`;
-  const absent = inputs.filter((input) => (self as JsonRecordData)[input] === undefined);
   const hint = absent.length === 0 ? '' : `; there is no ${absent.join(' and no ')}`;
   const suffix = isError ? ` (the check cannot be evaluated${hint})` : '';
   return rejection('RULE_VIOLATED', 'check', prefix + text + suffix, details);

@@ -45,18 +45,15 @@ const expression = z
 
 const checkNameRule =
   'must be 1 to 63 letters, digits, dashes and underscores that begin with a letter';
-const checks = z
-  .record(
-    z.string().regex(/^[a-zA-Z][\w-]{0,62}$/),
-    z.strictObject({
-      rule: expression,
-      message: descriptionSchema.min(1).optional(),
-      bindsSecrets: z.boolean().optional(),
-    }),
-    { error: ({ code }) => (code === 'invalid_key' ? checkNameRule : undefined) },
-  )
-  .refine((all) => Object.keys(all).length <= checksMax, `must have at most ${checksMax} entries`)
-  .optional();
+const check = z.strictObject({ rule: expression, message: descriptionSchema.min(1).optional() });
+const namedChecks = <Check extends z.ZodType>(schema: Check) =>
+  z
+    .record(z.string().regex(/^[a-zA-Z][\w-]{0,62}$/), schema, {
+      error: ({ code }) => (code === 'invalid_key' ? checkNameRule : undefined),
+    })
+    .refine((all) => Object.keys(all).length <= checksMax, `must have at most ${checksMax} entries`)
+    .optional();
+const checks = namedChecks(check.extend({ bindsSecrets: z.boolean().optional() }));
 
 const options = {
   about: descriptionSchema.optional(),
@@ -285,7 +282,14 @@ export const kindDeclarationSchema = z.strictObject({
   history: z.boolean().optional(),
   cascade: z.boolean().optional(),
   references: z
-    .array(z.strictObject({ kind: kindName, by: fieldPaths, as: kindName.optional() }))
+    .array(
+      z.strictObject({
+        kind: kindName,
+        by: fieldPaths,
+        as: kindName.optional(),
+        whenSet: namedChecks(check),
+      }),
+    )
     .max(referencesMax, `must have at most ${referencesMax} entries`)
     .optional(),
   consumes,

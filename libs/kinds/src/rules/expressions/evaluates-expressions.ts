@@ -3,10 +3,11 @@ import type { ValidatedCommandStep } from '../check-command.js';
 import { hasChecks } from '../checks/kind-checks.js';
 import { convertsRecords } from '../computed/convert-record.js';
 import type { KindDefinition } from '../kind.js';
+import { hasConditions } from '../references/conditions.js';
 
 const traitsOf = memoizeByObject((kind: KindDefinition) => ({
   hasExpressions: [kind, kind.next].some(
-    (one) => one && (hasChecks(one.declaration) || convertsRecords(one.declaration)),
+    (one) => one && [hasChecks, hasConditions, convertsRecords].some((has) => has(one.declaration)),
   ),
 }));
 

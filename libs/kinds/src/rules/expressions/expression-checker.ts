@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js';
 import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
 import type { SyntaxNode } from './cel-library.js';
-import { ExpressionError, UnknownInputError } from './expression-error.js';
+import { ExpressionError, UnknownInputError, UnknownTargetInputError } from './expression-error.js';
 import { EXPRESSION_LIMITS } from './expression-limits.js';
 import { PATTERN_FUNCTIONS } from './functions.js';
 import { meteredFunctions } from './metering.js';
@@ -27,11 +27,16 @@ const { patternCharsMax, patternSizeMax } = DECLARATION_LIMITS;
 export class ExpressionChecker {
   /** The members of `self` and `oldSelf` that the expression reads. */
   readonly inputs = new Set<string>();
+  readonly targetInputs = new Set<string>();
   readonly patterns = new Map<string, RE2JS>();
   patternSize = 0;
   readsOldSelf = false;
 
-  constructor(private readonly self: ValueType) {}
+  /** Only a condition on a reference has a `target`. Elsewhere, a loop may use that name. */
+  constructor(
+    private readonly self: ValueType,
+    private readonly target?: ValueType,
+  ) {}
 
   /** Checks the rule of a check, which may also use `oldSelf`, and `self` as a whole. */
   checkCondition(node: SyntaxNode): void {
@@ -76,6 +81,7 @@ export class ExpressionChecker {
   }
 
   private typeOfSelf(name: string, scope: Scope): ValueType {
+    if (this.isTarget(name)) fail('cannot use target as a whole; read a field as target.<field>');
     if (!scope.isCheck || !isSelf(name, scope))
       fail(`cannot use the name ${name} here; read a field as self.<field>`);
     this.readsOldSelf ||= name === 'oldSelf';
@@ -85,12 +91,24 @@ export class ExpressionChecker {
 
   private typeOfMember({ operand, field }: NodeOf<'selectExpr'>, scope: Scope): ValueType {
     const name = operand?.exprKind.case === 'identExpr' ? operand.exprKind.value.name : '';
+    if (this.isTarget(name)) return this.typeOfTargetField(field);
     if (!isSelf(name, scope) || this.self.members === undefined)
       return memberOf(this.typeOf(operand, scope), field);
     this.readsOldSelf ||= name === 'oldSelf';
     this.inputs.add(field);
     if (!this.self.members.has(field)) throw new UnknownInputError(field);
     return memberOf(this.self, field);
+  }
+
+  private isTarget(name: string): boolean {
+    return name === 'target' && this.target !== undefined;
+  }
+
+  private typeOfTargetField(field: string): ValueType {
+    const members = this.target?.members;
+    if (members?.has(field) === false) throw new UnknownTargetInputError(field);
+    this.targetInputs.add(field);
+    return members?.get(field) ?? DYN;
   }
 
   private typeOfMap({ messageName, entries }: NodeOf<'structExpr'>, scope: Scope): ValueType {
@@ -108,7 +126,8 @@ export class ExpressionChecker {
   }
 
   private typeOfLoop(loop: NodeOf<'comprehensionExpr'>, scope: Scope): ValueType {
-    if (isSelf(loop.iterVar, scope)) fail(`must not name a variable ${loop.iterVar}`);
+    if (isSelf(loop.iterVar, scope) || this.isTarget(loop.iterVar))
+      fail(`must not name a variable ${loop.iterVar}`);
     const range = this.typeOf(loop.iterRange, scope);
     requireType(range, 'the range of a loop', 'list', 'map');
     const iterations = scope.iterations * (range.itemsMax ?? 1);

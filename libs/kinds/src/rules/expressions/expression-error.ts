@@ -4,6 +4,13 @@ import type { Fields } from '../field-values.js';
 /** An expression is invalid. The message continues a sentence that begins with the option's path. */
 export class ExpressionError extends Error {}
 
+/** A condition on a reference reads a field that `target` lacks. */
+export class UnknownTargetInputError extends ExpressionError {
+  constructor(readonly input: string) {
+    super(`reads the unknown field target.${input}`);
+  }
+}
+
 /** An expression reads a member that `self` lacks. */
 export class UnknownInputError extends ExpressionError {
   constructor(private readonly input: string) {

@@ -21,7 +21,8 @@ export const CHECK_LIMITS = {
   recordWorkMax: 250_000,
   /**
    * One write has up to three budgets, and must never exceed this limit alone: for the checks with
-   * `oldSelf`, for the other checks, and for those of a pending declaration.
+   * `oldSelf`, for the other checks, and for those of a pending declaration. The conditions on its
+   * references get what is left, up to a fourth budget.
    */
   entryWorkMax: 750_000,
 } as const;

@@ -263,7 +263,10 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
   references: {
     ...REFERENCES_OPTION,
     levelsIn: ({ references = [] }) =>
-      references.map(({ as }, at) => [`references.${at}.as`, as ? LEVEL_OF.capacityUses : 1]),
+      references.flatMap(({ as, whenSet }, at): LevelRequirement[] => [
+        [`references.${at}.as`, as ? LEVEL_OF.capacityUses : 1],
+        [`references.${at}.whenSet`, whenSet ? LEVEL_OF.referenceConditions : 1],
+      ]),
     permanentInTypeScript: none,
   },
   // A change of `consumes` is detected by the option `fields`, which compares all uses of capacity.

@@ -9,6 +9,7 @@ import {
 import { fieldAtPath } from '../../field-paths.js';
 import { pathOfUse, usesThroughReferences } from '../capacity-fields.js';
 import { whyNotRemainder } from '../dynamic/capacity-errors.js';
+import { whyTargetDoesNotFit } from './conditions.js';
 
 /** Returns a declaration that refers to the given kind, if there is one. */
 export const findReferringKind = (
@@ -33,11 +34,34 @@ export function referenceTargetErrors(
     const reason = whyNotRemainder(use, others);
     if (reason !== null) errors.push({ field: pathOfUse(use), reason });
   }
+  errors.push(...conditionErrors(kind, others));
   const referrer = kind.ttl && findReferringKind(kind.kind, others);
   if (!referrer) return errors;
   const reason = `is not allowed, because the kind ${referrer.kind} refers to this kind`;
   return [...errors, { field: 'ttl', reason }];
 }
+
+function conditionErrors(kind: KindDeclaration, others: readonly KindDeclaration[]): FieldError[] {
+  const errors = others.flatMap((other) => [
+    ...invalidConditions(kind, other).map(({ at, name, reason }) => ({
+      field: `references.${at}.whenSet.${name}.rule`,
+      reason,
+    })),
+    ...invalidConditions(other, kind).map(({ name, reason }) => ({
+      field: 'fields',
+      reason: `would break the condition ${name} of the kind ${other.kind}, which then ${reason}; change that condition first`,
+    })),
+  ]);
+  return [...new Map(errors.map((error) => [error.field + error.reason, error])).values()];
+}
+
+const invalidConditions = (referrer: KindDeclaration, target: KindDeclaration) =>
+  (referrer.references ?? []).flatMap(({ kind, whenSet = {} }, at) =>
+    Object.entries(kind === target.kind ? whenSet : {}).flatMap(([name, check]) => {
+      const reason = whyTargetDoesNotFit(referrer, check, target);
+      return reason === null ? [] : [{ at, name, reason }];
+    }),
+  );
 
 function errorOfReference(
   kind: KindDeclaration,

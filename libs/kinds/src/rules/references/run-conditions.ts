@@ -1,0 +1,104 @@
+// Decides which conditions on references a write must meet, and evaluates them. The state machine and
+// metactl share these functions, and differ only in where they find the target.
+import { isJsonEqual, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
+import type { KindDeclaration } from '../../declaration.js';
+import { isBeingDeleted } from '../../managed-fields.js';
+import { checkRejection } from '../checks/run-checks.js';
+import { ComputationRejected } from '../computed/computed-field.js';
+import { convertRecord } from '../computed/convert-record.js';
+import { CHECK_LIMITS } from '../expressions/expression-limits.js';
+import { meteredInput } from '../expressions/metering.js';
+import { WorkBudget } from '../expressions/work-budget.js';
+import { normalizeFieldValues, withDefaults } from '../field-values.js';
+import { withoutUndeclaredNestedFields } from '../removed-fields.js';
+import { conditionsOf, type ReferenceCondition } from './conditions.js';
+import { targetIdOf } from './targets.js';
+
+/** A condition that a write must meet with the target that `kind` and `id` name. */
+export interface DueCondition {
+  readonly condition: ReferenceCondition;
+  readonly kind: string;
+  readonly id: string;
+  readonly self: JsonRecordData;
+}
+
+/**
+ * A condition is due unless the record already held the target under the same rule, and keeps the
+ * fields that the rule reads. What a rewrite would change does not count as a change.
+ */
+export function dueConditionsOf(
+  kind: KindDeclaration,
+  before: JsonRecordData | null,
+  after: JsonRecordData,
+): DueCondition[] {
+  const due: DueCondition[] = [];
+  if (before !== null && isBeingDeleted(kind, before)) return due;
+  let rewritten: JsonRecordData | undefined;
+  for (const condition of conditionsOf(kind)) {
+    const { reference, sharedBy, inputs } = condition;
+    const id = targetIdOf(reference, after);
+    if (id === null) continue;
+    const isKept =
+      before !== null &&
+      sharedBy.some((one) => targetIdOf(one, before) === id) &&
+      inputs.every(
+        (name) =>
+          isJsonEqual(before[name], after[name]) ||
+          isJsonEqual((rewritten ??= asRewritten(kind, before))[name], after[name]),
+      );
+    if (!isKept) due.push({ condition, kind: reference.kind, id, self: after });
+  }
+  return due;
+}
+
+function asRewritten(kind: KindDeclaration, stored: JsonRecordData): JsonRecordData {
+  const data = withoutUndeclaredNestedFields(stored, kind);
+  const converted = convertRecord(kind, data);
+  return normalizeFieldValues(
+    kind.fields,
+    converted instanceof ComputationRejected ? data : converted,
+  );
+}
+
+/** Returns the budget for the conditions of one write. `context` identifies its log entry. */
+export const conditionBudget = (context?: object): WorkBudget =>
+  WorkBudget.within(context, CHECK_LIMITS);
+
+/** Returns a rejection unless the condition holds for a target with this declaration and data. */
+export function checkCondition(
+  { condition, kind, id, self }: DueCondition,
+  targetKind: KindDeclaration,
+  data: JsonRecordData,
+  budget = conditionBudget(),
+): Rejection | null {
+  const { name, reference, inputs, targetInputs } = condition;
+  const target = withDefaults(targetKind.fields, data);
+  let result: unknown;
+  try {
+    const bindings = {
+      self: meteredInput(self, condition.selfType, budget),
+      oldSelf: null,
+      target: meteredInput(target, condition.targetTypeIn(targetKind), budget),
+    };
+    result = condition.run(bindings, budget);
+  } catch {
+    result = null;
+  }
+  if (result === true) return null;
+  const absent = [
+    ...inputs.filter((input) => self[input] === undefined),
+    ...targetInputs
+      .filter((input) => target[input] === undefined)
+      .map((input) => `target.${input}`),
+  ];
+  const details = {
+    check: name,
+    fields: [...new Set([...reference.by, ...inputs])],
+    target: { kind, id },
+  };
+  return checkRejection(
+    condition,
+    { subject: `${kind} ${id}`, details, isError: result !== false, absent },
+    budget,
+  );
+}
