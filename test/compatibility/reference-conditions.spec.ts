@@ -1,7 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { compileKinds } from '@metad/kinds/custom';
-import { BUILT_IN_KINDS, loosenedRules, parseKindDeclaration } from '@metad/kinds/rules';
+import {
+  BUILT_IN_KINDS,
+  checkCondition,
+  conditionBudget,
+  dueConditionsOf,
+  loosenedRules,
+  parseKindDeclaration,
+} from '@metad/kinds/rules';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { eventually } from '../fixtures/eventually.js';
 import { readGoldenJson } from './released-files.js';
@@ -185,6 +192,19 @@ describe('a condition on a reference', () => {
     const many = { name: 'y', cell: 'b', hosts: Array.from({ length: 100 }, (_, at) => `h${at}`) };
     expect(log.send('PutShop', many).outcome.rejection.rule).toBe('check-work');
     expect(send(put('y', { cell: 'b', hosts: ['h'] }))).toBe('ok');
+  });
+
+  it.each([0, 249_999])('costs the same when its result is remembered, after %d units', (spent) => {
+    const [due] = dueConditionsOf(parse(SHOP), null, { cell: 'a' });
+    const cell = parse(CELL);
+    const check = (units) => {
+      const budget = conditionBudget();
+      budget.charge(units);
+      return [checkCondition(due, cell, {}, budget), budget.spent];
+    };
+    const first = check(spent);
+    expect(check(0)).toEqual([null, 4]);
+    expect(check(spent)).toEqual(first);
   });
 
   it('needs a gathered namespace', () => {

@@ -39,6 +39,11 @@ export class WorkBudget {
     return new WorkBudget(this.limits, this.entry);
   }
 
+  covers(units: number): boolean {
+    const { recordWorkMax, entryWorkMax } = this.limits;
+    return this.spent + units <= recordWorkMax && this.entry.spent + units <= entryWorkMax;
+  }
+
   /** Must be called before the work is done. Throws if the budget does not cover it. */
   charge(units: number): void {
     // Work that the record's limit prevents is never done, so the entry does not pay for it.

@@ -12,6 +12,7 @@ import { WorkBudget } from '../expressions/work-budget.js';
 import { normalizeFieldValues, withDefaults } from '../field-values.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 import { conditionsOf, type ReferenceCondition } from './conditions.js';
+import { PassedInputs } from './passed-inputs.js';
 import { targetIdOf } from './targets.js';
 
 /** A condition that a write must meet with the target that `kind` and `id` name. */
@@ -73,17 +74,7 @@ export function checkCondition(
 ): Rejection | null {
   const { name, reference, inputs, targetInputs } = condition;
   const target = withDefaults(targetKind.fields, data);
-  let result: unknown;
-  try {
-    const bindings = {
-      self: meteredInput(self, condition.selfType, budget),
-      oldSelf: null,
-      target: meteredInput(target, condition.targetTypeIn(targetKind), budget),
-    };
-    result = condition.run(bindings, budget);
-  } catch {
-    result = null;
-  }
+  const result = evaluate(condition, self, targetKind, target, budget);
   if (result === true) return null;
   const absent = [
     ...inputs.filter((input) => self[input] === undefined),
@@ -101,4 +92,40 @@ export function checkCondition(
     { subject: `${kind} ${id}`, details, isError: result !== false, absent },
     budget,
   );
+}
+
+const passedInputs = new PassedInputs();
+
+/** Returns null after an error. A remembered result costs the same work, so all replicas decide alike. */
+function evaluate(
+  condition: ReferenceCondition,
+  self: JsonRecordData,
+  targetKind: KindDeclaration,
+  target: JsonRecordData,
+  budget: WorkBudget,
+): unknown {
+  // This object identifies both the condition and the declaration of its target.
+  const targetType = condition.targetTypeIn(targetKind);
+  const key = PassedInputs.keyOf([
+    ...condition.inputs.map((name) => self[name]),
+    ...condition.targetInputs.map((name) => target[name]),
+  ]);
+  const work = key === null ? undefined : passedInputs.workOf(targetType, key);
+  if (work !== undefined && budget.covers(work)) {
+    budget.charge(work);
+    return true;
+  }
+  const { spent } = budget;
+  try {
+    const bindings = {
+      self: meteredInput(self, condition.selfType, budget),
+      oldSelf: null,
+      target: meteredInput(target, targetType, budget),
+    };
+    const result = condition.run(bindings, budget);
+    if (result === true && key !== null) passedInputs.add(targetType, key, budget.spent - spent);
+    return result;
+  } catch {
+    return null;
+  }
 }
