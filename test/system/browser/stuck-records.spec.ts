@@ -159,6 +159,17 @@ describeWith(missingChromium(), 'the dashboard', () => {
     expect(await accessibilityFaults(page)).toEqual([]);
     expect(desk.faults).toEqual([]);
   });
+
+  it('lists the conditions on the references of a kind', async () => {
+    const rule = "target.project != '<b>'";
+    const references = [{ kind: 'project', by: ['project'], whenSet: { named: { rule } } }];
+    const written = { kind: 'grant', about: 'Grants', key: ['project'], references };
+    expect((await cluster.request('admin._any.kind.apply', { written })).error).toBeUndefined();
+    desk ??= await WatchedPage.open(cluster.httpOf('n1'), { token: '' });
+    const page = await desk.show('records/grant/prod');
+    const text = await page.getByText('Setting project').innerText();
+    expect(text).toBe(`Setting project requires ${rule} (named).`);
+  });
 });
 
 describe('a node without a database', () => {
