@@ -233,6 +233,7 @@ export const OUTSIDE_GATE = [
   'test/system/projection-silent-database.spec.ts',
   'test/system/projection-trim.spec.ts',
   'test/system/recover.spec.ts',
+  'test/system/reference-conditions.spec.ts',
   'test/system/replay-thread.spec.ts',
   'test/system/restore-during-removal.spec.ts',
   'test/system/retention.spec.ts',

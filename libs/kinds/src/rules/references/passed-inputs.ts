@@ -13,7 +13,8 @@ export class PassedInputs {
   static keyOf(values: readonly unknown[]): string | null {
     const isShort = (value: unknown): boolean =>
       typeof value === 'string' ? value.length <= keyCharsMax : typeof value !== 'object';
-    if (!values.every(isShort)) return null;
+    // JSON writes -0 as 0, but a division tells them apart.
+    if (!values.every((value) => isShort(value) && !Object.is(value, -0))) return null;
     const key = JSON.stringify(values);
     return key.length <= keyCharsMax ? key : null;
   }
