@@ -1,6 +1,6 @@
 /** The top-level subcommands by task, in the order in which `metactl --help` lists them. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Read records': ['get', 'describe', 'list', 'watch', 'wait', 'resolve', 'query'],
+  'Read records': ['get', 'describe', 'list', 'watch', 'wait', 'resolve', 'query', 'reader'],
   'Change records and kinds': ['apply', 'diff', 'edit', 'delete', 'cmd', 'kind', 'lock'],
   'Work with history': ['history', 'as-of', 'undo', 'retention', 'erase', 'secret', 'audit'],
   'Move data': ['import', 'export', 'mirror', 'bucket'],

@@ -28,6 +28,7 @@ const audit = () => import('./cluster/audit.js');
 const admin = () => import('./cluster/admin.js');
 const members = () => import('./cluster/members.js');
 const buckets = () => import('./cluster/buckets.js');
+const readers = () => import('./cluster/readers.js');
 const secrets = () => import('./secrets/secrets.js');
 const quotas = () => import('./cluster/quotas.js');
 const projections = () => import('./cluster/projections.js');
@@ -222,6 +223,27 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         'replace <node>',
         'let a node whose disk was lost rejoin with an empty data directory',
         from(members, 'replaceMember'),
+      ],
+    ],
+  ],
+  [
+    'reader',
+    'list the named caches of services, and wait for them',
+    [
+      [
+        'list [kind]',
+        'show how far behind each named reader is; exits with code 7 if a partition has no leader',
+        from(readers, 'listReaders'),
+      ],
+      [
+        'wait <kind>',
+        'wait until no named reader serves data from before a write; exits with code 7 after the timeout',
+        from(readers, 'waitForReaders'),
+      ],
+      [
+        'forget <reader> [instance]',
+        'remove the registrations of a reader that has stopped; a reader that is still connected registers again',
+        from(readers, 'forgetReader'),
       ],
     ],
   ],
