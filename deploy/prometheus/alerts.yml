@@ -263,6 +263,16 @@ groups:
         annotations:
           summary: 'The bucket {{ $labels.bucket }} has not been confirmed for {{ $value | humanizeDuration }}'
           runbook: docs/operations/runbook.md#metadbucketbehind
+      - alert: MetadReaderBehind
+        # A new leader counts from zero again. The range keeps that from resetting the alert.
+        expr: >-
+          max by (cluster, namespace, exported_namespace, kind, reader)
+          (max_over_time(metad_reader_behind_seconds[2m])) > 30
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The reader {{ $labels.reader }} of {{ $labels.kind }} in the namespace {{ or $labels.exported_namespace $labels.namespace }} stays behind or missing'
+          runbook: docs/operations/runbook.md#metadreaderbehind
       - alert: MetadNodeLeftDrained
         expr: metad_node_state{state="drained"} == 1
         for: 1h

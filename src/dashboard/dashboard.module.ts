@@ -4,6 +4,7 @@ import { FindingsModule } from '../admin/health/findings.module.js';
 import { CommandModule } from '../command/command.module.js';
 import { HttpModule } from '../http/http.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
+import { WatchModule } from '../watch/watch.module.js';
 import { ClusterStatusCollector } from './cluster/cluster-status-collector.js';
 import { NodeReportOperations } from './node/node-report.operations.js';
 import { NodeReporter } from './node/node-reporter.js';
@@ -20,7 +21,14 @@ import { DashboardStreamController } from './serving/dashboard-stream.controller
  * price of more requests on the first visit.
  */
 @Module({
-  imports: [CommandModule, DiskUsageModule, FindingsModule, HttpModule, ProjectionModule],
+  imports: [
+    CommandModule,
+    DiskUsageModule,
+    FindingsModule,
+    HttpModule,
+    ProjectionModule,
+    WatchModule,
+  ],
   controllers: [DashboardStreamController, PageController],
   providers: [NodeReporter, NodeReportOperations, ClusterStatusCollector, WaitMonitor],
 })

@@ -14,6 +14,7 @@ import { WatchMessageEncoder } from './watch-message-encoder.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
 import { NodeReaderPorts } from './readers/node-reader-ports.js';
+import { ReaderMetricsProvider } from './readers/reader-metrics.provider.js';
 import { ReaderSweeper } from './readers/reader-sweeper.js';
 import { ReaderOperations } from './readers/reader.operations.js';
 import { RefusalDelayer } from './refusal-delayer.js';
@@ -43,6 +44,7 @@ import { RefusalDelayer } from './refusal-delayer.js';
       inject: [NodeReaderPorts],
       useFactory: (ports: NodeReaderPorts) => new NamedReaders(ports),
     },
+    ReaderMetricsProvider,
     ReaderOperations,
     ReaderSweeper,
     SnapshotBarrier,
@@ -52,6 +54,6 @@ import { RefusalDelayer } from './refusal-delayer.js';
     WatchSessions,
     WatchConcurrencyLimits,
   ],
-  exports: [SnapshotBarrier, WatchService],
+  exports: [NamedReaders, SnapshotBarrier, WatchService],
 })
 export class WatchModule {}

@@ -28,6 +28,7 @@ import {
 import { raftMetrics } from '../../src/node/raft-metrics.js';
 import { slownessMetrics } from '../../src/node/slowness-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-metrics.js';
+import { readerMetrics } from '../../src/watch/readers/reader-metrics.provider.js';
 import { watchMetrics } from '../../src/watch/session/watch-metrics.js';
 
 export interface ExportedMetric {
@@ -70,6 +71,7 @@ export function exportedMetrics(): ExportedMetric[] {
     new NamespaceLimiters({ of: unread }, systemClock, new NodeLoad(systemClock)).metrics,
   );
   metrics.expose(watchMetrics(unread, new Map()));
+  metrics.expose(readerMetrics(unread));
   metrics.expose(bucketMetrics(unread));
   metrics.expose(waitMetrics(unread));
   metrics.expose(replayMetrics(new Map()));

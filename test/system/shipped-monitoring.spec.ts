@@ -39,6 +39,37 @@ describeWith(missingProgram('promtool'), 'promtool', () => {
   it.each([
     ['a static target', { namespace: 'prod' }],
     ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],
+  ])('names a reader that stays behind across a change of leader, under %s', (_, namespaces) => {
+    const labels = { cluster: 'east', kind: 'placement', reader: 'gateway', ...namespaces };
+    const series = (own) => `metad_reader_behind_seconds${selector({ ...labels, ...own })}`;
+    const firing = {
+      exp_labels: { ...labels, severity: 'ticket' },
+      exp_annotations: {
+        summary: 'The reader gateway of placement in the namespace prod stays behind or missing',
+        runbook: 'docs/operations/runbook.md#metadreaderbehind',
+      },
+    };
+    const alertname = 'MetadReaderBehind';
+    const result = testRules(alerts, {
+      interval: '1m',
+      input_series: [
+        { series: series({ node: 'n1' }), values: '0+60x3 stale' },
+        { series: series({ node: 'n2' }), values: '_x4 0+60x4 0+0x5' },
+        // A killed instance with a bound goes away by itself.
+        { series: series({ node: 'n1', reader: 'billing' }), values: '0 60 0+0x10' },
+      ],
+      alert_rule_test: [
+        { alertname, eval_time: '5m', exp_alerts: [] },
+        { alertname, eval_time: '6m', exp_alerts: [firing] },
+        { alertname, eval_time: '11m', exp_alerts: [] },
+      ],
+    });
+    expect(result).toContain('SUCCESS');
+  });
+
+  it.each([
+    ['a static target', { namespace: 'prod' }],
+    ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],
   ])(
     'names the namespace of refusals whose counter appears at 7,000, under %s',
     (_, namespaces) => {

@@ -12,6 +12,7 @@ import { checkBuckets } from './bucket-problems.js';
 import { checkFieldKeys } from './field-key-problems.js';
 import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
 import { findCutLinks, findDistantLeaders } from './link-problems.js';
+import { findReaderWarnings } from './reader-problems.js';
 import { findJobProblems, findTransactionProblems, type JobList } from './stuck-work.js';
 import { fetchTableReports, findProjectionFailures, findViewWaits } from './table-problems.js';
 
@@ -49,9 +50,10 @@ export async function fetchFindings(
   const withDatabase = reports.filter(({ facts }) => facts.withdrawal === null);
   const leader = partitions.find(({ partition }) => partition === 0)?.leader ?? '';
   const reachableLeader = nodes.find((node) => node === leader) ?? null;
-  const [tables, jobs, buckets, fieldKeys] = await Promise.all([
+  const [tables, jobs, readers, buckets, fieldKeys] = await Promise.all([
     fetchTableReports(requester, nodes),
     Promise.all(withDatabase.map(({ node }) => listJobs(node))),
+    findReaderWarnings(requester, reports),
     checkBuckets(requester, reachableLeader),
     checkFieldKeys(
       requester,
@@ -60,7 +62,8 @@ export async function fetchFindings(
     ),
   ]);
   const faults = [...findProjectionFailures(tables), ...findJobProblems(jobs, nodes)];
-  return mergeFindings({ faults, warnings: findViewWaits(tables) }, buckets, fieldKeys);
+  const warnings = [...findViewWaits(tables), ...readers];
+  return mergeFindings({ faults, warnings }, buckets, fieldKeys);
 }
 
 export const findDamagedBackups = (reports: readonly NodeReport[]): string[] =>

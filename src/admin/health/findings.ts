@@ -8,7 +8,7 @@ export interface Findings {
 
 /** Sends administrative requests, from `metactl` or from a node. */
 export interface AdminRequester {
-  /** True if the findings are shown to readers, who may not see why a bucket fails. */
+  /** True if the findings are shown to the role `reader`, which may not see private details. */
   readonly isForReaders?: boolean;
   admin<Noun extends string, Verb extends string>(
     node: string,

@@ -11,6 +11,7 @@ import {
   decodeStateMachineEntry,
   type CarriedEntry,
   type PrepareEntryPayload,
+  type ReadersEntryPayload,
   type ResolveEntryPayload,
 } from '@metad/state-machine';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
@@ -189,6 +190,10 @@ function describeCommand(data: Uint8Array): Record<string, unknown> {
   if (decoded.type === 'resolve') {
     const { part, commit } = JSON.parse(decoded.body) as ResolveEntryPayload;
     return { type: decoded.type, part, commit };
+  }
+  if (decoded.type === 'readers') {
+    const { namespace } = JSON.parse(decoded.body) as ReadersEntryPayload;
+    return { type: decoded.type, namespace };
   }
   if (decoded.type !== 'command') return { type: decoded.type };
   const { commandId } = JSON.parse(decoded.body) as { commandId: string };

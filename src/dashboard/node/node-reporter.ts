@@ -9,12 +9,13 @@ import {
   type NodeReport,
   type ReplicaStatusTuple,
 } from '@metad/contract/node-report';
-import { newestBackupTime, TransactionDriver } from '@metad/state-machine';
+import { NamedReaders, newestBackupTime, TransactionDriver } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { formatGatheredNamespaces } from '@metad/contract';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
 import { BackupVerificationStore } from '../../admin/health/backup-verification-store.js';
+import { isLateReader } from '../../admin/health/reader-problems.js';
 import { SampleSecretMonitor } from '../../admin/health/sample-secret-monitor.js';
 import { SealedValueMonitor } from '../../admin/health/sealed-value-monitor.js';
 import type { Configuration } from '../../config/configuration.js';
@@ -77,6 +78,7 @@ export class NodeReporter {
     private readonly backupVerifications: BackupVerificationStore,
     private readonly sealedValues: SealedValueMonitor,
     private readonly sampleSecrets: SampleSecretMonitor,
+    private readonly readers: NamedReaders,
   ) {}
 
   report(ageMsMax: number): NodeReport {
@@ -107,6 +109,7 @@ export class NodeReporter {
         backupVerifications: this.backupVerifications.list(),
         fieldKeysInUse: this.sealedValues.keysInUse(),
         sampleSecrets: this.sampleSecrets.settings(),
+        lateReaders: this.readers.describeLed().filter(isLateReader).length,
       },
       ...this.replicas(),
       ...reportTransactions(this.machines, this.clock.now(), this.transactionDriver),

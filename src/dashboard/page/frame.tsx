@@ -10,6 +10,7 @@ import { RecentCommandsPage } from './views/commands.js';
 import { ClusterOverviewPage } from './views/overview.js';
 import { PartitionsPage } from './views/partitions.js';
 import { ProjectionsPage } from './views/projections.js';
+import { ReadersPage } from './views/readers.js';
 import { RecordsPage } from './views/records.js';
 import { ServicesPage } from './views/services.js';
 
@@ -20,6 +21,7 @@ export const DASHBOARD_VIEWS = {
   commands: { title: 'Commands', View: RecentCommandsPage },
   records: { title: 'Records', View: null },
   services: { title: 'Services', View: null },
+  readers: { title: 'Readers', View: ReadersPage },
 } as const;
 type ViewName = keyof typeof DASHBOARD_VIEWS;
 

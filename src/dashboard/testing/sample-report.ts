@@ -29,6 +29,7 @@ const figures: NodeReport['facts'] = {
   backupVerifications: [],
   fieldKeysInUse: [],
   sampleSecrets: [],
+  lateReaders: 0,
   history: null,
   usage: null,
   retention: null,

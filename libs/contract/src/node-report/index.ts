@@ -70,6 +70,8 @@ const figures = z.object({
   fieldKeysInUse: z.array(name).nullable().default([]),
   /** The settings that contain a secret from metad's samples. Older releases send none. */
   sampleSecrets: names.default([]),
+  /** The named readers of the led partitions that stay behind or missing. Older releases send none. */
+  lateReaders: count.default(0),
   /** The number of nodes that have the least replicated log entry, or null if it is unknown. */
   history: z.object({ copies: count, wanted: count }).nullable().default(null),
   /** The size and growth of the node's files and of the SQL history. Older releases send none. */

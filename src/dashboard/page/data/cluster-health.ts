@@ -54,7 +54,8 @@ export const findClusterProblems = ({ nodes, comers, partitions, placement, proj
 function findingProblem(tone: ClusterProblem['tone'], text: string, nodes: readonly NodeView[]): ClusterProblem {
   const [firstWord] = text.split(/[ :]/, 1);
   const initial = nodes.some(({ node }) => node === firstWord) ? text.charAt(0) : text.charAt(0).toUpperCase();
-  return { tone, text: `${initial}${text.slice(1)}.`, href: '#/overview' };
+  const href = /^\d+ named reader/.test(text) ? '#/readers' : '#/overview';
+  return { tone, text: `${initial}${text.slice(1)}.`, href };
 }
 
 function partitionProblems(partitions: readonly PartitionView[]): ClusterProblem[] {
