@@ -212,6 +212,7 @@ export type { UnparsedRecord } from './records/stored-record.js';
 export type { PartitionProgress } from './layout-change.js';
 export { describeSpreadNamespace, needsGatheredNamespace } from './references/spread-namespace.js';
 export { NamedReaders, READER_SWEEP_MS } from './readers/named-readers.js';
+export { parseWatchReader, ReaderRequests } from './readers/reader-requests.js';
 export type { NamedWatch } from './readers/named-watch.js';
 export type {
   KindScope,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { eventually } from '../../../../test/fixtures/eventually.js';
-import type { MetadClient } from '../metad-client.js';
+import { eventually, pause } from '../../../../test/fixtures/eventually.js';
+import { MetadClient } from '../metad-client.js';
 import { MemoryMetad } from '../testing/index.js';
 
 let memory: MemoryMetad;
@@ -60,7 +60,57 @@ describe('a shard router', () => {
     expect(() => client.shardRouter('')).toThrow(': map must');
     expect(() => client.routeResolver('a/b')).toThrow(': table must');
     expect(() => client.shardRouter('m', { onChange: 1 as never })).toThrow(': onChange must');
+    for (const [name, value] of [
+      ['reader', 'a b'],
+      ['instance', 7],
+      ['maxStaleMs', 1],
+    ])
+      expect(() => client.shardRouter('m', { [name]: value })).toThrow(name);
     expect(() => client.in('_all').shardRouter('m')).toThrow(/namespace/);
+  });
+});
+
+describe.each([
+  ['shardRouter', 'shard-map', 'x', () => createMap('orders', 'a')],
+  [
+    'routeResolver',
+    'routing-table',
+    { host: 'shop.example' },
+    () =>
+      client.command('PutRoute', {
+        table: 'orders',
+        routeId: 'r',
+        match: { host: 'shop.example' },
+        targets: [{ backend: 'shop', weight: 1 }],
+      }),
+  ],
+])('%s', (method, kind, input, write) => {
+  it('with a name delays a wait until onChange has ended, and fails once it is closed', async () => {
+    let hasEnded = false;
+    const onChange = () => pause(20).then(() => (hasEnded = true));
+    const router = client[method]('orders', { reader: 'gateway', instance: 'pod-1', onChange });
+    await router.ready();
+    await write();
+    await client.waitForReaders(kind, { expect: ['gateway'] });
+    expect(hasEnded).toBe(true);
+    expect(router.resolve(input)).not.toBeNull();
+    await router.close();
+    expect(() => router.resolve(input)).toThrow('the named cache is closed');
+    expect((await client.waitForReaders(kind)).covered).toEqual([]);
+  });
+
+  it('with a bound fails once a wait has given up on it', async () => {
+    const { connection, clock } = memory.wire;
+    const other = await MetadClient.over(connection, { namespace: 'prod', clock });
+    const router = other[method]('orders', { reader: 'gateway', maxStaleMs: 300 });
+    await router.ready();
+    connection.cut();
+    await write();
+    const { covered } = await client.waitForReaders(kind);
+    expect(covered).toEqual([{ reader: 'gateway', answered: 0, expired: 1 }]);
+    expect(() => router.resolve(input)).toThrow('maxStaleMs is 300');
+    connection.restore();
+    await other.close();
   });
 });
 

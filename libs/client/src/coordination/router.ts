@@ -9,7 +9,7 @@ import {
 } from '@metad/kinds/resolution';
 import { copyData, copyRecord, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
-import type { CacheStatus, RecordCache } from '../watch/record-cache.js';
+import type { CacheOptions, CacheStatus, RecordCache } from '../watch/record-cache.js';
 import {
   boolean,
   checkArgument,
@@ -20,9 +20,12 @@ import {
   type Check,
 } from './check-options.js';
 
-export interface RouterOptions {
+export interface RouterOptions extends Pick<
+  CacheOptions<RecordBody>,
+  'reader' | 'instance' | 'maxStaleMs'
+> {
   /** Called after a ready router's shard map or routing table was created, changed or removed. */
-  readonly onChange?: () => void;
+  readonly onChange?: () => unknown;
   /**
    * Receives the errors of `onChange`, and an error that ends the watch of a ready router. Default:
    * `process.emitWarning`.
@@ -41,12 +44,12 @@ export interface Router<Input, Result> {
   ready(): Promise<void>;
   /**
    * Returns null if the shard map or routing table does not exist, or if no route matches. Throws
-   * if the router is not ready.
+   * if the router is not ready, and whenever a read of a cache with the same options would throw.
    */
   resolve(input: Input): Result | null;
   /** Reports how current the copy is. */
   standing(): CacheStatus;
-  /** Closes the watch. The router then keeps resolving from the last version it saw. */
+  /** Closes the watch. A router without `reader` then keeps resolving from the last version it saw. */
   close(): Promise<void>;
 }
 
@@ -57,6 +60,7 @@ export type ShardRouter = Router<string, ResolvedShard>;
 export type RouteResolver = Router<RequestToRoute, ResolvedRoute>;
 
 const isString: Check = (value) => (typeof value === 'string' ? null : 'must be a string');
+const isNumber: Check = (value) => (typeof value === 'number' ? null : 'must be a number');
 const isRequest: Check = (value) => (isObject(value) ? null : 'must be an object');
 const isOneNamespace: Check = (value) =>
   value === ALL_NAMESPACES ? `must not be ${ALL_NAMESPACES}` : null;
@@ -101,9 +105,12 @@ function cacheOptionsFor(
     onChange: optional(checks.handler),
     onError: checks.onError,
     retryDenied: optional(boolean),
+    reader: optional(isString),
+    instance: optional(isString),
+    maxStaleMs: optional(isNumber),
   });
   // `extendOptions` binds an inherited method to its object.
-  const onChange: ((...records: unknown[]) => void) | undefined = extendOptions(
+  const onChange: ((...records: unknown[]) => unknown) | undefined = extendOptions(
     options,
     {},
   ).onChange;

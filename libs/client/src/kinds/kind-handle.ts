@@ -1,4 +1,4 @@
-import { DEFAULT_API_LIMITS } from '@metad/contract';
+import { DEFAULT_API_LIMITS, type ReaderWaitReply } from '@metad/contract';
 import { queryNames, type AnyKindDeclaration } from '@metad/kinds';
 import { REVEALED_KIND, toRevealError } from '../call/call.js';
 import { rejectUndefined } from '../call/request-serializer.js';
@@ -6,6 +6,7 @@ import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-opti
 import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import { CACHED_DECLARATION, type RecordCache } from '../watch/record-cache.js';
+import type { WaitForReadersOptions } from '../watch/wait-for-readers.js';
 import type { RecordFilter, WatchOptions } from '../watch/watch-types.js';
 import type { BatchEntry, KindName } from './any-kind.js';
 import type {
@@ -194,6 +195,11 @@ export class KindHandle<K extends AnyKindDeclaration> {
         : extendOptions(options, { [CACHED_DECLARATION]: this.kind });
     const cache = this.client.cache(this.kind.kind as KindName, declared as object);
     return cache as unknown as RecordCache<KindRecord<K>>;
+  }
+
+  /** Waits until the kind's named caches have a write. See `MetadClient.waitForReaders`. */
+  waitForReaders(options?: WaitForReadersOptions): Promise<ReaderWaitReply> {
+    return this.client.waitForReaders(this.kind.kind, options);
   }
 
   private send(

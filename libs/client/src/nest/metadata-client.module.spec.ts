@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '../metad-client.js';
 import { MemoryBroker, MemoryMetad, type MemoryConnection } from '../testing/index.js';
 import { TenantKind, type KindHandle } from '../index.js';
-import { InjectKind, InjectMetadataClient, MetadataClientModule } from './index.js';
+import { getKindToken, InjectKind, InjectMetadataClient, MetadataClientModule } from './index.js';
 
 @Injectable()
 class Placement {
@@ -57,6 +57,21 @@ describe('the Nest module', () => {
     const { record } = await module.get(Signup).tenants.put({ tenantId: 'acme', cell: 'eu' });
     expect(record).toMatchObject({ namespace: 'prod', id: 'acme' });
     await module.close();
+    await memory.close();
+  });
+
+  it('unregisters the named caches of all namespaces at shutdown', async () => {
+    const memory = new MemoryMetad();
+    const root = MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
+    const imports = [root, MetadataClientModule.forFeature([TenantKind])];
+    const module = await Test.createTestingModule({ imports }).compile();
+    const cache = module.get(getKindToken(TenantKind)).in('test').cache({ reader: 'billing' });
+    await cache.ready();
+    const tenants = (await memory.client('test')).kind(TenantKind);
+    expect((await tenants.waitForReaders()).covered).toMatchObject([{ reader: 'billing' }]);
+    await module.close();
+    expect((await tenants.waitForReaders()).covered).toEqual([]);
+    expect(() => cache.get('acme')).toThrow('the named cache is closed');
     await memory.close();
   });
 

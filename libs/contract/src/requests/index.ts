@@ -28,6 +28,7 @@ export {
 export type { RequestBody } from './request-body.js';
 export { omitZeroValues, rejectZeroValue } from './zero-values.js';
 export {
+  namedWatchSchema,
   readerIdentitySchema,
   readerReportSchema,
   readerWaitSchema,

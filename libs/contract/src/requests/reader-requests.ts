@@ -17,6 +17,9 @@ export const readerIdentitySchema = z.strictObject({
   maxStaleMs: z.number().positive().optional(),
 });
 
+/** Ignores the other fields of a request that opens a watch. */
+export const namedWatchSchema = z.object({ reader: readerIdentitySchema.optional() });
+
 export const readerReportSchema = z.strictObject({
   report: z.string(),
   inbox: z.string(),

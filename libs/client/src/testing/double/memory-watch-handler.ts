@@ -7,7 +7,15 @@ import {
   parseLogPosition,
 } from '@metad/contract';
 import { resolveRequestNamespace, readRequestBody } from '@metad/contract/requests';
-import { toApiRecordBody } from '@metad/state-machine';
+import {
+  NamedReaders,
+  parseWatchReader,
+  ReaderRequests,
+  toApiRecordBody,
+  type KindScope,
+  type NamedWatch,
+  type Reader,
+} from '@metad/state-machine';
 import { formatIsoTime, type AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
@@ -27,6 +35,7 @@ import { presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
 import type { WireConnection } from '../../wire/wire-connection.js';
 import { MemoryInbox } from './memory-inbox.js';
 import type { MemoryPartitions } from './memory-partitions.js';
+import { createMemoryReaderPorts } from './memory-reader-ports.js';
 
 /**
  * A server-side watch of the in-memory test cluster. It sends the record changes that match a
@@ -137,10 +146,15 @@ class MemoryWatch {
     });
   }
 
-  sendProgress(confirmed?: string): void {
+  sendProgress(purpose?: { confirmed: string } | { report: true }): void {
     for (const partition of this.previous.keys())
       this.previous.set(partition, this.partitions.machine(partition).appliedIndex());
-    this.send({ event: 'progress', position: this.position(), messages: this.messages, confirmed });
+    this.send({
+      event: 'progress',
+      position: this.position(),
+      messages: this.messages,
+      ...purpose,
+    });
   }
 
   /** The consumer closes the watch when it receives the reset. */
@@ -158,36 +172,74 @@ class MemoryWatch {
   }
 }
 
-/** Opens and closes the watches of `MemoryMetad`. */
+interface OpenRequest {
+  readonly namespace: string;
+  readonly watchId: string;
+  readonly inbox: string;
+  readonly filter: WatchFilter;
+  readonly from: string | undefined;
+  /** The indexes after which the watch resumes, or null if `from` is not a position. */
+  readonly indexes: ReadonlyMap<PartitionId, number> | null;
+  readonly watchDefaults: boolean;
+  readonly reader: Reader | null;
+}
+
+interface OpenWatch {
+  readonly watch: MemoryWatch;
+  readonly named: NamedWatch | null;
+  close(): void;
+}
+
+/** Answers the requests on the watch subjects of `MemoryMetad`. */
 export class MemoryWatchHandler {
-  private readonly open = new Map<string, { readonly watch: MemoryWatch; close(): void }>();
+  private readonly open = new Map<string, OpenWatch>();
+  private readonly readers: NamedReaders;
+  private readonly readerRequests: ReaderRequests;
 
   constructor(
     private readonly partitions: MemoryPartitions,
     private readonly connection: WireConnection,
   ) {
+    this.readers = new NamedReaders(
+      createMemoryReaderPorts(partitions, (scope) => this.countWatches(scope)),
+    );
+    this.readerRequests = new ReaderRequests(
+      this.readers,
+      { find: (_scope, watchId) => this.open.get(watchId) },
+      { incarnation: () => partitions.incarnation, partitions: () => partitions.partitions() },
+      { known: partitions, withRefresh: (work) => work() },
+    );
     partitions.onKindsChanged(() => {
       for (const { watch } of this.open.values()) watch.resetIfDefaultsChanged();
     });
   }
 
-  /**
-   * Handles a request to open or close a watch. Throws the same MetadError as a real node would for
-   * an invalid request.
-   */
+  /** Throws the same MetadError as a real node would for an invalid request. */
   take([sentTo = '', kind]: readonly string[], data: Uint8Array): object {
-    const { partitions: state } = this;
-    const given = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax).value;
-    const value = limitWatchRequestToKind(omitEmptyWatchFields(given), kind);
-    const namespace = resolveRequestNamespace(sentTo, value['namespace']);
-    const { close, watchId, filter, from, inbox } = value as Readonly<Record<string, string>>;
+    const { readerRequests } = this;
+    const body = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax).value;
+    const { namespace: inBody, ...given } = omitEmptyWatchFields(body);
+    const value = limitWatchRequestToKind(given, kind);
+    const namespace = resolveRequestNamespace(sentTo, inBody);
     if (value['ping'] === true) return { node: 'memory' };
     if (typeof value['confirm'] === 'string') return this.confirm(value['confirm'], value['token']);
-    if (close !== undefined) {
-      this.open.get(close)?.close();
-      this.open.delete(close);
-      return { closed: close };
-    }
+    if (value['report'] !== undefined) return readerRequests.report(namespace, given);
+    if (value['unregister'] !== undefined) return readerRequests.unregister(namespace, value);
+    if (value['wait'] !== undefined) return readerRequests.checkWait(namespace, value);
+    if (value['close'] !== undefined) return this.close(value['close'] as string);
+    const request = this.parseOpenRequest(namespace, value);
+    if (request.reader === null) return this.start(request);
+    return this.readers
+      .admit(namespace, request.reader)
+      .then(() => this.partitions.afterOpenParts(() => this.start(request)));
+  }
+
+  private parseOpenRequest(
+    namespace: string,
+    value: Readonly<Record<string, unknown>>,
+  ): OpenRequest {
+    const { partitions: state } = this;
+    const { watchId = '', from, inbox = '' } = value as Readonly<Record<string, string>>;
     // Every snapshot is linearizable here, because each partition has only one replica.
     parseWatchConsistency(value['consistency']);
     const isBeginning = from === 'now' || from === 'snapshot' || from === undefined;
@@ -195,26 +247,39 @@ export class MemoryWatchHandler {
     const indexes = isBeginning
       ? null
       : validateLogPosition(history, parseLogPosition(from, 'from'), 'from');
-    const parsed = parseWatchFilter(namespace, filter, state);
+    const filter = parseWatchFilter(namespace, value['filter'], state);
     const watchDefaults = value['watchDefaults'] === true;
-    if (watchDefaults) requireKindForDefaults(parsed);
-    const memoryInbox = new MemoryInbox(this.connection, inbox ?? '');
-    const watch = new MemoryWatch(state, parsed, (message) => memoryInbox.send(message));
-    if (watchDefaults) watch.defaultsHash = defaultsHashOf(parsed.kind, state.now.registry);
+    if (watchDefaults) requireKindForDefaults(filter);
+    const reader = parseWatchReader(value, filter);
+    return { namespace, watchId, inbox, filter, from, indexes, watchDefaults, reader };
+  }
+
+  private start(request: OpenRequest): object {
+    const { partitions: state } = this;
+    const { namespace, watchId, inbox, filter, from, indexes, watchDefaults, reader } = request;
+    const memoryInbox = new MemoryInbox(this.connection, inbox, () => this.close(watchId));
+    const watch = new MemoryWatch(state, filter, (message) => memoryInbox.send(message));
+    if (watchDefaults) watch.defaultsHash = defaultsHashOf(filter.kind, state.now.registry);
     const position = watch.position();
     if (indexes !== null) watch.replay(indexes);
     // A consumer that resumes learns from `progress` that it has caught up.
-    if (indexes !== null && parsed.kind !== null) watch.sendProgress();
+    if (indexes !== null && filter.kind !== null) watch.sendProgress();
     if (from === 'snapshot') watch.snapshot();
     const stopListening = state.onApplied((entry) => watch.sendChanges(entry));
-    this.open.set(watchId ?? '', {
+    const isEnded = (): boolean => !this.open.has(watchId);
+    const requestReport = (): boolean => {
+      watch.sendProgress({ report: true });
+      return true;
+    };
+    this.open.set(watchId, {
       watch,
+      named: reader && this.readers.attach(namespace, reader, { isEnded, requestReport }),
       close: () => {
         stopListening();
         memoryInbox.close();
       },
     });
-    const applied = state.now.applied.find(({ kind }) => kind === parsed.kind);
+    const applied = state.now.applied.find(({ kind }) => kind === filter.kind);
     return {
       watchId,
       node: 'memory',
@@ -224,12 +289,27 @@ export class MemoryWatchHandler {
     };
   }
 
-  /** Confirms at once, because a watch here is sent each change when it is applied. */
+  private close(watchId: string): object {
+    this.open.get(watchId)?.close();
+    this.open.delete(watchId);
+    return { closed: watchId };
+  }
+
+  /**
+   * Confirms at once, because a watch here is sent each change when it is applied, and a reader stays
+   * registered while its watch is open.
+   */
   private confirm(watchId: string, token: unknown): object {
     const open = this.open.get(watchId);
     if (open === undefined)
       throw new MetadError('NOT_FOUND', 'there is no open watch with that id');
-    open.watch.sendProgress(String(token));
+    open.watch.sendProgress({ confirmed: String(token) });
     return { watchId };
+  }
+
+  private countWatches({ namespace, kind }: KindScope): number {
+    const isOfKind = ({ watch: { filter } }: OpenWatch): boolean =>
+      (filter.namespace ?? namespace) === namespace && (filter.kind ?? kind) === kind;
+    return [...this.open.values()].filter(isOfKind).length;
   }
 }
