@@ -4,7 +4,8 @@ import { addressOf, connection, maxStaleMs } from './settings.mjs';
 
 const metad = await MetadClient.connect({ ...connection, waitForConnection: false });
 const persist = process.env.CACHE_FILE;
-const placements = metad.cache('placement', { maxStaleMs, persist, retryDenied: true });
+const options = { maxStaleMs, reader: 'router', persist, retryDenied: true };
+const placements = metad.cache('placement', options);
 
 async function route(customer) {
   if (!placements.standing().ready) return [503, { error: 'the placements are not loaded yet' }];
@@ -27,3 +28,7 @@ const server = createServer((request, response) => {
 server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1', () => {
   console.log(`the router listens on port ${server.address().port}`);
 });
+
+// Closing the client removes the router's registration, so that no move waits for it.
+const stop = () => void metad.close().then(() => process.exit());
+process.once('SIGINT', stop).once('SIGTERM', stop);

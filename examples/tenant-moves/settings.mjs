@@ -6,7 +6,7 @@ export const connection = {
   strict: true,
 };
 
-/** Routers and movers must agree on this bound. Raise it in the movers first. */
+/** A router that is cut off serves for this long, and delays a move by as much. */
 export const maxStaleMs = Number(env.MAX_STALE_MS ?? 2_000);
 
 /** The address of a customer's data in a cell. */

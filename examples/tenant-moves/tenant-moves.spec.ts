@@ -6,6 +6,7 @@ import { MetadClient, uuidV7 } from '@metad/client';
 import { connect } from '@nats-io/transport-node';
 import { NatsServer } from '../../test/cluster/process/nats-server.js';
 import { LinkProxy } from '../../test/cluster/topology/link-proxy.js';
+import { normalizeOutput, parseGuideCommands } from '../../test/fixtures/cli/console-session.js';
 import { retryMetactl } from '../../test/fixtures/cli/metactl-retries.js';
 import { runMetactl } from '../../test/fixtures/cli/metactl.js';
 import { generateFieldKey } from '../../test/fixtures/cluster/field-keys.js';
@@ -19,7 +20,7 @@ import { testPort } from '../../test/fixtures/ports.js';
 import { ProcessUnderTest, whileStopped } from '../../test/fixtures/process-under-test.js';
 
 // The verdict rests on the order of events, and not on a clock. The mover releases an epoch when it
-// has waited for the bound. A router that uses this epoch for a request which was sent afterwards
+// has waited for the routers. A router that uses this epoch for a request which was sent afterwards
 // has made a stale read, even though the cell rejects the request.
 
 const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
@@ -42,8 +43,8 @@ MetadClient.prototype.cache = function (kind, { maxStaleMs }) {
 await import('./router.mjs');
 `;
 
-it('has its declarations, its router and its mover quoted word for word in the guide', () => {
-  const blocks = read('../../docs/guides/placement.md').match(/(?<=^```(js|yaml)\n).*?(?=^```)/gms);
+it.each(['placement', 'draining'])('is quoted word for word in the %s guide', (name) => {
+  const blocks = read(`../../docs/guides/${name}.md`).match(/(?<=^```(js|yaml)\n).*?(?=^```)/gms);
   const sources = ['kinds/tenants.yaml', 'router.mjs', 'tenants.mjs'].map(read).join('');
   expect(blocks.length).toBeGreaterThan(2);
   const unindented = (text: string) => text.replace(/^ +/gm, '');
@@ -71,11 +72,15 @@ it('lets no second cell adopt a customer whose move was undone', async () => {
   const cells = new ProcessUnderTest(join(import.meta.dirname, 'cells.mjs'), [], { PORT: '0' });
   try {
     const CELLS_URL = `http://127.0.0.1:${(await cells.says(/on port (\d+)\n/))[1]}`;
-    Object.assign(process.env, { CELLS_URL, MAX_STALE_MS: '1000' });
+    Object.assign(process.env, { CELLS_URL });
     const { move, callCell } = await import('./tenants.mjs');
     // Each move finds the first placement, as it would after an undo of the previous move.
     const item = { data: { jurisdiction: 'eu', cell: 'eu-1', epoch: 1 } };
-    const undone = { query: async () => ({ item }), command: async () => null };
+    const undone = {
+      query: async () => ({ item }),
+      command: async () => ({}),
+      waitForReaders: async () => null,
+    };
     await callCell('eu-1', 'acme', { action: 'adopt', epoch: 1, count: 0 });
     await move(undone, 'acme', 'eu-2');
     await callCell('eu-2', 'acme', { epoch: 2 });
@@ -154,14 +159,14 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
       ),
     );
 
-  /** Moves acme to its other cell. `afterBound` runs as soon as the mover has waited. */
-  async function moveAcme(afterBound: () => unknown = () => request('zone')) {
+  /** Moves acme to its other cell. `afterWait` runs as soon as the mover has waited. */
+  async function moveAcme(afterWait: () => unknown = () => request('zone')) {
     const { item } = await metad.query('GetPlacement', { customer: 'acme' });
     const target = item.data.cell === 'eu-1' ? 'eu-2' : 'eu-1';
     await tenants.move(metad, 'acme', target, async (cell, customer, query) => {
       if (query.action === 'release') {
         releasedEpoch = query.epoch;
-        await afterBound();
+        await afterWait();
       }
       return tenants.callCell(cell, customer, query);
     });
@@ -202,7 +207,7 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
     expect(await metactl('kind', 'apply', '-f', join(folder, 'kinds'))).toMatchObject({ code: 0 });
 
     env.CELLS_URL = await urlOf(run('cells.mjs', [], {}));
-    Object.assign(process.env, { CELLS_URL: env.CELLS_URL, MAX_STALE_MS: env.MAX_STALE_MS });
+    Object.assign(process.env, { CELLS_URL: env.CELLS_URL });
     tenants = await import('./tenants.mjs');
     const options = { namespace: 'prod', strict: true, timeoutMs: patienceMs };
     metad = await MetadClient.connect({ servers: brokers.majority, ...options });
@@ -304,6 +309,52 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
     });
     expect(rows).toContain('"changed":["email"]');
     expect(rows).not.toContain('@example.com');
+  });
+
+  it('ends a move into a cell that closes meanwhile, and freezes nobody for a closed cell', async () => {
+    const setState = async (state) => {
+      for (const cell of ['eu-1', 'eu-2'])
+        await metad.command('PatchCell', { jurisdiction: 'eu', cell, state });
+    };
+    await moveAcme(() => setState('draining'));
+    await expect(moveAcme()).rejects.toThrow('the cell takes no new customers');
+    await untilServing('majority');
+    await setState('active');
+  });
+
+  it("runs the README's commands, and then drains a cell as the guide shows", async () => {
+    const CELLS_URL = await urlOf(run('cells.mjs', [], {}));
+    // A mover that slept for this bound would outlast the test.
+    const own = {
+      CELLS_URL,
+      NATS_URL: brokers.majority,
+      METAD_NAMESPACE: 'guide',
+      MAX_STALE_MS: '3600000',
+    };
+    const type = async (line) => {
+      const [runner, program, ...args] = line.replace(' -n prod', '').split(' ');
+      if (runner === 'npx') {
+        const { out, err } = await metactl(...args, '-n', 'guide');
+        return out + err;
+      }
+      const child = run(program, args, own);
+      await child.exited();
+      return child.text;
+    };
+    const router = run('router.mjs', [], own);
+    const url = await urlOf(router);
+    for (const line of read('README.md').match(/(npx metactl cmd|node admin).*/g)) await type(line);
+    const comparable = (text) =>
+      normalizeOutput(text)
+        .replace(/version:? \d+/g, 'version')
+        .replaceAll('guide', 'prod');
+    const [_export, ...commands] = parseGuideCommands(read('../../docs/guides/draining.md'));
+    for (const { command, output } of commands)
+      expect([command, comparable(await type(command))]).toEqual([command, comparable(output)]);
+    expect(await (await fetch(`${url}/acme`)).json()).toMatchObject({ cell: 'eu-1', epoch: 3 });
+
+    expect(await router.stop()).toBe(0);
+    expect((await metad.in('guide').waitForReaders('placement')).covered).toEqual([]);
   });
 
   it('serves no old cell while a node and a router are killed', async () => {

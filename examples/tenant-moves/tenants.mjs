@@ -1,8 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { addressOf, maxStaleMs } from './settings.mjs';
-
-/** Covers a router whose clock runs up to 10% slower than the mover's. */
-const driftFactor = 1.12;
+import { addressOf } from './settings.mjs';
 
 /** Creates a customer and places it. A call that was interrupted can be repeated. */
 export async function signUp(metad, { customer, residency, email, cell }) {
@@ -32,10 +28,11 @@ export async function move(metad, customer, target, call = callCell) {
 
   // Reserve room in the target, and freeze the customer.
   const freeze = { customer, movingTo: target };
-  await metad.command('PatchPlacement', freeze, { expect: { version: item.version }, meta });
+  const unchanged = { version: item.version };
+  const { position } = await metad.command('PatchPlacement', freeze, { expect: unchanged, meta });
 
   // After this wait, every router either knows of the freeze or refuses to read its cache.
-  await sleep(maxStaleMs * driftFactor);
+  await metad.waitForReaders('placement', { position, expect: ['router'] });
 
   const { count } = await call(cell, customer, { action: 'release', epoch, to: target });
   await call(target, customer, { action: 'adopt', epoch: epoch + 1, count });

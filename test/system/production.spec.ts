@@ -49,6 +49,17 @@ const cache = metad.cache('placement', { retryDenied: true });
 await cache.ready();
 setInterval(() => console.log('cache:', cache.standing().live, cache.size, cache.get('acme')?.data.cell), 200);`;
 
+const NAMED_SERVICE = `import { MetadClient } from '@metad/client';
+const metad = await MetadClient.connect({ servers: process.env.NATS_URL, namespace: 'prod' });
+const cache = metad.cache('placement', { ...JSON.parse(process.argv[2]), retryDenied: true });
+await cache.ready();
+const timer = setInterval(() => console.log('globex:', cache.get('globex').data.cell), 200);
+process.once('SIGTERM', () => (clearInterval(timer), metad.close()));`;
+
+const DRAINABLE_KINDS = read('examples/kinds/placement.yaml')
+  .replace('indexes:', '  state: { type: enum, values: [active, draining], default: active }\n$&')
+  .replace('by: [cell]', `$&, whenSet: { cell-is-open: { rule: "target.state == 'active'" } }`);
+
 let machine: Machine;
 let postgres: OwnPostgres;
 let localize: (command: string) => string;
@@ -87,6 +98,22 @@ async function cachesShow(count, cell) {
 function writeInHome(name, text) {
   writeFileSync(join(machine.home, name), text);
   return join(machine.home, name);
+}
+
+/** Reloads the broker with a user `gateway`, whose entry is that of `app` after `edit`. */
+async function setGatewayUser(edit = (entry) => entry) {
+  const generated = readFileSync(join(machine.home, 'setup/broker.conf'), 'utf8');
+  const withGateway = (app) => `${app}\n${edit(app.replace('"app"', '"gateway"'))}`;
+  writeFileSync(
+    localize('/etc/nats/metad.conf'),
+    generated.replace(/\{ user: "app".*?\} \}/s, withGateway),
+  );
+  const broker = machine.services.get('nats-server');
+  const { length } = broker.log;
+  broker.child.kill('SIGHUP');
+  await eventually('the broker has reloaded', () =>
+    broker.log.includes('Reloaded server configuration', length),
+  );
 }
 
 const missing = missingNatsServer() ?? missingGo() ?? (await missingPostgres());
@@ -173,6 +200,58 @@ describeWith(missing, 'the way to production', () => {
     expect(await type('metactl check digest --context metad-jobs')).toMatch(/^ok/);
     const asJobs = type('metactl delete placement acme --context metad-jobs');
     await expect(asJobs).rejects.toThrow('exited with 3');
+  });
+
+  it('drains a cell, and names the service that has lost its permission', async () => {
+    await type(`metactl kind apply -f ${writeInHome('drainable.yaml', DRAINABLE_KINDS)}
+      metactl cmd PutCell --set cell=eu-3 slots=10
+      metactl cmd PutPlacement --set tenant=globex cell=eu-3 size=1`);
+    await setGatewayUser();
+    const program = writeInHome('service.mjs', NAMED_SERVICE);
+    const start = (user, options) => {
+      const NATS_URL = application.NATS_URL.replace('//app:', `//${user}:`);
+      return new ProcessUnderTest(program, [JSON.stringify(options)], { ...application, NATS_URL });
+    };
+    const billing = start('app', { reader: 'billing', maxStaleMs: 600_000 });
+    const gateway = start('gateway', { reader: 'gateway', instance: 'pod-7' });
+    const cellIn = async (service) =>
+      (await service.says(/globex: (.+)\n/, service.text.length))[1];
+    const wait = (timeout) =>
+      type(
+        `metactl reader wait placement --expect billing,gateway --timeout ${timeout}`,
+        application,
+      );
+    try {
+      expect(await Promise.all([billing, gateway].map(cellIn))).toEqual(['eu-3', 'eu-3']);
+      await wait('2m');
+      await setGatewayUser((entry) => entry.replaceAll('.prod', '.other'));
+
+      await type('metactl cmd PatchCell --set cell=eu-3 state=draining');
+      const place = type(
+        'metactl cmd PutPlacement --set tenant=initech cell=eu-3 size:=1',
+        application,
+      );
+      await expect(place).rejects.toThrow('cell-is-open');
+      await type('metactl cmd PatchPlacement --set tenant=globex cell=eu-2', application);
+      const failure = await eventually('billing has answered', async () => {
+        const output = await wait('2s').catch(String);
+        return output.includes('billing: 1 answered') && output;
+      });
+      expect(failure).toMatch(/exited with 7:.*gateway pod-7\/\w+ is (missing|behind)/s);
+      expect(await Promise.all([billing, gateway].map(cellIn))).toEqual(['eu-2', 'eu-3']);
+      expect(await type('metactl reader list')).toMatch(
+        /gateway +pod-7\S+ +placement +(missing|behind)/,
+      );
+
+      await setGatewayUser();
+      expect(await wait('2m')).toContain('gateway: 1 answered');
+      expect(await cellIn(gateway)).toBe('eu-2');
+      await type('metactl delete cell eu-3');
+    } finally {
+      await Promise.all([billing.stop(), gateway.stop()]);
+      await type('metactl delete placement globex');
+    }
+    expect(await type('metactl reader list')).not.toMatch(/billing|gateway/);
   });
 
   it('warns of a damaged backup until the next job has repaired it', async () => {

@@ -4,6 +4,7 @@ key: [jurisdiction, cell]
 fields:
   capacity: { type: integer, min: 0 }
   free: { type: integer, remainderOf: capacity }
+  state: { type: enum, values: [active, draining], default: active }
 uniqueInNamespace: [cell]
 ---
 kind: customer
@@ -23,8 +24,15 @@ about: The cell that serves a customer
 key: [customer]
 references:
   - { kind: customer, by: [customer, jurisdiction] }
-  - { kind: cell, by: [jurisdiction, cell] }
-  - { kind: cell, by: [jurisdiction, movingTo], as: next }
+  - kind: cell
+    by: [jurisdiction, cell]
+    whenSet:
+      cell-is-open: { rule: "target.state == 'active'", message: the cell takes no new customers }
+  - kind: cell
+    by: [jurisdiction, movingTo]
+    as: next
+    whenSet:
+      next-is-open: { rule: "target.state == 'active'", message: the cell takes no new customers }
 consumes: [cell.free, next.free]
 fields:
   jurisdiction: { type: id }
