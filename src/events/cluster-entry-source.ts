@@ -189,6 +189,15 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
     return image;
   }
 
+  /** Counts the records that `currentRecords` would return. Returns null unless they are local. */
+  countRecords(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): number | null {
+    return this.isLocal(partition) ? this.access.countRecords(partition, namespace, kind) : null;
+  }
+
   follow(partition: PartitionId, reader: LogReader): void {
     this.follower.follow(partition, reader);
   }

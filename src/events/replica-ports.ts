@@ -41,6 +41,12 @@ export interface ReplicaAccess {
     namespace: string | null,
     kind: string | null,
   ): ReplayedPartitionRecords & Pick<PartitionImage, 'unparsedRecords' | 'close'>;
+  /** Counts the records that `currentRecords` would return. Returns null without a replica. */
+  countRecords(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): number | null;
   /** Returns the generation of the kind declarations that this node knows. */
   kindsGeneration(): number;
   /** Waits until this node knows the kinds of `generation`. Throws NO_LEADER if it cannot. */

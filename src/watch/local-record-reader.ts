@@ -96,6 +96,11 @@ export class LocalRecordReader {
     return this.source.currentRecords(partition, namespace, kind);
   }
 
+  /** Counts the records that a snapshot would examine. Returns null unless the partition is local. */
+  countRecords(partition: PartitionId, { namespace, kind }: WatchFilter): number | null {
+    return this.source.countRecords(partition, namespace, kind);
+  }
+
   private textOf(record: StoredRecord): string {
     return this.adapter.recordJson(record, recordToJson(record));
   }

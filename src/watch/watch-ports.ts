@@ -7,7 +7,7 @@ export type WatchPartitionStatusSource = Pick<
 >;
 export type WatchRecordSource = Pick<
   LocalRecordReader,
-  'capture' | 'bodyText' | 'matchingBodyText' | 'encodeEventRecord'
+  'capture' | 'countRecords' | 'bodyText' | 'matchingBodyText' | 'encodeEventRecord'
 >;
 
 /** The destination of one watcher's messages: a NATS inbox or an HTTP response. */

@@ -26,6 +26,7 @@ export interface OpenWatch {
   readonly watchId: string;
   readonly filter: WatchFilter;
   readonly from: WatchStartPosition;
+  readonly orSnapshot: boolean;
   readonly consistency: WatchConsistency;
   readonly inbox: string;
   readonly heartbeat: boolean;
@@ -44,6 +45,7 @@ const openSchema = z.strictObject({
   watchId: name,
   filter: z.unknown().optional(),
   from: z.string().min(1).default('now'),
+  orSnapshot: z.boolean().default(false),
   consistency: z.unknown().optional(),
   inbox: z.string(),
   heartbeat: z.boolean().default(false),

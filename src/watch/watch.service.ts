@@ -1,5 +1,5 @@
 import { Inject, Injectable, Optional, type OnModuleInit } from '@nestjs/common';
-import { requireValidName } from '@metad/contract';
+import { MetadError, requireValidName } from '@metad/contract';
 import { resolveRequestNamespace } from '@metad/contract/requests';
 import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
@@ -32,6 +32,7 @@ import {
   parseCloseWatchRequest,
   parseOpenWatchRequest,
   parseWatchStart,
+  type OpenWatch,
   type WatchStartPosition,
 } from './watch-request.js';
 import { WatchSessions } from './session/watch-sessions.js';
@@ -190,6 +191,20 @@ export class WatchService implements OnModuleInit {
     await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter);
   }
 
+  /** Chooses between the log and a snapshot, for a request that accepts both. */
+  private async chooseStart({ filter, from, consistency }: OpenWatch): Promise<WatchStartPosition> {
+    if (typeof from === 'string' || !this.sessions.prefersSnapshot(filter, from)) return from;
+    try {
+      if (consistency === 'linearizable')
+        await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter);
+      return 'snapshot';
+    } catch (error) {
+      // The log can be read without a leader.
+      if (error instanceof MetadError) return from;
+      throw error;
+    }
+  }
+
   private openSession(
     filter: WatchFilter,
     from: WatchStartPosition,
@@ -213,9 +228,10 @@ export class WatchService implements OnModuleInit {
     const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>
       this.adapter.watchFilter(namespace, filter, this.kinds.known),
     );
-    const { watchId, filter, from, consistency, heartbeat, watchDefaults, reader } = request;
+    const { watchId, filter, consistency, heartbeat, watchDefaults, reader } = request;
     const isUnnamed = reader !== null && !(await this.readers.admit(namespace, reader));
-    await this.prepare(filter, from, consistency);
+    await this.prepare(filter, request.from, consistency);
+    const from = request.orSnapshot ? await this.chooseStart(request) : request.from;
     const watcher = this.inboxDelivery.open(scope, request, (sink) =>
       this.openSession(filter, from, sink, watchDefaults),
     );
@@ -240,6 +256,7 @@ export class WatchService implements OnModuleInit {
       watchId,
       node,
       ...(heartbeat && { heartbeatMs }),
+      ...(from !== request.from && { snapshot: true }),
       ...(position !== null && { position }),
       ...(staleMs !== null && { staleMs }),
       ...(isUnnamed && { unnamed: true }),

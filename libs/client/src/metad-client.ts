@@ -108,7 +108,7 @@ import { CACHED_DECLARATION, RecordCache, type CacheOptions } from './watch/reco
 import { checkMaxStaleMs } from './watch/staleness-bound.js';
 import { NamedReader } from './watch/named-reader.js';
 import { waitForReaders, type WaitForReadersOptions } from './watch/wait-for-readers.js';
-import { NAMED_READER, Watch } from './watch/watch.js';
+import { CACHE_FIELDS, NAMED_READER, Watch } from './watch/watch.js';
 import type { RecordFilter, WatchOptions } from './watch/watch-types.js';
 import { createWatchTransport } from './watch/watch-wire.js';
 import type { WireConnection } from './wire/wire-connection.js';
@@ -372,6 +372,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       watchDefaults: !isBuiltIn(kind),
       consistency,
       retryDenied: options.retryDenied,
+      [CACHE_FIELDS]: { orSnapshot: options.skipChanges ?? options.onChange === undefined },
       ...(reader && { [NAMED_READER]: reader }),
     });
     const position = (): string | undefined => this.session.position();

@@ -95,6 +95,7 @@ export const OPTION_NAMES = {
     freeze: true,
     retryDenied: true,
     onChange: true,
+    skipChanges: true,
     onError: true,
   }),
   admin: optionNames<AdminOptions>({ node: true, timeoutMs: true }),

@@ -63,6 +63,17 @@ export class EntryReplicaAccess implements ReplicaAccess {
     return this.locator.askNode(asNodeName(node), null, 'entries', verb, body, timeoutMs);
   }
 
+  countRecords(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): number | null {
+    const { machines } = this;
+    return machines.has(partition)
+      ? machines.user(partition).records.countOf(kind, namespace)
+      : null;
+  }
+
   currentRecords(
     partition: PartitionId,
     namespace: string | null,

@@ -1,7 +1,8 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
-import { MetadError } from '@metad/contract';
+import { MetadError, type ClusterLogPosition } from '@metad/contract';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
+import { prefersSnapshot } from './catch-up-choice.js';
 import { CatchUpReader } from './catch-up-reader.js';
 import { defaultsHashOf, partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { KindRegistry } from '@metad/kinds/rules';
@@ -106,6 +107,11 @@ export class WatchSessions {
    */
   prepare(filter: WatchFilter): Promise<void> {
     return this.source.refresh(partitionsForFilter(filter, this.partitions));
+  }
+
+  /** Returns true if a snapshot is the cheaper way to catch up from a position. Call `prepare` first. */
+  prefersSnapshot(filter: WatchFilter, from: ClusterLogPosition): boolean {
+    return prefersSnapshot(filter, from, this.source, this.partitions, this.records);
   }
 
   /**

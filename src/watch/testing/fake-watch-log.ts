@@ -215,6 +215,10 @@ export class FakeWatchLog
     };
   }
 
+  countRecords(partition: PartitionId): number | null {
+    return [...this.stored.values()].filter((record) => record.partition === partition).length;
+  }
+
   bodyText({ kind, namespace, key, version, value }: StoredRecord): string {
     return JSON.stringify({ kind, namespace, id: key, version, data: value });
   }

@@ -74,6 +74,11 @@ export interface CacheOptions<R extends RecordBody>
    */
   readonly onChange?: (record: R | null, before: R | null) => void;
   /**
+   * Lets a cache that resumes far behind reload all records, instead of receiving each missed change.
+   * Default: false with `onChange`, and otherwise true.
+   */
+  readonly skipChanges?: boolean | undefined;
+  /**
    * Receives the errors of `onChange` and of index functions, after which the cache keeps running,
    * the errors of the `persist` file, and an error that ends the watch of a loaded cache.
    * Default: `process.emitWarning`.
@@ -119,6 +124,11 @@ export class RecordCache<R extends RecordBody> {
   private coming: IndexedRecords<R> | null;
   /** The position of the client's own writes, which a new copy must reach before it is used. */
   private ownWrites: string | undefined;
+  /**
+   * The position from which the cache tried to resume when the node chose a snapshot. A new copy must
+   * reach it, because an interrupted snapshot can be repeated on a node that lags.
+   */
+  private notBefore: string | undefined;
   /** Set while the snapshot of a new copy is complete but lacks some of the client's own writes. */
   private required: RequiredPosition | null = null;
   private reloadMs = reloadMsMin;
@@ -345,12 +355,13 @@ export class RecordCache<R extends RecordBody> {
     if (this.freezes && 'record' in message) deepFreeze(message.record);
     switch (message.event) {
       case 'restart':
+        this.notBefore ??= message.notBefore;
         return this.restart();
       case 'snapshot':
         return void this.coming?.put(this.keyOf(message.record), message.record as R);
       case 'snapshot-end':
         this.required = new RequiredPosition(
-          [this.ownWrites, this.context?.reader?.reported],
+          [this.ownWrites, this.notBefore, this.context?.reader?.reported],
           message.position,
         );
         this.stalenessBound?.requestIfReopened();
@@ -422,6 +433,7 @@ export class RecordCache<R extends RecordBody> {
     const { copy: previous, isLoaded: wasLoaded } = this;
     this.copy = this.coming ?? previous;
     this.coming = null;
+    this.notBefore = undefined;
     this.required = null;
     this.reloadMs = reloadMsMin;
     this.cancelReload?.();

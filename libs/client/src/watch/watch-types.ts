@@ -95,6 +95,8 @@ export interface ProgressMessage {
 export interface RestartMessage {
   readonly event: 'restart';
   readonly reason: string;
+  /** Only for a cache: the position for which the node has chosen a snapshot instead of the log. */
+  readonly notBefore?: string;
 }
 
 export type WatchMessage =

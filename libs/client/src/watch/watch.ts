@@ -38,6 +38,8 @@ const upgradeCheckMs = 30_000;
 
 /** The option in which a named cache passes its reader. */
 export const NAMED_READER = Symbol('reader');
+/** The option in which a cache passes the further fields of its requests. */
+export const CACHE_FIELDS = Symbol('cache fields');
 
 type Wire = { readonly event: string } & Readonly<Record<string, unknown>>;
 /** The fields of the request to open a watch that nodes before 0.5 reject. */
@@ -149,6 +151,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     filter: RecordFilter,
     private readonly options: WatchOptions & {
       readonly [NAMED_READER]?: NamedReader | undefined;
+      readonly [CACHE_FIELDS]?: NewerFields;
     } = {},
   ) {
     this.filter = copyFilter(filter);
@@ -405,13 +408,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     return {
       ...(watchDefaults === true && { watchDefaults }),
       ...(reader && { reader: reader.identity }),
+      ...this.options[CACHE_FIELDS],
     };
   }
 
   private async openOnce(
     liveness: LivenessFields,
     snapshotBatches: boolean,
-    newer: NewerFields,
+    { orSnapshot, ...newer }: NewerFields,
   ): Promise<void> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
@@ -428,20 +432,23 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.session = { id, inbox };
     const { from, filter } = this;
     const { consistency } = this.options;
+    const mayLoad = from === 'snapshot' || orSnapshot === true;
     const reply = await this.ports.open({
       watchId: id,
       filter,
       from,
       inbox: inbox.subject,
       ...(from === 'snapshot' && consistency !== undefined && { consistency }),
-      ...(from === 'snapshot' && snapshotBatches && { snapshotBatches }),
+      ...(from !== 'snapshot' && mayLoad && { orSnapshot }),
+      ...(mayLoad && snapshotBatches && { snapshotBatches }),
       ...newer,
       ...liveness,
     });
     // Ignore the reply if the watch was closed while the open request was in flight.
     if (this.session?.id !== id) return;
     this.opening = false;
-    if (this.options.watchDefaults === true && !this.adoptDefaults(reply, from))
+    if (reply['snapshot'] === true) this.restart('FAR_BEHIND', from);
+    if (this.options.watchDefaults === true && !this.adoptDefaults(reply, this.from))
       return this.reload('DEFAULTS_CHANGED');
     this.heardAt = this.ports.clock.monotonic();
     this.upgradeCheckedAt = this.heardAt;
@@ -458,7 +465,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.node = reply['node'];
     this.stalenessTracker.opened(reply['node']);
     this.stalenessTracker.recordReport(reply['staleMs']);
-    this.setInSnapshot(from === 'snapshot');
+    this.setInSnapshot(this.from === 'snapshot');
     if (typeof reply['position'] === 'string') this.cursor.reach(reply['position']);
     onMessage = (data, to) => {
       if (this.session?.id === id) this.onMessage(data, to);
@@ -622,12 +629,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
     return this.compactedErrors === compactedErrorsMax;
   }
 
-  private restart(reason: string): void {
+  private restart(reason: string, notBefore?: string): void {
     this.compactedErrors = 0;
     this.cursor.forget();
     this.from = 'snapshot';
     this.inSnapshot = false;
-    this.push({ event: 'restart', reason }, '');
+    this.push({ event: 'restart', reason, ...(notBefore !== undefined && { notBefore }) }, '');
   }
 
   private push(message: WatchMessage, reply: string, hidden = false): void {

@@ -94,8 +94,8 @@ export class RecordStore {
     return this.size - this.countOf(CLAIM_KIND.kind);
   }
 
-  countOf(kind: string): number {
-    return this.names.countAll(this.names.select(kind, null));
+  countOf(kind: string | null, namespace: string | null = null): number {
+    return this.names.countAll(this.names.select(kind, namespace));
   }
 
   get(kind: string, namespace: string, key: string): StoredRecord | null {
