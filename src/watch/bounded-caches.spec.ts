@@ -94,7 +94,7 @@ async function start() {
   connection.subscribe = (subject, { callback } = {}) =>
     subscribe(subject, {
       callback: (error, message) => {
-        if (faults.losesChanges && Buffer.from(message.data).includes('"change"')) return;
+        if (faults.losesChanges && Buffer.from(message.data).includes('"change-batch"')) return;
         const deliver = () => run(() => callback?.(error, message));
         if (faults.delayMs > 0) clock.after(faults.delayMs, deliver);
         else deliver();

@@ -191,3 +191,99 @@ describe('a cache that resumes far behind', () => {
     expect(cache.get('acme')?.data.epoch).toBe(6);
   });
 });
+
+describe('changes in batches', () => {
+  /** Opens a cache, and returns the list to which it adds each change. */
+  async function follow(open, options = {}) {
+    const seen: string[] = [];
+    const onChange = (record, before) =>
+      void seen.push(`${(record ?? before).id} ${record?.data.epoch ?? 'gone'}`);
+    await open({ ...options, onChange });
+    return seen;
+  }
+
+  it('carry one round of all partitions in one message, but not to a plain watch', async () => {
+    const log = logOf(0);
+    const { client, open, settle, all } = await start(log);
+    const filter = { cell: 'eu' };
+    client.watch({ ...filter, kind: 'tenant' });
+    const seen = await follow(open, { filter });
+    log.append(1, tenant('a', 1, filter), tenant('b', 1, filter), tenant('other', 1));
+    log.append(1, tenant('a', 2, { cell: 'us' }));
+    log.append(1, { kind: 'tenant', key: 'b', value: null });
+    log.append(2, tenant('c', 1, filter));
+    await settle();
+    expect(seen.filter((one) => one !== 'c 1')).toEqual(['a 1', 'b 1', 'a gone', 'b gone']);
+    expect([seen.length, all('change-batch').length, all('change').length]).toEqual([5, 1, 5]);
+    const fields = all('change-batch')[0].runs.flatMap(({ changes }) =>
+      changes.map((one) => Object.keys(one).join()),
+    );
+    expect(new Set(fields)).toEqual(new Set(['record', 'record,left', 'record,before']));
+  });
+
+  it('are encoded once for equal filters, and precede a progress message or a reset', async () => {
+    const log = logOf(0);
+    const node = new WatchTestNode(log);
+    const received: Uint8Array[][] = [[], [], []];
+    const [confirmed, reset] = received.map((messages) => {
+      const sink = { changeBatchBytesMax: 9_000, send: (one) => messages.push(one), close() {} };
+      return node.watchOn('now', {}, 'prod', sink);
+    });
+    await node.settle();
+    log.append(1, tenant('a', 1));
+    while (node.hub.cursorOf(1) < 1) await Promise.resolve();
+    expect(received.flat()).toEqual([]);
+    node.sessions.sendProgressAfter(confirmed, new Map(), { report: true });
+    node.sessions.reset(reset, 'NODE_STOPPING');
+    node.now += 5_000;
+    node.sessions.sweep();
+    const [batch, progress] = [{ event: 'change-batch' }, { event: 'progress', messages: 1 }];
+    expect(
+      received.map((one) => one.slice(0, 2).map((data) => JSON.parse(String(data)))),
+    ).toMatchObject([
+      [batch, progress],
+      [batch, { event: 'reset' }],
+      [batch, progress],
+    ]);
+    expect(new Set(received.map(([first]) => first)).size).toBe(1);
+  });
+
+  it.each([700, 2_000, 1_000_000])(
+    'deliver each change once despite losses, with max_payload %i',
+    async (maxPayload) => {
+      const log = logOf(0);
+      const { open, settle, faults, all, node } = await start(log, maxPayload);
+      const seen = await follow(open);
+      const written: string[] = [];
+      let batches = 0;
+      faults.loses = ({ event }) => event === 'change-batch' && [2, 5].includes((batches += 1));
+      for (let epoch = 1; epoch <= 400; epoch += 1) {
+        const keys = Array.from({ length: 1 + (epoch % 9) }, (_, at) => `t${at}`);
+        log.append(1, ...keys.map((key) => tenant(key, epoch, { tier: '€'.repeat(epoch % 13) })));
+        written.push(...keys.map((key) => `${key} ${epoch}`));
+      }
+      await settle();
+      await settle();
+      expect(seen).toEqual(written);
+      expect(node().sessions.resets.size).toBe(0);
+      // An entry that fits into no batch is sent as single changes.
+      expect([batches > 5, all('change').length > 0]).toEqual([true, maxPayload === 700]);
+    },
+  );
+
+  it('repeat no change of an entry that an older node has sent in part', async () => {
+    const log = logOf(0);
+    const { open, serve, settle, faults, all } = await start(log);
+    faults.unknownFields = ['changeBatches'];
+    faults.loses = ({ ordinal }) => ordinal === 1;
+    const seen = await follow(open);
+    log.append(1, tenant('a', 1), tenant('b', 1));
+    await settle();
+    expect(seen).toEqual(['a 1']);
+    faults.unknownFields = [];
+    serve(log);
+    log.append(1, tenant('c', 1));
+    await settle();
+    expect([seen, all('change-batch').length]).toEqual([['a 1', 'b 1', 'c 1'], 1]);
+  });
+});

@@ -23,6 +23,7 @@ interface SentMessage {
 export class EncodedChange {
   sent: SentMessage | null = null;
   private encoded: Buffer | null = null;
+  private brief: string | null = null;
 
   constructor(
     private readonly entry: AppliedEntry,
@@ -41,9 +42,20 @@ export class EncodedChange {
     return this.encoded;
   }
 
+  /** The JSON fields of the change that a cache needs, without braces. */
+  get briefFields(): string {
+    if (this.brief !== null) return this.brief;
+    const { before, after } = this.change;
+    const record = after ?? before;
+    const text = record && this.records.encodeEventRecord(record).text;
+    this.brief =
+      after === null && text !== null ? `"record":null,"before":${text}` : `"record":${text}`;
+    return this.brief;
+  }
+
   /** Number of bytes that this object holds. It grows as messages are encoded. */
   get bytesHeld(): number {
-    return (this.encoded?.length ?? 0) + (this.sent?.bytes.length ?? 0);
+    return (this.encoded?.length ?? 0) + (this.sent?.bytes.length ?? 0) + (this.brief?.length ?? 0);
   }
 
   /**

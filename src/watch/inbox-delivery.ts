@@ -18,10 +18,15 @@ const tooLargeResetMs = 1_000;
 
 /** Maximum size of a `snapshot-batch` message. Several must fit into the flow-control window. */
 const batchBytesMax = 96 * 1024;
+/** Maximum size of a `change-batch` message, which a cache applies without yielding its event loop. */
+const changeBatchBytesMax = 32 * 1024;
 
 const HEARTBEAT = Buffer.from('{"event":"heartbeat"}');
 
-type DeliveryRequest = Pick<OpenWatch, 'watchId' | 'inbox' | 'heartbeat' | 'snapshotBatches'>;
+type DeliveryRequest = Pick<
+  OpenWatch,
+  'watchId' | 'inbox' | 'heartbeat' | 'snapshotBatches' | 'changeBatches'
+>;
 
 interface InboxWatch extends Pick<DeliveryRequest, 'inbox' | 'heartbeat'> {
   watcher: Watcher | null;
@@ -82,11 +87,8 @@ export class InboxDelivery {
    * Opens a watch that delivers its messages to the NATS subject `inbox`. The callback `begin`
    * creates the watcher. Any error that `begin` throws is rethrown.
    */
-  open(
-    scope: string,
-    { watchId, inbox, heartbeat, snapshotBatches }: DeliveryRequest,
-    begin: (sink: WatchSink) => Watcher,
-  ): Watcher {
+  open(scope: string, request: DeliveryRequest, begin: (sink: WatchSink) => Watcher): Watcher {
+    const { watchId, inbox, heartbeat } = request;
     // A watch with the same id and inbox replaces the earlier one.
     this.closeHere(scope, watchId, inbox);
     const token = randomBytes(16).toString('hex');
@@ -94,7 +96,7 @@ export class InboxDelivery {
     const watch: InboxWatch = { inbox, heartbeat, watcher: null };
     this.byToken.set(token, watch);
     try {
-      const watcher = begin(this.sinkOf(token, name, inbox, snapshotBatches));
+      const watcher = begin(this.sinkOf(token, name, request));
       watch.watcher = watcher;
       if (!watcher.ended) {
         const byInbox = this.byName.get(name) ?? new Map<string, Watcher>();
@@ -136,7 +138,8 @@ export class InboxDelivery {
     }
   }
 
-  private sinkOf(token: string, name: string, inbox: string, snapshotBatches: boolean): WatchSink {
+  private sinkOf(token: string, name: string, request: DeliveryRequest): WatchSink {
+    const { inbox, snapshotBatches, changeBatches } = request;
     const answers = `${this.answers}${token}.`;
     // After a message that is too large, nothing but the reset may follow, or the client would skip
     // that message.
@@ -150,8 +153,11 @@ export class InboxDelivery {
       ...(snapshotBatches && {
         batchBytesMax: Math.min(batchBytesMax, payloadBytesMaxOf(this.connection)),
       }),
+      ...(changeBatches && {
+        changeBatchBytesMax: Math.min(changeBatchBytesMax, payloadBytesMaxOf(this.connection)),
+      }),
       send: (message, mark) => {
-        if (isBlocked || this.connection.isClosed()) return;
+        if (isBlocked || this.connection.isClosed() || this.connection.isDraining()) return;
         if (message.length > payloadBytesMaxOf(this.connection)) {
           isBlocked = true;
           setTimeout(reset, tooLargeResetMs).unref();

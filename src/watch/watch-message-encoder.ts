@@ -6,6 +6,7 @@ import { changeLeavesFilter, type WatchFilter } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { PositionCompacted } from '../events/event-source.js';
 import { horizonDetails } from '../events/horizon-details.js';
+import { BatchEntry } from './change-batch.js';
 import { EncodedChange } from './encoded-change.js';
 import { LocalRecordReader } from './local-record-reader.js';
 import {
@@ -71,6 +72,21 @@ export class WatchMessageEncoder {
   /** Clears the cache of encoded changes once no watcher lags, so that its memory can be freed. */
   clearCache(): void {
     this.kept.clear();
+  }
+
+  /** Prepares the events of one log entry that match a filter, for any number of watchers. */
+  entry(
+    entry: AppliedEntry,
+    texts: readonly EncodedChange[],
+    filter: WatchFilter,
+    previous: number,
+  ): EncodedEntry {
+    let messages: Uint8Array[] | undefined;
+    let batchEntry: BatchEntry | undefined;
+    return {
+      asMessages: () => (messages ??= this.changes(entry, texts, filter, previous)),
+      asBatchEntry: () => (batchEntry ??= this.batchEntry(entry, texts, filter, previous)),
+    };
   }
 
   /** Encodes the events of one log entry that match a filter. */
@@ -143,6 +159,27 @@ export class WatchMessageEncoder {
     };
     return encode({ event: 'reset', reason, available, ...details });
   }
+
+  private batchEntry(
+    { partition, index }: AppliedEntry,
+    texts: readonly EncodedChange[],
+    filter: WatchFilter,
+    previous: number,
+  ): BatchEntry {
+    const changes = texts.map((text) => {
+      const { briefFields, change } = text;
+      this.kept.updateSize(text);
+      return `{${briefFields}${changeLeavesFilter(filter, change) ? ',"left":true' : ''}}`;
+    });
+    const [from, to] = [this.position(partition, previous), this.position(partition, index)];
+    return new BatchEntry(partition, from, to, changes.join());
+  }
+}
+
+/** The matching events of one log entry. Each form is encoded when it is first needed. */
+export interface EncodedEntry {
+  asMessages(): readonly Uint8Array[];
+  asBatchEntry(): BatchEntry;
 }
 
 /** The field of a progress message that answers a `confirm`, or that asks a named reader to report. */

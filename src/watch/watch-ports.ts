@@ -14,6 +14,8 @@ export type WatchRecordSource = Pick<
 export interface WatchSink {
   /** The size limit of a `snapshot-batch` message. Absent unless the client has asked for batches. */
   readonly batchBytesMax?: number;
+  /** The same for a `change-batch` message. */
+  readonly changeBatchBytesMax?: number;
   /**
    * Sends one message to the watch's client. A non-null `mark` is a sequence number that requests
    * an acknowledgement. When the client acknowledges, the implementation must call

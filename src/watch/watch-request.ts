@@ -31,6 +31,7 @@ export interface OpenWatch {
   readonly inbox: string;
   readonly heartbeat: boolean;
   readonly snapshotBatches: boolean;
+  readonly changeBatches: boolean;
   readonly watchDefaults: boolean;
   readonly reader: Reader | null;
 }
@@ -50,6 +51,7 @@ const openSchema = z.strictObject({
   inbox: z.string(),
   heartbeat: z.boolean().default(false),
   snapshotBatches: z.boolean().default(false),
+  changeBatches: z.boolean().default(false),
   watchDefaults: z.boolean().default(false),
   reader: readerIdentitySchema.optional(),
   // The transport passes a request with this field only to the node that it names.

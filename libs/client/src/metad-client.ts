@@ -372,7 +372,10 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       watchDefaults: !isBuiltIn(kind),
       consistency,
       retryDenied: options.retryDenied,
-      [CACHE_FIELDS]: { orSnapshot: options.skipChanges ?? options.onChange === undefined },
+      [CACHE_FIELDS]: {
+        changeBatches: true,
+        orSnapshot: options.skipChanges ?? options.onChange === undefined,
+      },
       ...(reader && { [NAMED_READER]: reader }),
     });
     const position = (): string | undefined => this.session.position();

@@ -37,16 +37,16 @@ export class WatchChannel {
     const { partition, index } = entry;
     const previous = this.passed.get(partition) ?? 0;
     this.passed.set(partition, index);
-    let encoded: Uint8Array[] | null = null;
+    const shared = this.messages.entry(entry, texts, this.filter, previous);
     for (const watcher of this.members) {
       if (watcher.behind.has(partition)) continue;
       if (watcher.takes(partition, index, previous)) {
         const ownPrevious = watcher.takePrevious(partition) ?? previous;
-        const messages: Uint8Array[] =
+        watcher.sendEntry(
           ownPrevious === previous
-            ? (encoded ??= this.messages.changes(entry, texts, this.filter, previous))
-            : this.messages.changes(entry, texts, this.filter, ownPrevious);
-        for (const message of messages) watcher.send(message);
+            ? shared
+            : this.messages.entry(entry, texts, this.filter, ownPrevious),
+        );
       } else if (watcher.behind.has(partition)) this.onBehind(watcher, partition);
     }
   }

@@ -199,8 +199,7 @@ export class CatchUpReader {
   ): CatchUpPosition {
     const passed = this.passing(watcher.filter, entry);
     if (passed.length === 0) return { cursor: entry.index, previous };
-    const encoded = this.messages.changes(entry, passed, watcher.filter, previous);
-    for (const message of encoded) watcher.send(message);
+    watcher.sendEntry(this.messages.entry(entry, passed, watcher.filter, previous));
     return { cursor: entry.index, previous: entry.index };
   }
 

@@ -175,7 +175,7 @@ export class WatchSessions {
         watcher.progressEntries = hub.entriesDispatched;
         watcher.isReportedStale = staleMs !== null;
         const isBehind = watcher.behind.size > 0;
-        watcher.send(messages.progress(position, watcher.messages, isBehind, staleMs), true);
+        watcher.send(messages.progress(position, watcher.flushAndCount(), isBehind, staleMs), true);
       }
     }
   }
@@ -202,7 +202,13 @@ export class WatchSessions {
     if (!isBehind) watcher.progressAt = this.clock.monotonic();
     watcher.isReportedStale = staleMs !== null;
     watcher.send(
-      messages.progress(hub.positionOf(watcher), watcher.messages, isBehind, staleMs, purpose),
+      messages.progress(
+        hub.positionOf(watcher),
+        watcher.flushAndCount(),
+        isBehind,
+        staleMs,
+        purpose,
+      ),
       // The request for an acknowledgement reveals a reader whose inbox is gone.
       isReport,
     );

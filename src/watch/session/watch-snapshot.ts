@@ -64,7 +64,7 @@ export async function sendWatchSnapshot(
     sender.flush();
     reached.set(partition, image.index);
   }
-  watcher.send(messages.snapshotEnd(messages.positions(reached), watcher.messages), true);
+  watcher.send(messages.snapshotEnd(messages.positions(reached), watcher.flushAndCount()), true);
 }
 
 /** Packs the records of a snapshot into messages, and determines when the snapshot must pause. */

@@ -3,6 +3,8 @@ import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
 import type { NamedWatch } from '@metad/state-machine';
 import type { ChangeSelection } from '../../events/change-selection.js';
+import type { ChangeBatch } from '../change-batch.js';
+import type { EncodedEntry } from '../watch-message-encoder.js';
 import type { WatchSink } from '../watch-ports.js';
 import { FlowControlWindow, type FlowControlLimits } from './flow-control-window.js';
 
@@ -20,8 +22,8 @@ export interface CatchUpPosition {
 /**
  * One open watch. In each partition, the watcher is either live or behind. A live watcher receives
  * events from the shared `WatchHub` as they are applied; a watcher that is behind reads the log
- * from its own position. No messages are buffered: if the client is too slow, the watcher falls
- * behind.
+ * from its own position. Only one unfinished batch is buffered: if the client is too slow, the watcher
+ * falls behind.
  */
 export class Watcher {
   /** A watcher that has fallen behind reads the log as a reader of its own. */
@@ -62,7 +64,9 @@ export class Watcher {
   /** Null unless the watch belongs to a named reader. */
   named: NamedWatch | null = null;
   /** Number of messages sent to this watcher. */
-  messages = 0;
+  private messages = 0;
+  /** The watcher's position already covers these changes, so they must precede any other message. */
+  private batch: ChangeBatch | null = null;
 
   constructor(
     readonly filter: WatchFilter,
@@ -159,8 +163,34 @@ export class Watcher {
     );
   }
 
+  /** Sends the events of one log entry, in a batch if the consumer accepts batches and they fit into one. */
+  sendEntry(entry: EncodedEntry): void {
+    const bytesMax = this.sink.changeBatchBytesMax;
+    if (bytesMax !== undefined) {
+      const batch = entry.asBatchEntry().appendTo(this.batch);
+      if (batch.bytesMax <= bytesMax) {
+        // The entries of one round are dispatched in promise callbacks, all of which run before this tick.
+        if (this.batch === null) process.nextTick(() => this.flush());
+        this.batch = batch;
+        return;
+      }
+      if (this.batch !== null) {
+        this.flush();
+        return this.sendEntry(entry);
+      }
+    }
+    for (const message of entry.asMessages()) this.send(message);
+  }
+
+  /** Sends the unfinished batch, and returns the number of messages that have then been sent. */
+  flushAndCount(): number {
+    this.flush();
+    return this.messages;
+  }
+
   send(message: Uint8Array, mustMark = false): void {
     if (this.hasEnded) return;
+    this.flush();
     this.messages += 1;
     this.sink.send(message, this.window.sent(message.length, mustMark));
   }
@@ -189,6 +219,7 @@ export class Watcher {
 
   end(last: Uint8Array | null): void {
     if (this.hasEnded) return;
+    this.flush();
     if (last !== null) this.sink.send(last, null);
     this.hasEnded = true;
     this.behind.clear();
@@ -196,6 +227,12 @@ export class Watcher {
     this.sink.close();
     this.awaited?.resolve();
     this.resume();
+  }
+
+  private flush(): void {
+    const { batch } = this;
+    this.batch = null;
+    if (batch !== null) this.send(batch.message);
   }
 
   private resume(): void {

@@ -1,7 +1,7 @@
 import type { Clock } from '@metad/foundation';
 import type { CacheFile, SavedCache } from './cache-file.js';
 import { WatchCursor } from './watch-cursor.js';
-import type { WatchMessage } from './watch-types.js';
+import type { CacheMessage } from './watch-types.js';
 
 /** The delays before a save: after a change, and after only the position has advanced. */
 const changeDelayMs = 1_000;
@@ -33,7 +33,7 @@ export class CacheSaver {
     this.savedPosition = savedPosition ?? '';
   }
 
-  recordApplied(message: WatchMessage): void {
+  recordApplied(message: CacheMessage): void {
     switch (message.event) {
       case 'snapshot':
         return;
@@ -47,6 +47,10 @@ export class CacheSaver {
       case 'change':
         this.isWithinEntry = message.more === true;
         if (!this.isWithinEntry) this.cursor.reach(message.position);
+        return this.schedule(changeDelayMs);
+      case 'change-batch':
+        this.isWithinEntry = false;
+        for (const { position } of message.runs) this.cursor.reach(position);
         return this.schedule(changeDelayMs);
       case 'progress':
         this.cursor.reach(message.position);

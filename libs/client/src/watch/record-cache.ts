@@ -14,7 +14,8 @@ import { buildWatchFilterTest, copyFilter } from './record-filter.js';
 import { RequiredPosition } from './required-position.js';
 import { StalenessBound } from './staleness-bound.js';
 import type {
-  ChangeMessage,
+  BriefChange,
+  CacheMessage,
   ProgressMessage,
   RecordFilter,
   WatchMessage,
@@ -351,13 +352,13 @@ export class RecordCache<R extends RecordBody> {
     }
   }
 
-  private receive(message: WatchMessage): void {
-    if (this.freezes && 'record' in message) deepFreeze(message.record);
+  private receive(message: CacheMessage): void {
     switch (message.event) {
       case 'restart':
         this.notBefore ??= message.notBefore;
         return this.restart();
       case 'snapshot':
+        if (this.freezes) deepFreeze(message.record);
         return void this.coming?.put(this.keyOf(message.record), message.record as R);
       case 'snapshot-end':
         this.required = new RequiredPosition(
@@ -369,6 +370,12 @@ export class RecordCache<R extends RecordBody> {
       case 'change':
         this.change(message);
         if (message.more !== true) this.advance(message.position);
+        return;
+      case 'change-batch':
+        for (const { changes, position } of message.runs) {
+          for (const change of changes) this.change(change);
+          this.advance(position);
+        }
         return;
       case 'progress':
         return this.progress(message);
@@ -455,7 +462,8 @@ export class RecordCache<R extends RecordBody> {
     }
   }
 
-  private change(change: ChangeMessage): void {
+  private change(change: BriefChange): void {
+    if (this.freezes) deepFreeze(change.record);
     const after = change.record as R | null;
     const changed = after ?? change.before;
     if (changed === undefined) return;

@@ -71,6 +71,19 @@ export class WatchCursor {
   }
 
   /**
+   * Tracks a run of whole log entries. Returns how many of its first changes were delivered before the
+   * watch was reopened, or null if an earlier event was lost.
+   */
+  acceptRun(position: string, previous: string): number | null {
+    const indexAt = position.lastIndexOf('.');
+    const partition = Number(position.slice(position.lastIndexOf('.', indexAt - 1) + 1, indexAt));
+    const delivered = this.open.get(partition)?.delivered ?? 0;
+    const isKnown = Number(position.slice(indexAt + 1)) <= (this.complete.get(partition) ?? 0);
+    if (this.accept(position, previous, false) === 'gap') return null;
+    return isKnown ? Infinity : delivered;
+  }
+
+  /**
    * Resets the count of received events for each partly received log entry. When a watch is
    * reopened, the server resends such an entry from its first event.
    */

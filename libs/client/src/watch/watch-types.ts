@@ -106,6 +106,24 @@ export type WatchMessage =
   | ProgressMessage
   | RestartMessage;
 
+/** The fields of a change that a cache needs. */
+export type BriefChange = Pick<ChangeMessage, 'record' | 'before' | 'left'>;
+
+/** The matching changes of whole log entries of one partition. */
+export interface ChangeRun {
+  readonly previous: string;
+  readonly position: string;
+  readonly changes: BriefChange[];
+}
+
+export interface ChangeBatchMessage {
+  readonly event: 'change-batch';
+  readonly runs: readonly ChangeRun[];
+}
+
+/** A message of a cache's watch. No other watch asks for batches of changes. */
+export type CacheMessage = WatchMessage | ChangeBatchMessage;
+
 export interface WatchOptions {
   /**
    * Where the watch starts. `now` (the default) delivers only new events, `snapshot` first delivers

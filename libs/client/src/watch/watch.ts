@@ -10,7 +10,10 @@ import { copyFilter } from './record-filter.js';
 import { StalenessTracker } from './staleness-tracker.js';
 import { WatchCursor } from './watch-cursor.js';
 import type {
+  CacheMessage,
+  ChangeBatchMessage,
   ChangeMessage,
+  ChangeRun,
   DefaultsVersion,
   RecordFilter,
   SnapshotMessage,
@@ -54,7 +57,7 @@ interface SnapshotBatch {
   readonly position: string;
 }
 interface Buffered {
-  readonly message: WatchMessage;
+  readonly message: CacheMessage;
   /**
    * The NATS subject on which the client acknowledges this message for flow control, after the
    * consumer has processed the message. Empty if no acknowledgement is needed.
@@ -232,7 +235,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
       for (;;) {
         const message = this.takeBuffered() ?? (await this.next());
         if (message === null) return;
-        yield message;
+        // Only a cache receives the other messages, and the public type omits them.
+        yield message as WatchMessage;
       }
     } finally {
       this.close();
@@ -260,7 +264,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   /** Returns the next buffered message, if there is one. Acknowledges the previous message. */
-  private takeBuffered(): WatchMessage | undefined {
+  private takeBuffered(): CacheMessage | undefined {
     do {
       this.answerTaken();
       this.taken = this.buffer.shift() ?? null;
@@ -269,7 +273,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   /** Waits for the next message. Returns null at the end. */
-  private async next(): Promise<WatchMessage | null> {
+  private async next(): Promise<CacheMessage | null> {
     for (;;) {
       const message = this.takeBuffered();
       if (message !== undefined) return message;
@@ -523,6 +527,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
       case 'change':
         this.onChange(wire as unknown as ChangeMessage, reply);
         break;
+      case 'change-batch':
+        this.onChangeBatch(wire as unknown as ChangeBatchMessage, reply);
+        break;
       case 'snapshot':
         this.push(wire as unknown as WatchMessage, reply);
         break;
@@ -564,12 +571,33 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const verdict = this.cursor.accept(position, previous, more === true, ordinal);
     if (verdict === 'gap') this.recoverLoss();
     else if (verdict === 'new') {
-      this.losses = 0;
-      this.compactedErrors = 0;
-      this.blockedSince = null;
+      this.recordNewChange();
       convertChange(change, this.options.declaration);
       this.push(change, reply);
     } else this.answer(reply);
+  }
+
+  /** The runs before a gap are delivered, because the cursor has passed them. */
+  private onChangeBatch(batch: ChangeBatchMessage, reply: string): void {
+    const runs: ChangeRun[] = [];
+    for (const run of batch.runs) {
+      const repeated = this.cursor.acceptRun(run.position, run.previous);
+      if (repeated === null) break;
+      if (repeated > 0) run.changes.splice(0, repeated);
+      for (const { record } of run.changes) addRecordGetters(record);
+      runs.push(run);
+    }
+    if (runs.length > 0) {
+      this.recordNewChange();
+      this.push({ event: 'change-batch', runs }, reply);
+    }
+    if (runs.length < batch.runs.length) this.recoverLoss();
+  }
+
+  private recordNewChange(): void {
+    this.losses = 0;
+    this.compactedErrors = 0;
+    this.blockedSince = null;
   }
 
   private onProgress({ position, behind, staleMs, confirmed, report }: Wire, reply: string): void {
@@ -637,7 +665,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.push({ event: 'restart', reason, ...(notBefore !== undefined && { notBefore }) }, '');
   }
 
-  private push(message: WatchMessage, reply: string, hidden = false): void {
+  private push(message: CacheMessage, reply: string, hidden = false): void {
     if (this.buffer.length >= bufferMax) {
       this.fail(
         new Error(
