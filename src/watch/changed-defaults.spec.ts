@@ -31,7 +31,7 @@ function startNode(initial: object = {}) {
       fields: { host: { type: 'text' }, ...fields },
     });
   apply(initial);
-  const connection = new MemoryBroker().connect();
+  const connection = Object.assign(new MemoryBroker().connect(), { isDraining: () => false });
   const service = new WatchService(
     sessions,
     new InboxDelivery(connection as never, createNatsSubjectBuilders('metad.v1'), sessions),

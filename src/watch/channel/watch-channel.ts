@@ -15,6 +15,7 @@ export class WatchChannel {
    * filter.
    */
   private readonly passed: Map<PartitionId, number>;
+  private isFlushScheduled = false;
 
   /**
    * Creates a group of watchers for one filter. `cursors` holds, per partition, the log index up to
@@ -37,6 +38,7 @@ export class WatchChannel {
     const { partition, index } = entry;
     const previous = this.passed.get(partition) ?? 0;
     this.passed.set(partition, index);
+    this.scheduleFlush();
     const shared = this.messages.entry(entry, texts, this.filter, previous);
     for (const watcher of this.members) {
       if (watcher.behind.has(partition)) continue;
@@ -64,5 +66,15 @@ export class WatchChannel {
       watcher.fallBehind(partition, cursor, previous);
       this.onBehind(watcher, partition);
     }
+  }
+
+  /** The entries of one round are offered in promise callbacks, all of which run before the next tick. */
+  private scheduleFlush(): void {
+    if (this.isFlushScheduled) return;
+    this.isFlushScheduled = true;
+    process.nextTick(() => {
+      this.isFlushScheduled = false;
+      for (const watcher of this.members) watcher.flush();
+    });
   }
 }

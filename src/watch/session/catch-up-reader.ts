@@ -185,6 +185,7 @@ export class CatchUpReader {
       if (!watcher.hasRoom) break;
       if (entry.index > at.cursor) at = this.deliver(watcher, entry, at);
     }
+    watcher.flush();
     watcher.behind.set(partition, at);
     const hubCursor = this.hub.cursorOf(partition);
     if (at.cursor < hubCursor) return;

@@ -163,23 +163,30 @@ export class Watcher {
     );
   }
 
-  /** Sends the events of one log entry, in a batch if the consumer accepts batches and they fit into one. */
+  /**
+   * Sends the events of one log entry. If the consumer accepts batches and the events fit into one, they
+   * are only added to it, so the caller must arrange a `flush`.
+   */
   sendEntry(entry: EncodedEntry): void {
     const bytesMax = this.sink.changeBatchBytesMax;
     if (bytesMax !== undefined) {
       const batch = entry.asBatchEntry().appendTo(this.batch);
       if (batch.bytesMax <= bytesMax) {
-        // The entries of one round are dispatched in promise callbacks, all of which run before this tick.
-        if (this.batch === null) process.nextTick(() => this.flush());
         this.batch = batch;
         return;
       }
-      if (this.batch !== null) {
-        this.flush();
-        return this.sendEntry(entry);
-      }
+      if (this.flush()) return this.sendEntry(entry);
     }
     for (const message of entry.asMessages()) this.send(message);
+  }
+
+  /** Sends the unfinished batch. Returns false if there is none. */
+  flush(): boolean {
+    const { batch } = this;
+    if (batch === null) return false;
+    this.batch = null;
+    this.send(batch.message);
+    return true;
   }
 
   /** Sends the unfinished batch, and returns the number of messages that have then been sent. */
@@ -227,12 +234,6 @@ export class Watcher {
     this.sink.close();
     this.awaited?.resolve();
     this.resume();
-  }
-
-  private flush(): void {
-    const { batch } = this;
-    this.batch = null;
-    if (batch !== null) this.send(batch.message);
   }
 
   private resume(): void {

@@ -77,10 +77,16 @@ export class WatchCursor {
   acceptRun(position: string, previous: string): number | null {
     const indexAt = position.lastIndexOf('.');
     const partition = Number(position.slice(position.lastIndexOf('.', indexAt - 1) + 1, indexAt));
+    const index = Number(position.slice(indexAt + 1));
+    const before = Number(previous.slice(previous.lastIndexOf('.') + 1));
+    const known = this.complete.get(partition) ?? before;
+    if (index <= known) return Infinity;
+    // The comparisons also fail for a malformed position.
+    if (!(before <= known && known < index)) return null;
     const delivered = this.open.get(partition)?.delivered ?? 0;
-    const isKnown = Number(position.slice(indexAt + 1)) <= (this.complete.get(partition) ?? 0);
-    if (this.accept(position, previous, false) === 'gap') return null;
-    return isKnown ? Infinity : delivered;
+    this.open.delete(partition);
+    this.complete.set(partition, index);
+    return delivered;
   }
 
   /**
