@@ -9,6 +9,7 @@ import { kindChange } from './control-plane/kind-change.js';
 import { moves } from './control-plane/moves.js';
 import { ruleCost } from './control-plane/rule-cost.js';
 import { reconciler } from './control-plane/reconciler.js';
+import { fleet } from './fleet/fleet.js';
 import { instructions } from './instructions/instructions.js';
 import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
@@ -67,6 +68,9 @@ const usage = `usage: npm run bench -- <what> [options]
   cache-failover          time until 100 caches are current after a node is killed or frozen
   cache-loading [part]    caches that load placements; the parts are one (Node, Go and etcd), million,
                           fifty and failover; a single part is not saved
+  fleet [part,...]        CPU time per change for 200 and 1,000 readers (metad, release, etcd, jetstream,
+                          subject), the wait for readers (wait) and a start from an old file (file);
+                          selected parts are not saved
   bucket                  commands while a KV bucket of 100,000 keys is filled, and the delay of changes
   idle-watches            CPU time and messages of 1,000 idle watches
   idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000
@@ -133,6 +137,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'cache-failover': cacheFailover,
   'cache-loading': (options, part) =>
     part ? nothing(cacheLoading(options, part).then(printFigures)) : cacheLoading(options, part),
+  fleet: (options, parts) =>
+    parts ? nothing(fleet(options, parts).then(printFigures)) : fleet(options, parts),
   bucket,
   'idle-watches': idleWatches,
   'idle-bounded-caches': idleBoundedCaches,

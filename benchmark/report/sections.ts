@@ -668,6 +668,34 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'fleet',
+    title: 'A fleet of caches',
+    method:
+      'Readers with their own connections share one Node process, and receive a burst of 1,000 changes from 32 writers. ' +
+      "The first table has the CPU time per delivered change, in µs. The servers' time includes the writes and the broker. " +
+      'metad and etcd have three nodes. The cache with a file has 2,000 records and `maxStaleMs`. etcd 3.5 must be on the `PATH`.',
+    grid: {
+      subjects: [
+        ['metad', 'metad'],
+        ['release', 'metad 0.7 with its client'],
+        ['etcd', 'etcd 3.5, minimal client'],
+        ['jetstream', 'JetStream KV, one replica'],
+        ['subject', 'One plain NATS subject'],
+      ],
+      figures: [
+        ['servers of 200', 'Servers, 200 readers'],
+        ['reader of 200', 'Reader, one of 200'],
+        ['servers of 1000', 'Servers, 1,000 readers'],
+        ['reader of 1000', 'Reader, one of 1,000'],
+      ],
+    },
+    figures: [
+      ['wait: median', '`waitForReaders` after a write, 200 named readers, median', 'ms'],
+      ['file: 4000 moves', 'Until a cache serves, with a file that is 4,000 moves old', 'ms'],
+      ['file: 40000 moves', 'The same with 40,000 moves', 'ms'],
+    ],
+  },
+  {
     what: 'idle-bounded-caches',
     title: 'Idle caches with a bound on staleness',
     method: 'One process has 1,000 caches with `maxStaleMs: 2000`, and nothing is written.',

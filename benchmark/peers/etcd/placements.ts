@@ -1,10 +1,14 @@
+import { connect } from 'node:http2';
 import { Client, credentials } from '@grpc/grpc-js';
-import { bytesField } from './protobuf.js';
+import { bytesField, grpcFrame } from './protobuf.js';
 
 const PREFIX = 'placements/';
 /** The first key after all keys with the prefix. */
 const PREFIX_END = 'placements0';
+const RANGE = Buffer.concat([bytesField(1, PREFIX), bytesField(2, PREFIX_END)]);
 const asIs = (bytes: Buffer): Buffer => bytes;
+
+type OnPlacement = (key: string, placement: unknown) => void;
 
 interface EtcdPlacements {
   /** Stores placements as JSON, in one `Txn`. etcd accepts up to 128. */
@@ -29,10 +33,38 @@ export async function connectEtcdPlacements(url: string): Promise<EtcdPlacements
   await call('Range', bytesField(1, PREFIX));
   return {
     put: (placements) => call('Txn', ...placements.map(putOperation)),
-    load: async () =>
-      parseRange(await call('Range', bytesField(1, PREFIX), bytesField(2, PREFIX_END))),
+    load: async () => {
+      const placements = new Map<string, unknown>();
+      parsePairs(
+        await call('Range', RANGE),
+        (key, placement) => void placements.set(key, placement),
+      );
+      return placements;
+    },
     close: () => client.close(),
   };
+}
+
+/** Watches all placements on a new connection, without a gRPC library. Resolves once the watch is open. */
+export function watchEtcdPlacements(url: string, onPlacement: OnPlacement): Promise<void> {
+  const stream = connect(url).request({
+    ':method': 'POST',
+    ':path': '/etcdserverpb.Watch/Watch',
+    'content-type': 'application/grpc',
+    te: 'trailers',
+  });
+  stream.write(grpcFrame(bytesField(1, RANGE)));
+  let rest: Buffer = Buffer.alloc(0);
+  stream.on('data', (chunk: Buffer) => {
+    rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    while (rest.length >= 5) {
+      const end = 5 + rest.readUInt32BE(1);
+      if (rest.length < end) return;
+      parsePairs(rest.subarray(5, end), onPlacement);
+      rest = rest.subarray(end);
+    }
+  });
+  return new Promise((resolve) => stream.once('data', () => resolve()));
 }
 
 function putOperation(placement: { readonly tenantId: string }): Buffer {
@@ -41,9 +73,8 @@ function putOperation(placement: { readonly tenantId: string }): Buffer {
   return bytesField(2, bytesField(2, put));
 }
 
-/** Parses a `RangeResponse` in one pass. `parseFields` would be slower than a generated decoder. */
-function parseRange(reply: Buffer): Map<string, unknown> {
-  const placements = new Map<string, unknown>();
+/** Parses a `RangeResponse` or a `WatchResponse` in one pass. `parseFields` would be slower than a generated decoder. */
+function parsePairs(reply: Buffer, onPlacement: OnPlacement): void {
   let at = 0;
   const varint = (): number => {
     let value = 0;
@@ -62,14 +93,15 @@ function parseRange(reply: Buffer): Map<string, unknown> {
     const length = varint();
     if (tag % 8 === 0) continue;
     const field = tag >> 3;
+    // An event of a watch has its pair in the same field as a range has.
+    if (!isInPair && field === 11) continue;
     if (!isInPair && field === 2) {
       pairEnd = at + length;
       continue;
     }
     if (isInPair && field === 1) key = reply.toString('utf8', at + PREFIX.length, at + length);
     if (isInPair && field === 5)
-      placements.set(key, JSON.parse(reply.toString('utf8', at, at + length)));
+      onPlacement(key, JSON.parse(reply.toString('utf8', at, at + length)));
     at += length;
   }
-  return placements;
 }

@@ -1,0 +1,88 @@
+import { Kvm } from '@nats-io/kv';
+import { connect } from '@nats-io/transport-node';
+import { MetadClient } from '@metad/client';
+import { NatsServer } from '../../test/cluster/process/nats-server.js';
+import type { Build } from '../../test/cluster/process/release-builds.js';
+import type { VersusOptions } from '../measures/versus.js';
+import { connectEtcdPlacements } from '../peers/etcd/placements.js';
+import { startEtcd } from '../peers/etcd/servers.js';
+import { namespace, placementKind } from '../peers/metad/records.js';
+import { startMetad } from '../peers/metad/servers.js';
+import type { ReaderPlan } from './reader-process.js';
+
+const brokerPort = 20520;
+
+/** The running servers of a store, and a client that writes placements. */
+export interface Store {
+  readonly readers: Omit<ReaderPlan, 'count'>;
+  readonly pids: readonly number[];
+  put(placement: {
+    tenantId: string;
+    cell: string;
+    state: string;
+    epoch: number;
+  }): Promise<unknown>;
+  stop(): Promise<void>;
+}
+
+export type MetadStore = Store & { readonly client: MetadClient };
+
+export async function startMetadStore(options: VersusOptions, build: Build): Promise<MetadStore> {
+  const servers = await startMetad({ ...options, projections: false, place: 3, build });
+  await servers.admin('_any', 'kind', 'apply', { written: placementKind });
+  const client = await MetadClient.connect({
+    servers: servers.natsUrl,
+    namespace,
+    timeoutMs: 60_000,
+  });
+  const placements = client.kind(placementKind);
+  return {
+    client,
+    readers: { store: 'metad', endpoints: [servers.natsUrl], library: build.client },
+    pids: servers.pids(),
+    put: (placement) => placements.put(placement),
+    stop: () => client.close().then(() => servers.stop()),
+  };
+}
+
+export async function startEtcdStore(options: VersusOptions): Promise<Store> {
+  const servers = await startEtcd(options);
+  const { endpoints } = servers.address;
+  const client = await connectEtcdPlacements(endpoints[0] ?? '');
+  return {
+    readers: { store: 'etcd', endpoints },
+    pids: servers.pids(),
+    put: (placement) => client.put([placement]),
+    stop: () => {
+      client.close();
+      return servers.stop();
+    },
+  };
+}
+
+export async function startNatsStore(
+  { directory }: VersusOptions,
+  store: 'jetstream' | 'subject',
+): Promise<Store> {
+  const jetstream = store === 'jetstream';
+  const server = await NatsServer.start({
+    name: store,
+    directory,
+    clientPort: brokerPort,
+    jetstream,
+  });
+  const connection = await connect({ servers: server.url });
+  const { kind } = placementKind;
+  // Without a history, a reader that lags would skip the values that have been replaced.
+  const bucket = jetstream ? await new Kvm(connection).create(kind, { history: 64 }) : null;
+  return {
+    readers: { store, endpoints: [server.url] },
+    pids: [server.pid],
+    put: (placement) => {
+      if (bucket) return bucket.put(placement.tenantId, JSON.stringify(placement));
+      connection.publish(kind, JSON.stringify(placement));
+      return connection.flush();
+    },
+    stop: () => connection.close().then(() => server.stop()),
+  };
+}
