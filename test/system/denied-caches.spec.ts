@@ -147,7 +147,7 @@ describeWith(missingNatsServer(), 'a cache that the broker denies', () => {
     const { client, warnings } = await startRouter();
     const cache = client.cache('tenant');
     await cache.ready();
-    write(600);
+    write(6_000);
     await eventually('the cache has the burst', () => cache.get('acme')?.data.epoch === epoch);
     await untilCurrent(cache);
     expect(warnings).toEqual([]);
@@ -193,10 +193,11 @@ describeWith(missingNatsServer(), 'a cache that the broker denies', () => {
     });
     await cache.ready();
     await warned(/^BROKER_DENIED .* publishing to _INBOX\..* allow_responses/);
-    write(1_000);
-    await eventually('the first window has arrived', () => liveAtChanges.length >= 250);
+    // The flow-control window holds about 2,300 of these changes.
+    write(10_000);
+    await eventually('the first window has arrived', () => liveAtChanges.length >= 2_000);
     skip(15_000);
-    await eventually('the watch has resumed', () => liveAtChanges.length >= 500);
+    await eventually('the watch has resumed', () => liveAtChanges.length >= 4_000);
     expect(cache.get('acme')?.data.epoch).toBeLessThan(epoch);
     expect([...liveAtChanges, cache.standing().live]).not.toContain(true);
     await configure(ROLE);

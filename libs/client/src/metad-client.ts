@@ -365,7 +365,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
           });
     const saved = file?.read();
     const from = saved instanceof Error ? undefined : saved?.position;
-    const watch = this.watch(filter, {
+    const watchOptions = {
       from: from ?? 'snapshot',
       progress: true,
       snapshotBatches: true,
@@ -377,7 +377,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
         orSnapshot: options.skipChanges ?? options.onChange === undefined,
       },
       ...(reader && { [NAMED_READER]: reader }),
-    });
+    };
+    const watch = this.watch(filter, watchOptions);
     const position = (): string | undefined => this.session.position();
     const warnOnce = core.warnOnce.bind(core);
     const context = { clock: core.clock, declaration, position, warnOnce, file, saved, reader };
