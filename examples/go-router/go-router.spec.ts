@@ -228,6 +228,17 @@ describeWith(missingGo(), 'the Go router', () => {
     await bounded.kill();
   });
 
+  it('is a named reader until it is stopped', async () => {
+    const named = new Router('-reader', 'router', '-instance', 'pod-1');
+    const list = async () => (await cluster.admin('_any', 'reader.list', {}))['items'];
+    await eventually('the router is current', async () => (await list())[0]?.state === 'current');
+    expect(await list()).toMatchObject([
+      { reader: 'router', instance: expect.stringMatching(/^pod-1\//) },
+    ]);
+    expect(await named.stop()).toBe(0);
+    expect(await list()).toEqual([]);
+  });
+
   it('exits if its selector is invalid', async () => {
     const invalid = new Router('-selector', 'tier in (');
     expect(await invalid.exited()).toBe(1);

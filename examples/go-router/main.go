@@ -9,7 +9,9 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -29,6 +31,8 @@ func main() {
 	address := flag.String("listen", "127.0.0.1:8090", "HTTP address")
 	timeout := flag.Duration("timeout", 10*time.Second, "time limit of a request, with its retries")
 	maxStale := flag.Duration("max-stale", 0, "bound on the staleness of the cache, at least 100ms (default none)")
+	reader := flag.String("reader", "", "name under which writers can wait for the cache (default none)")
+	instance := flag.String("instance", "", "name of this process among those of the reader, which outlasts a restart")
 	flag.Parse()
 	if *maxStale != 0 && *maxStale < 100*time.Millisecond {
 		log.Fatal("-max-stale must be at least 100ms")
@@ -45,20 +49,28 @@ func main() {
 	cache, err := metad.NewCache(client, "resource", metad.CacheConfig[resource]{
 		Filter:   metad.Fields{"selector": *selector},
 		MaxStale: *maxStale,
+		Reader:   *reader,
+		Instance: *instance,
 		OnOpen:   func(node, from string) { log.Printf("watching on %s from %s", node, from) },
 		OnError:  func(err error) { log.Print(err) },
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	go func() { log.Fatalf("the cache has stopped: %v", cache.Run(context.Background())) }()
 
 	listener, err := net.Listen("tcp", *address)
 	if err != nil {
 		log.Fatal(err)
 	}
 	log.Printf("listening on http://%s", listener.Addr())
-	log.Fatal(http.Serve(listener, &router{client, cache, *timeout}))
+	go func() { log.Fatal(http.Serve(listener, &router{client, cache, *timeout})) }()
+
+	// A signal ends Run, which then removes the reader's registration.
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	if err := cache.Run(ctx); ctx.Err() == nil {
+		log.Fatalf("the cache has stopped: %v", err)
+	}
 }
 
 type router struct {

@@ -145,12 +145,17 @@ type runningCache struct {
 }
 
 func runCache(t *testing.T, client *Client) *runningCache {
+	return runCacheWith(t, client, CacheConfig[site]{})
+}
+
+func runCacheWith(t *testing.T, client *Client, config CacheConfig[site]) *runningCache {
 	c := &runningCache{ended: make(chan error, 1)}
-	cache, err := NewCache(client, "site", CacheConfig[site]{OnError: func(err error) {
+	config.OnError = func(err error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.reports = append(c.reports, err)
-	}})
+	}
+	cache, err := NewCache(client, "site", config)
 	must(t, err)
 	c.Cache = cache
 	ctx := testContext(t)
@@ -229,16 +234,35 @@ func TestDeniedRequestFailsAndReachesTheProgramsHandler(t *testing.T) {
 func TestCacheOmitsTheFieldsThatAnEarlierReleaseRejects(t *testing.T) {
 	b := startBroker(t, routerRole)
 	b.serve("watch.prod.site", func(request Fields) string {
-		for _, field := range []string{"watchDefaults", "snapshotBatches"} {
+		for _, field := range []string{"watchDefaults", "snapshotBatches", "reader", "unregister", "wait"} {
 			if request[field] != nil {
-				return `{"error":{"code":"INVALID_ARGUMENT","details":{"faults":[{"field":"` + field + `"}]}}}`
+				return rejection(field)
 			}
 		}
 		return b.serveWatch(request)
 	})
-	c := runCache(t, b.client(WatchKinds()))
+	c := runCacheWith(t, b.client(WatchKinds()), CacheConfig[site]{Reader: "gateway"})
 	must(t, c.Ready(testContext(t)))
 	equal(t, describeRecords(t, c.Cache), "a=eu")
+	_, err := c.client.WaitForReaders(testContext(t), "site", WaitConfig{})
+	is(t, err, ErrRuleViolated)
+	equal(t, asReply(err).Rule(), "feature-level")
+	c.client.Close()
+	equal(t, countMatches(c.reports, errNotRegistered), 1)
+	equal(t, countMatches(c.reports, ErrInvalidArgument), 0)
+}
+
+func rejection(field string) string {
+	return `{"error":{"code":"INVALID_ARGUMENT","details":{"faults":[{"field":"` + field + `"}]}}}`
+}
+
+func countMatches(errs []error, want error) (count int) {
+	for _, err := range errs {
+		if errors.Is(err, want) {
+			count++
+		}
+	}
+	return count
 }
 
 func TestRunEndsIfTheFilterIsRejectedOrTheConnectionIsClosed(t *testing.T) {
@@ -366,5 +390,54 @@ func TestWaitForOnChangeOutlastsTheCallsOfALoad(t *testing.T) {
 		must(t, cache.WaitForOnChange(ctx))
 		equal(t, index, map[string]string{"eu": "a"})
 		client.Close()
+	}
+}
+
+func TestResumingCacheAcceptsASnapshotUnlessItNeedsEveryChange(t *testing.T) {
+	onChange := func(Change[site]) {}
+	for name, test := range map[string]struct {
+		config    CacheConfig[site]
+		isOldNode bool
+		want      string
+	}{
+		"no OnChange": {want: "a=reloaded"},
+		"OnChange":    {config: CacheConfig[site]{OnChange: onChange}, want: "a=replayed b=eu"},
+		"SkipChanges": {config: CacheConfig[site]{OnChange: onChange, SkipChanges: true}, want: "a=reloaded"},
+		"release 0.7": {isOldNode: true, want: "a=replayed b=eu"},
+	} {
+		test := test
+		t.Run(name, func(t *testing.T) {
+			b := startBroker(t, routerRole)
+			const reset = `{"event":"reset","reason":"SLOW_CONSUMER"}`
+			wasInterrupted := false
+			b.serve("watch.prod.site", func(request Fields) string {
+				send := func(isChosen bool, messages ...string) string {
+					for _, message := range messages {
+						b.node.Publish(request["inbox"].(string), []byte(message))
+					}
+					return fmt.Sprintf(`{"node":"n1","heartbeatMs":60000,"snapshot":%t}`, isChosen)
+				}
+				switch {
+				case request["ping"] == true:
+					return `{"node":"n1"}`
+				case request["from"] == "snapshot" && wasInterrupted:
+					return send(false, batch(record("a", "lost-its-position")), snapshotEnd(1))
+				case request["from"] == "snapshot":
+					return send(false, batch(record("a", "eu"), record("b", "eu")), snapshotEnd(1), reset)
+				case request["orSnapshot"] == nil:
+					return send(false, change("a", "replayed", 10, 11, ""))
+				case test.isOldNode:
+					return rejection("orSnapshot")
+				case !wasInterrupted:
+					wasInterrupted = true
+					return send(true, batch(record("a", "incomplete")), reset)
+				}
+				return send(true, batch(record("a", "reloaded")), snapshotEnd(1))
+			})
+			c := runCacheWith(t, b.client(WatchKinds()), test.config)
+			must(t, c.Ready(testContext(t)))
+			eventually(t, "the cache catches up", func() bool { return describeRecords(t, c.Cache) != "a=eu b=eu" })
+			equal(t, describeRecords(t, c.Cache), test.want)
+		})
 	}
 }

@@ -32,6 +32,22 @@ type CacheConfig[T any] struct {
 	// about half of the bound, and after the process or its machine has been suspended.
 	MaxStale time.Duration
 
+	// Reader is the name of the service, under which the cluster registers the cache. WaitForReaders then
+	// waits until the cache has a write and OnChange has returned for it, or else until MaxStale has passed.
+	// Below feature level 8, the cache works without its name, and reports that to OnError.
+	//
+	// When Run ends, reads begin to fail with ErrStale, and Run tries for 3 s to remove the registration.
+	// Call Client.Close before the program closes its connection or exits.
+	//
+	// Without MaxStale, the cache serves even before it is registered, and waits cover it only afterwards.
+	// If its process is killed, waits fail until "metactl reader forget" or a successor removes it.
+	Reader string
+
+	// Instance is a name that stays the same when the process restarts, and that no other running cache
+	// with this Reader and kind has. The cache then succeeds a killed predecessor without MaxStale.
+	// By default, the cache is listed under the name of its host, and succeeds no other.
+	Instance string
+
 	// File is the path of a file in which the cache saves its records, readable only by its user.
 	// The next cache with this path starts from the file, even without a broker, and then catches up.
 	// Until then, its records are as old as the file. With MaxStale, it serves them only once it has
@@ -56,6 +72,10 @@ type CacheConfig[T any] struct {
 	// The calls are made one at a time by Run, and may read the cache. While a call runs, the cache
 	// receives no changes. A version of a record that cannot be decoded goes to OnError instead.
 	OnChange func(Change[T])
+
+	// SkipChanges lets a cache with OnChange reload when it resumes far behind, which is faster than
+	// receiving every change that it has missed. A cache without OnChange always allows that.
+	SkipChanges bool
 
 	// OnOpen is called by Run each time that a node accepts the cache's watch. The argument from is
 	// "snapshot" or the position at which the watch resumes.
@@ -118,6 +138,11 @@ type Cache[T any] struct {
 	// filter is the filter of the watch, which includes the kind.
 	filter json.RawMessage
 	config CacheConfig[T]
+	// reader is nil if the cache has no name.
+	reader *readerIdentity
+	// reported is the position of the cache at its latest report. A wait may have relied on that report,
+	// so the cache accepts no older snapshot. Only the goroutine of Run uses this field.
+	reported position
 	// file is nil if the cache saves nothing. fileErr is the problem that reading the file has shown.
 	file    *cacheFile
 	fileErr error
@@ -141,6 +166,8 @@ type Cache[T any] struct {
 	confirmedAt *instant
 	watchErr    error
 	confirmErr  error
+	// isUnregistered is true once a named cache has begun to remove its registration.
+	isUnregistered bool
 	// runErr is nil until Run returns.
 	runErr error
 	// progressed is closed and replaced whenever await may have a result.
@@ -166,11 +193,16 @@ func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache
 	if err != nil {
 		return nil, &causedError{ErrInvalidArgument, err}
 	}
+	reader, err := newReaderIdentity(config.Reader, config.Instance, config.MaxStale)
+	if err != nil {
+		return nil, err
+	}
 	c := &Cache[T]{
 		client:     client,
 		kind:       kind,
 		filter:     filter,
 		config:     config,
+		reader:     reader,
 		now:        readClocks,
 		progressed: make(chan struct{}),
 	}
@@ -181,7 +213,7 @@ func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache
 }
 
 // Run loads the records and keeps them up to date until ctx ends. Call it once. Afterwards the
-// records remain readable, within MaxStale if that is set.
+// records remain readable, within MaxStale if that is set, unless the cache has a Reader name.
 //
 // Run recovers from lost messages, from nodes that fail, freeze or are cut off, and from the loss of
 // the broker. It reloads all records after a restore, after the kind's defaults have changed, and if
@@ -327,6 +359,8 @@ func (c *Cache[T]) checkReadable() error {
 		err = fmt.Errorf("%w: its file is from another cluster or from before a restore", ErrNotLoaded)
 	case !c.isLoaded():
 		err = ErrNotLoaded
+	case c.isUnregistered:
+		err = fmt.Errorf("%w: it has a Reader name, and has stopped", ErrStale)
 	case bound == 0:
 		return nil
 	case c.confirmedAt == nil:
@@ -372,7 +406,8 @@ func (c *Cache[T]) setLiveLocked(liveFor time.Duration) {
 }
 
 // confirm records that the cache has every write that was acknowledged before the token's time. A
-// confirmation stays valid after a reload, because every snapshot is linearizable.
+// confirmation stays valid after a reload, because no snapshot is older than the cache: it is either
+// linearizable, or a node has chosen it in place of the changes after the cache's position.
 func (c *Cache[T]) confirm(token string) {
 	sentAt, ok := parseToken(token)
 	if !ok || sentAt.monotonic > c.now().monotonic {

@@ -37,7 +37,7 @@ func SubjectPrefix(prefix string) Option {
 	return func(c *Client) { c.subjectPrefix = prefix }
 }
 
-// WatchKinds makes each cache use the subject of its kind, so that the broker's user needs access
+// WatchKinds makes each cache and wait use the subject of its kind, so that the broker's user needs access
 // to that kind only. The nodes must run with METAD_WATCH_KINDS=on.
 func WatchKinds() Option {
 	return func(c *Client) { c.watchesKinds = true }
@@ -71,8 +71,8 @@ func New(conn *nats.Conn, namespace string, options ...Option) (*Client, error) 
 // Close ends the client's calls, caches and subscriptions, and leaves the connection open. Running and
 // later calls fail with [ErrClosed], and a command that was already sent also with [ErrOutcomeUnknown].
 //
-// Close waits until the caches have saved their files and their callbacks have returned, so a callback
-// must not call it. It may be called more than once.
+// Close waits until the caches have saved their files and removed their registrations, and until their
+// callbacks have returned, so a callback must not call it. It may be called more than once.
 func (c *Client) Close() {
 	c.lifetime.close()
 	c.transport.close()
@@ -139,6 +139,25 @@ func (c *Client) call(ctx context.Context, subject string, body, reply any) (may
 
 func (c *Client) subject(purpose string, names ...string) string {
 	return strings.Join(append([]string{c.subjectPrefix, purpose, c.namespace}, names...), ".")
+}
+
+func (c *Client) watchSubject(kind string) string {
+	if c.watchesKinds {
+		return c.subject("watch", kind)
+	}
+	return c.subject("watch")
+}
+
+// watchSubjectHint names the setting that is likely to be missing if a watch's subject does not work.
+func (c *Client) watchSubjectHint(err error) string {
+	var denied *publishDeniedError
+	switch {
+	case c.watchesKinds && errors.Is(err, nats.ErrNoResponders):
+		return "; the option WatchKinds needs running nodes with METAD_WATCH_KINDS=on"
+	case !c.watchesKinds && errors.As(err, &denied):
+		return "; a user with access to one kind needs the option WatchKinds"
+	}
+	return ""
 }
 
 // checkName rejects a name that would not be exactly one token of a subject.

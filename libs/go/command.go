@@ -18,6 +18,8 @@ type Result struct {
 	Fence int64 `json:"fence,omitempty"`
 	// Warnings are the node's remarks on the command.
 	Warnings []Warning `json:"warnings,omitempty"`
+	// Position identifies the write for [Client.WaitForReaders].
+	Position string `json:"position,omitempty"`
 }
 
 // Warning describes a problem that did not prevent a command from succeeding.

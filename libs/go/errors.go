@@ -28,7 +28,8 @@ var (
 	ErrClosed = errors.New("the client is closed")
 	// ErrNotLoaded means that a cache has no records yet, and cannot tell whether a record exists.
 	ErrNotLoaded = errors.New("the cache has not loaded its records")
-	// ErrStale means that a cache cannot prove that it is within its bound on staleness.
+	// ErrStale means that a cache cannot prove that it is within its bound on staleness, or that a
+	// named cache has stopped.
 	ErrStale = errors.New("the cache may be stale")
 	// ErrDecode means that a record exists, but its data does not fit the program's type.
 	ErrDecode = errors.New("cannot decode the record")
@@ -90,6 +91,18 @@ func asReply(err error) *Error {
 	var reply *Error
 	errors.As(err, &reply)
 	return reply
+}
+
+// rejectsField reports whether err is a reply that finds fault with a field of the request.
+func rejectsField(err error, field string) bool {
+	if reply := asReply(err); reply != nil {
+		for _, fault := range reply.details().Faults {
+			if fault.Field == field {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // causedError matches both a general error and its cause. Go 1.19 allows only one %w in a format.

@@ -25,6 +25,7 @@ type message struct {
 	Messages  *int            `json:"messages"`
 	StaleMs   *float64        `json:"staleMs"`
 	Confirmed string          `json:"confirmed"`
+	Report    bool            `json:"report"`
 	Reason    string          `json:"reason"`
 	Horizon   json.RawMessage `json:"horizon"`
 }
@@ -36,6 +37,10 @@ type openReply struct {
 	HeartbeatMs int      `json:"heartbeatMs"`
 	Position    position `json:"position"`
 	StaleMs     *float64 `json:"staleMs"`
+	// Snapshot is true if the node sends a snapshot in place of the changes after the requested position.
+	Snapshot bool `json:"snapshot"`
+	// Unnamed is true if the feature level does not let the node register the reader.
+	Unnamed bool `json:"unnamed"`
 }
 
 // resetError means that the node has ended the watch.
@@ -68,6 +73,8 @@ type stream[T any] struct {
 	received int
 	// lastEvent is the type of the latest message, or "" before the first.
 	lastEvent string
+	// toReport is the position that the latest message asks the cache to report, and is otherwise empty.
+	toReport position
 	// isCurrent is true if the cache has caught up with a node that is not stale.
 	isCurrent bool
 	// isStale is the node's latest report about itself, and wasStale is true after any such report.
@@ -96,6 +103,8 @@ func newStream[T any](cache *Cache[T], reply openReply, isSnapshot bool) (*strea
 	return s, nil
 }
 
+func (s *stream[T]) isLoading() bool { return s.snapshot != nil }
+
 // accept checks that no message before this one was lost, and applies it.
 func (s *stream[T]) accept(data []byte) error {
 	m, err := s.parse(data)
@@ -105,7 +114,7 @@ func (s *stream[T]) accept(data []byte) error {
 	if m.Messages != nil && *m.Messages != s.received {
 		return errMessageLost
 	}
-	s.lastEvent = m.Event
+	s.lastEvent, s.toReport = m.Event, position{}
 	if m.Event != "heartbeat" {
 		s.received++
 	}
@@ -158,7 +167,7 @@ func (s *stream[T]) handle(m *message) error {
 }
 
 func (s *stream[T]) holdRecords(m *message) error {
-	if s.snapshot == nil {
+	if !s.isLoading() {
 		return errors.New("the node sent a snapshot that was not requested")
 	}
 	if m.Record != nil {
@@ -172,8 +181,11 @@ func (s *stream[T]) holdRecords(m *message) error {
 }
 
 func (s *stream[T]) endSnapshot(m *message) error {
-	if s.snapshot == nil || m.Position.isEmpty() {
+	if !s.isLoading() || m.Position.isEmpty() {
 		return errors.New("the end of the snapshot is unexpected or has no position")
+	}
+	if reported := s.cache.reported; m.Position.incarnation == reported.incarnation && m.Position.isBefore(reported) {
+		return errSnapshotBehind
 	}
 	// A snapshot is as old as its beginning, so the node must have been current throughout.
 	s.isCurrent = !s.wasStale
@@ -227,6 +239,10 @@ func (s *stream[T]) recordProgress(m *message) error {
 	s.cache.advance(m.Position)
 	s.recordStaleness(m.StaleMs)
 	s.isCurrent = !s.isStale && !m.Behind
+	if m.Report {
+		// OnChange has returned for all earlier changes, because this goroutine calls it.
+		s.toReport, s.cache.reported = m.Position, s.cache.content.position.clone()
+	}
 	if m.Confirmed != "" {
 		s.cache.setLive(s.liveFor())
 		s.cache.confirm(m.Confirmed)
@@ -237,7 +253,7 @@ func (s *stream[T]) recordProgress(m *message) error {
 // checkPosition fails unless the position of a change or progress message can follow the cache's.
 func (s *stream[T]) checkPosition(next position) error {
 	switch {
-	case s.snapshot != nil: // The end of the snapshot has not arrived.
+	case s.isLoading(): // The end of the snapshot has not arrived.
 		return errMessageLost
 	case next.isEmpty():
 		return errors.New("a message has no position")

@@ -47,7 +47,12 @@ type watcher[T any] struct {
 	transport *transport
 	subject   string
 
+	// needsSnapshot is true if the cache has no position from which a watch could resume.
 	needsSnapshot bool
+	// mayBeRegistered is true once a request to open a watch may have reached a node.
+	mayBeRegistered bool
+	// isUnnamed is true if the latest watch was opened without a registration.
+	isUnnamed bool
 	// choosesNode is true once a node has been silent or stale. The broker may keep passing requests
 	// to that node, so each later watch is opened on a node that has answered a ping.
 	choosesNode bool
@@ -80,26 +85,24 @@ type openWatch struct {
 }
 
 func newWatcher[T any](cache *Cache[T]) *watcher[T] {
-	client := cache.client
-	w := &watcher[T]{
+	return &watcher[T]{
 		cache:         cache,
-		transport:     client.transport,
-		subject:       client.subject("watch"),
+		transport:     cache.client.transport,
+		subject:       cache.client.watchSubject(cache.kind),
 		needsSnapshot: cache.source == sourceNone,
 	}
-	if client.watchesKinds {
-		w.subject = client.subject("watch", cache.kind)
-	}
-	return w
 }
 
 func (w *watcher[T]) run(ctx context.Context) error {
+	if w.cache.reader != nil {
+		defer w.unregister()
+	}
 	for {
 		err := w.watch(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		err = fmt.Errorf("the watch ended: %w%s", err, w.hintFor(err))
+		err = fmt.Errorf("the watch ended: %w%s", err, w.cache.client.watchSubjectHint(err))
 		mayRetry := w.prepareRetry(err)
 		w.recordFailure(w.findCause(err))
 		if !mayRetry {
@@ -130,18 +133,6 @@ func (w *watcher[T]) findCause(err error) error {
 		return errNoRouteToInbox
 	}
 	return err
-}
-
-// hintFor names the setting that is likely to be missing if a watch's subject does not work.
-func (w *watcher[T]) hintFor(err error) string {
-	var denied *publishDeniedError
-	switch watchesKinds := w.cache.client.watchesKinds; {
-	case watchesKinds && errors.Is(err, nats.ErrNoResponders):
-		return "; the option WatchKinds needs running nodes with METAD_WATCH_KINDS=on"
-	case !watchesKinds && errors.As(err, &denied):
-		return "; a user with access to one kind needs the option WatchKinds"
-	}
-	return ""
 }
 
 // prepareRetry decides how the next watch starts. It returns false if there is to be none.
@@ -204,11 +195,12 @@ func (w *watcher[T]) watch(ctx context.Context) error {
 	defer conn.Publish(w.subject, fmt.Appendf(nil, `{"close":%q,"inbox":%q}`, watchID, open.inbox))
 	open.node = reply.Node
 	w.silentWatches++
-	stream, err := newStream(w.cache, reply, w.needsSnapshot)
+	stream, err := newStream(w.cache, reply, w.needsSnapshot || reply.Snapshot)
 	if err != nil {
 		return err
 	}
-	if w.needsSnapshot {
+	if stream.isLoading() {
+		from = "snapshot"
 		w.snapshots++
 	}
 	if onOpen := w.cache.config.OnOpen; onOpen != nil {
@@ -221,36 +213,63 @@ func (w *watcher[T]) open(ctx context.Context, inbox, from string) (reply openRe
 	node := w.nextNode
 	w.nextNode = ""
 	if node == "" && w.choosesNode {
-		found, err := w.ping(ctx, nil)
-		if err != nil && asReply(err) == nil {
+		if node, err = w.chooseNode(ctx); err != nil {
 			return reply, err
 		}
-		node = found.Node
 	}
 	request := Fields{
 		"watchId": watchID, "inbox": inbox, "filter": w.cache.filter, "from": from, "node": node,
 		"consistency": "linearizable", "heartbeat": true, "snapshotBatches": true, "watchDefaults": true,
 	}
+	if w.cache.reader != nil {
+		request["reader"] = w.cache.reader
+	}
+	if config := w.cache.config; !w.needsSnapshot && (config.OnChange == nil || config.SkipChanges) {
+		request["orSnapshot"] = true
+	}
 	for {
 		err = w.request(ctx, request, openTimeout, &reply)
-		if !removeRejectedFields(request, err) {
+		w.mayBeRegistered = w.mayBeRegistered || !errors.As(err, &unsentError{})
+		if err == nil {
+			w.recordRegistration(reply.Unnamed || request["reader"] == nil)
+		}
+		rejected := findRejectedFields(request, err)
+		if len(rejected) == 0 {
 			return reply, err
+		}
+		// A field is omitted only for a named node that has rejected it, because a newer node could
+		// otherwise get the next request, and serve the watch without that field for good.
+		if request["node"] == "" {
+			if request["node"], err = w.chooseNode(ctx); err != nil {
+				return reply, err
+			}
+			if request["node"] != "" {
+				continue
+			}
+		}
+		for _, field := range rejected {
+			delete(request, field)
 		}
 	}
 }
 
-// removeRejectedFields removes the optional fields that a node of an earlier release has rejected,
-// and reports whether there were any.
-func removeRejectedFields(request Fields, err error) bool {
-	count := len(request)
-	if reply := asReply(err); reply != nil {
-		for _, fault := range reply.details().Faults {
-			if fault.Field == "snapshotBatches" || fault.Field == "watchDefaults" {
-				delete(request, fault.Field)
-			}
+// chooseNode returns the first node that answers a ping, or "" if that node rejects the ping.
+func (w *watcher[T]) chooseNode(ctx context.Context) (string, error) {
+	found, err := w.ping(ctx, nil)
+	if asReply(err) != nil {
+		return "", nil
+	}
+	return found.Node, err
+}
+
+// findRejectedFields returns the optional fields that a node of an earlier release has rejected.
+func findRejectedFields(request Fields, err error) (rejected []string) {
+	for _, field := range []string{"snapshotBatches", "watchDefaults", "reader", "orSnapshot"} {
+		if request[field] != nil && rejectsField(err, field) {
+			rejected = append(rejected, field)
 		}
 	}
-	return len(request) < count
+	return rejected
 }
 
 func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *stream[T]) error {
@@ -261,13 +280,13 @@ func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *strea
 
 	needsConfirmations := w.cache.config.MaxStale > 0
 	for {
-		if needsConfirmations && !w.needsSnapshot {
+		if needsConfirmations && !stream.isLoading() {
 			needsConfirmations = false
 			confirming.Add(1)
 			go w.requestConfirmations(ctx, open, &confirming)
 		}
 		silenceMax := stream.silenceMax
-		if w.needsSnapshot {
+		if stream.isLoading() {
 			// Leaving a node repeats its snapshot, and that snapshot may be what stalls the node. Each
 			// attempt therefore waits twice as long, so that one of them completes.
 			silenceMax = doubled(silenceMax, w.snapshots, snapshotSilenceMax)
@@ -292,7 +311,13 @@ func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *strea
 		if err := stream.accept(msg.Data); err != nil {
 			return err
 		}
-		w.needsSnapshot = stream.snapshot != nil
+		// If a snapshot that the node has chosen is interrupted, the cache can still resume.
+		w.needsSnapshot = w.needsSnapshot && stream.isLoading()
+		if !stream.toReport.isEmpty() {
+			if err := w.sendReport(open, stream.toReport); err != nil {
+				return err
+			}
+		}
 		if stream.liveFor() > 0 {
 			w.failures, w.compactions, w.snapshots, w.lastReport = 0, 0, 0, ""
 		}

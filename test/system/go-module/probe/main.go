@@ -38,6 +38,8 @@ var (
 	inboxPrefix = flag.String("inbox-prefix", "", "inbox prefix of a user with access to one kind")
 	folder      = flag.String("folder", "", "folder of the caches' files")
 	maxStale    = flag.Duration("max-stale", time.Second, "bound on staleness")
+	instance    = flag.String("instance", "", "if set, the caches are the named readers plain and bounded")
+	skipChanges = flag.Bool("skip-changes", false, "whether OnChange may miss changes")
 )
 
 func main() {
@@ -65,7 +67,17 @@ func serve(client *metad.Client, namespace string) {
 	// notified is built only from the calls of OnChange.
 	var mu sync.Mutex
 	notified := map[string]versioned{}
+
+	// OnChange blocks on a record in the cell "held" until the test releases it.
+	released := make(chan struct{})
+	http.HandleFunc("/"+namespace+"/release", func(w http.ResponseWriter, _ *http.Request) {
+		released <- struct{}{}
+		json.NewEncoder(w).Encode(view{})
+	})
 	onChange := func(change metad.Change[data]) {
+		if change.After != nil && change.After.Data["cell"] == "held" {
+			<-released
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		if known, ok := notified[change.ID]; ok != (change.Before != nil) || ok && known.Version != change.Before.Version {
@@ -85,16 +97,35 @@ func serve(client *metad.Client, namespace string) {
 		found, err := metad.Lookup[data](r.Context(), client, r.FormValue("kind"), metad.Fields{"name": r.FormValue("name")})
 		json.NewEncoder(w).Encode(viewOf([]metad.Record[data]{found}, err))
 	})
-	serveCache(client, namespace+"/plain", metad.CacheConfig[data]{File: filepath.Join(*folder, namespace), OnChange: onChange})
+	http.HandleFunc("/"+namespace+"/close", func(w http.ResponseWriter, _ *http.Request) {
+		client.Close()
+		json.NewEncoder(w).Encode(view{})
+	})
+	http.HandleFunc("/"+namespace+"/move", func(w http.ResponseWriter, r *http.Request) {
+		result, err := client.Command(r.Context(), "PutPlacement", data{"name": "acme", "cell": r.FormValue("cell")})
+		check(err)
+		config := metad.WaitConfig{Position: result.Position, Expect: []string{"plain", "bounded"}}
+		waited, err := client.WaitForReaders(r.Context(), "placement", config)
+		check(err)
+		json.NewEncoder(w).Encode(data{"position": result.Position, "covered": waited.Covered})
+	})
+	serveCache(client, namespace+"/plain", metad.CacheConfig[data]{File: filepath.Join(*folder, namespace), OnChange: onChange, SkipChanges: *skipChanges})
 	serveCache(client, namespace+"/bounded", metad.CacheConfig[data]{MaxStale: *maxStale})
 }
 
 func serveCache(client *metad.Client, name string, config metad.CacheConfig[data]) {
+	if *instance != "" {
+		config.Reader, config.Instance = filepath.Base(name), *instance
+	}
 	config.OnOpen = func(node, from string) { log.Printf("%s: watching on %s from %s", name, node, from) }
 	config.OnError = func(err error) { log.Printf("%s: %v", name, err) }
 	cache, err := metad.NewCache(client, "placement", config)
 	check(err)
-	go func() { log.Fatal(cache.Run(context.Background())) }()
+	go func() {
+		if err := cache.Run(context.Background()); !errors.Is(err, metad.ErrClosed) {
+			log.Fatal(err)
+		}
+	}()
 	http.HandleFunc("/"+name, func(w http.ResponseWriter, _ *http.Request) {
 		result := viewOf(cache.All())
 		result.Live = cache.Status().Live
