@@ -29,7 +29,7 @@ export class GoProbe extends ProcessUnderTest {
     return buildGoProgram(join(import.meta.dirname, 'probe'), join(folder, 'probe'));
   }
 
-  /** `path` is `<namespace>/` followed by `plain`, `bounded`, `notified` or `lookup?kind=…&name=…`. */
+  /** `path` is `<namespace>/` followed by a route of the probe, such as `plain` or `bounded`. */
   async read(path: string): Promise<View> {
     const [, url] = await this.says(/listening on (\S+)\n/);
     try {
