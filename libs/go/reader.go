@@ -74,14 +74,14 @@ func (w *watcher[T]) recordRegistration(isUnnamed bool) {
 	w.isUnnamed = isUnnamed
 }
 
-// sendReport tells the node that reads and OnChange have reached a position. It needs no reply,
+// sendReport tells the node that reads and OnChange have reached a position. It awaits no reply,
 // because the node asks again if the report is lost.
 func (w *watcher[T]) sendReport(open *openWatch, reached position) error {
 	data, err := json.Marshal(Fields{"report": watchID, "inbox": open.inbox, "node": open.node, "position": reached})
 	if err != nil {
 		return err
 	}
-	return w.transport.conn.Publish(w.subject, data)
+	return w.transport.send(w.subject, data)
 }
 
 // unregister removes the registration of a named cache. Waits then ignore the cache, so its reads

@@ -120,6 +120,11 @@ func (t *transport) request(ctx context.Context, subject string, body []byte, ti
 	}
 }
 
+// send makes one attempt, and discards the reply. Nodes ignore a request without a reply subject.
+func (t *transport) send(subject string, body []byte) error {
+	return t.conn.PublishRequest(subject, t.replyInbox+".discarded", body)
+}
+
 // addPending returns a new reply subject and the channel of its reply. It fails while the connection
 // is down, because nats.Conn would buffer the request and send it after its caller has given up.
 func (t *transport) addPending() (string, <-chan *nats.Msg, error) {
