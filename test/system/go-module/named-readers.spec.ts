@@ -8,6 +8,7 @@ import { NatsServer } from '../../cluster/process/nats-server.js';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
+import { HeldLink } from '../../fixtures/held-link.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { testPort } from '../../fixtures/ports.js';
 import { whileStopped } from '../../fixtures/process-under-test.js';
@@ -17,6 +18,7 @@ import { GoProbe, PLACEMENT_KIND } from './go-probe.js';
 
 let folder: string;
 let broker: NatsServer;
+let link: HeldLink;
 let cluster: TestCluster;
 let writer: MetadClient<any>;
 let go: GoProbe;
@@ -61,6 +63,7 @@ describeWith(missingGo() ?? missingNatsServer(), 'named Go caches', () => {
       directory: folder,
       clientPort: await testPort(),
     });
+    link = await HeldLink.listen(broker.port);
     cluster = await TestCluster.start({
       nodes: 3,
       partitions: 2,
@@ -81,6 +84,7 @@ describeWith(missingGo() ?? missingNatsServer(), 'named Go caches', () => {
     await go?.kill();
     await writer?.close();
     await (cluster?.close() ?? broker?.stop());
+    await link?.close();
     rmSync(folder, { recursive: true, force: true });
   });
 
@@ -153,11 +157,19 @@ describeWith(missingGo() ?? missingNatsServer(), 'named Go caches', () => {
 
   it('do not reload from a node that lacks a reported write', async () => {
     await cluster.kill('n3');
+    await cluster.launch('n3', { env: { NATS_URL: `nats://127.0.0.1:${link.port}` } }).ready();
+    await cluster.settled();
+    link.hold();
     await move('eu-7');
     await wait();
     await whileStopped([cluster.node('n1').pid, cluster.node('n2').pid], async () => {
       const since = go.text.length;
-      cluster.launch('n3');
+      // The restart discards what n3 has missed. The probe waits until the test sees its requests again.
+      await whileStopped([go.pid], async () => {
+        await broker.restart(500);
+        link.heal();
+        await eventually('the test has reconnected', () => cluster.nats.flush().then(() => true));
+      });
       await go.says(/plain: watching on n3/, since);
       await eventually('n3 fails to serve the reload', () => {
         cluster.nats.publish(inbox, JSON.stringify({ event: 'reset', reason: 'DEFAULTS_CHANGED' }));
