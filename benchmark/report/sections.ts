@@ -302,6 +302,7 @@ export const SECTIONS: readonly Section[] = [
     figures: [
       ['moves, ratio to PostgreSQL', 'Moves, ratio of metad to PostgreSQL', ''],
       ['placements, ratio to PostgreSQL', 'Placements, ratio of metad to PostgreSQL', ''],
+      ['metad: moves under a condition, of moves', 'Moves under a condition, relative rate', ''],
       ['metad: adding the rule', 'Adding the rule to the records while they move', 's'],
     ],
     grid: {

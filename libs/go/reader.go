@@ -49,7 +49,7 @@ func newReaderIdentity(name, instance string, maxStale time.Duration) (*readerId
 	if len(name) > readerNameMax || len(instance) > readerNameMax {
 		return nil, fmt.Errorf("%w: Reader and Instance must have at most %d characters each", ErrInvalidArgument, readerNameMax)
 	}
-	reader := &readerIdentity{name, hex.EncodeToString(randomBytes(6)), instance, instance != "", milliseconds(maxStale)}
+	reader := &readerIdentity{name, hex.EncodeToString(randomBytes(12)), instance, instance != "", milliseconds(maxStale)}
 	if instance == "" {
 		reader.Instance = hostInstance()
 	}
@@ -101,7 +101,7 @@ func (w *watcher[T]) unregister() {
 	})
 	// A registration with a bound ends by itself, and a node before 0.8 has none.
 	if err != nil && reader.MaxStaleMs == 0 && !rejectsField(err, "unregister") {
-		c.report(fmt.Errorf("the reader may stay registered (%w); run metactl reader forget -n %s %s %s/%s",
+		c.report(fmt.Errorf("the reader may stay registered (%w); run metactl reader forget -n %s %s %s/%.8s",
 			err, c.client.namespace, reader.Name, reader.Instance, reader.ID))
 	}
 }

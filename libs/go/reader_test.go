@@ -67,7 +67,7 @@ func TestReadsFailBeforeTheRegistrationIsRemoved(t *testing.T) {
 	})
 	must(t, c.Ready(testContext(t)))
 	c.client.Close()
-	mentions(t, c.reports[len(c.reports)-1], "metactl reader forget -n prod gateway pod-1/"+c.reader.ID)
+	mentions(t, c.reports[len(c.reports)-1], "metactl reader forget -n prod gateway pod-1/"+c.reader.ID[:8])
 	is(t, <-reads, ErrStale)
 }
 

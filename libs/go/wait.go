@@ -50,7 +50,7 @@ type CoveredReader struct {
 // PendingReader is a named cache that has not reported the position.
 type PendingReader struct {
 	Reader string `json:"reader"`
-	// Instance is the cache's instance and its random id, separated by a slash.
+	// Instance is the cache's instance and the beginning of its id, separated by a slash.
 	Instance string `json:"instance"`
 	// State is "behind", or "missing" if no answering node has the cache's watch.
 	State string `json:"state"`

@@ -8,8 +8,7 @@ import {
   parseWithSchema,
   type ClusterLogPosition,
 } from '@metad/contract';
-import { readerIdentitySchema } from '@metad/contract/requests';
-import type { Reader } from '@metad/state-machine';
+import { parseWatchReader, type Reader } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { z } from 'zod';
@@ -53,7 +52,7 @@ const openSchema = z.strictObject({
   snapshotBatches: z.boolean().default(false),
   changeBatches: z.boolean().default(false),
   watchDefaults: z.boolean().default(false),
-  reader: readerIdentitySchema.optional(),
+  reader: z.unknown().optional(),
   // The transport passes a request with this field only to the node that it names.
   node: name.optional(),
 });
@@ -77,18 +76,15 @@ export function parseOpenWatchRequest(
   inboxes: ReplySubjectPolicy,
   parseFilter: (filter: unknown) => WatchFilter,
 ): OpenWatch {
-  const { inbox, filter, from, consistency, reader, ...rest } = parseWithSchema(openSchema, value);
+  const { inbox, filter, from, consistency, ...rest } = parseWithSchema(openSchema, value);
   if (!inboxes.isClientInbox(inbox, namespace)) {
     throw invalidFieldError('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
   const parsed = parseFilter(filter);
-  const { kind } = parsed;
-  if (reader && kind === null)
-    throw invalidFieldError('filter.kind', 'is required for a named reader');
   return {
     ...rest,
     inbox,
-    reader: reader && kind !== null ? { ...reader, kind } : null,
+    reader: parseWatchReader(value, parsed),
     filter: parsed,
     from: parseWatchStart(from, incarnation),
     consistency: parseWatchConsistency(consistency),

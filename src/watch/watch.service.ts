@@ -12,7 +12,7 @@ import {
   type WatchConsistency,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import { NamedReaders } from '@metad/state-machine';
+import { NamedReaders, ReaderRequests } from '@metad/state-machine';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -23,7 +23,6 @@ import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { LocalRecordReader } from './local-record-reader.js';
-import { ReaderRequests } from './readers/reader-requests.js';
 import { watchMetrics } from './session/watch-metrics.js';
 import { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchConfirmer } from './watch-confirmer.js';

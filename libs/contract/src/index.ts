@@ -138,4 +138,4 @@ export type {
   ReaderStatus,
   ReaderWaitReply,
 } from './admin/reader-replies.js';
-export { READER_INSTANCE_PATTERN, READER_LIMITS } from './readers.js';
+export { formatReaderInstance, READER_INSTANCE_PATTERN, READER_LIMITS } from './readers.js';

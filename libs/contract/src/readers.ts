@@ -1,4 +1,10 @@
+import type { ReaderIdentity } from './admin/reader-replies.js';
+
 export const READER_INSTANCE_PATTERN = /^[\w.-]{1,64}$/;
+
+/** Shows only the beginning of the id, because the whole id suffices to remove the registration. */
+export const formatReaderInstance = ({ instance, id }: ReaderIdentity): string =>
+  `${instance}/${id.slice(0, 8)}`;
 
 export const READER_LIMITS = {
   /** The two limits on registrations are rules of the log, so they change only with a feature level. */

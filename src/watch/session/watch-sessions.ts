@@ -192,10 +192,9 @@ export class WatchSessions {
     const { hub, messages } = this;
     if (!hub.follows(watcher) || !watcher.hasRoom) return false;
     const isReport = 'report' in purpose;
-    // The position of a wait may omit partitions, but a confirmation must cover them all.
     const isSent = (partition: PartitionId): boolean =>
       watcher.positionIn(partition, hub.cursorOf(partition)) >=
-      (indexes.get(partition) ?? (isReport ? 0 : Infinity));
+      (indexes.get(partition) ?? Infinity);
     if (!partitionsForFilter(watcher.filter, this.partitions).every(isSent)) return false;
     const staleMs = this.staleMsOf(watcher.filter);
     const isBehind = watcher.behind.size > 0;

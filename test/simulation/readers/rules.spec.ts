@@ -47,6 +47,30 @@ it('says whom a wait has covered, and writes no entry for idle readers', async (
   await expect(wait({ expect: ['gateway'] })).rejects.toThrow('no reader is registered as gateway');
 });
 
+it('also waits for the partitions that a position omits', async () => {
+  const { cluster, open, wait } = await start();
+  const { kill } = await open({ reader: 'gateway' });
+  const { position } = cluster.write(2);
+  await wait({ position });
+  kill();
+  await expect(wait({ position })).rejects.toThrow('is missing');
+});
+
+it('shows no id with which another client could remove a reader', async () => {
+  const { cluster, finish, open, list } = await start();
+  await open({ reader: 'gateway' });
+  const id = (await list())[0].instance.split('/')[1];
+  await finish(cluster.leader.readers.unregister('prod', { kind: 'tenant', id }));
+  expect(await list()).toHaveLength(1);
+});
+
+it('does not accept a lapsed reader as an expected one', async () => {
+  const { open, wait, forget } = await start();
+  (await open({ reader: 'billing', maxStaleMs: 3_000 })).kill();
+  await forget('billing');
+  await expect(wait({ expect: ['billing'], timeoutMs: 1_000 })).rejects.toThrow('no reader is');
+});
+
 it('outwaits a killed reader with a bound, which then goes away', async () => {
   const { clock, open, wait, list } = await start();
   (await open({ reader: 'billing', maxStaleMs: 3_000 })).kill();

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import {
   ALL_NAMESPACES,
+  formatReaderInstance,
   invalidFieldError,
   MetadError,
   READER_INSTANCE_PATTERN,
@@ -22,8 +23,8 @@ export interface ReaderOptions {
    */
   readonly reader?: string | undefined;
   /**
-   * A name that stays the same when the process restarts, and that no other running process of the
-   * service has. The cache then replaces the registration of a killed predecessor without `maxStaleMs`.
+   * A name that stays the same when the process restarts, and that no other running cache with this
+   * `reader` and kind has. The cache then replaces the registration of a killed predecessor without `maxStaleMs`.
    */
   readonly instance?: string | undefined;
 }
@@ -59,7 +60,7 @@ export class NamedReader {
       throw invalidFieldError('instance', 'must be 1 to 64 letters, digits, dots, _ or -');
     const identity = {
       name: reader,
-      id: randomBytes(6).toString('hex'),
+      id: randomBytes(12).toString('hex'),
       instance:
         instance ??
         (hostname()
@@ -113,7 +114,7 @@ export class NamedReader {
         // A registration with a bound ends by itself, and a node before 0.8 has none.
         if (identity.maxStaleMs !== undefined) return;
         if (error instanceof MetadError && rejectsField(error, 'unregister')) return;
-        const command = `metactl reader forget -n ${namespace} ${identity.name} ${identity.instance}/${identity.id}`;
+        const command = `metactl reader forget -n ${namespace} ${identity.name} ${formatReaderInstance(identity)}`;
         this.warn('READER_NOT_REMOVED', `may stay registered (${error.message}); run ${command}`);
       })
       .finally(() => core.namedCaches.delete(identity.id)));

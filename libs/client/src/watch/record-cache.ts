@@ -73,7 +73,7 @@ export interface CacheOptions<R extends RecordBody>
    * Called after each change to a ready cache. After the cache has reloaded all records, the
    * function is called for every record that was added, changed or removed in the meantime.
    */
-  readonly onChange?: (record: R | null, before: R | null) => void;
+  readonly onChange?: (record: R | null, before: R | null) => unknown;
   /**
    * Lets a cache that resumes far behind reload all records, instead of receiving each missed change.
    * Default: false with `onChange`, and otherwise true.

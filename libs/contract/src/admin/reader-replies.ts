@@ -15,7 +15,7 @@ export interface ReaderStatus {
   readonly namespace: string;
   readonly kind: string;
   readonly reader: string;
-  /** The reader's instance and its id, separated by a slash. */
+  /** The reader's instance and the beginning of its id, separated by a slash. */
   readonly instance: string;
   /** A reader is `missing` if no answering node has its watch. */
   readonly state: 'current' | 'behind' | 'missing';

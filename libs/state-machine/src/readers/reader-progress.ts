@@ -1,5 +1,10 @@
-import { READER_LIMITS, type ClusterLogPosition, type ReaderStatus } from '@metad/contract';
-import { instanceOf, reaches, withClockMargin } from './reader-rules.js';
+import {
+  formatReaderInstance,
+  READER_LIMITS,
+  type ClusterLogPosition,
+  type ReaderStatus,
+} from '@metad/contract';
+import { reaches, withClockMargin } from './reader-rules.js';
 import type { Registration } from './reader-table.js';
 
 /** A position that covers every write that was acknowledged before the monotonic time `at`. */
@@ -70,7 +75,7 @@ export class ReaderProgress {
     const connectedState = isCurrent ? 'current' : 'behind';
     const state = this.isConnected ? connectedState : 'missing';
     const behindMs = state === 'current' ? 0 : Math.ceil(now - this.currentAt);
-    const instance = instanceOf(registration);
+    const instance = formatReaderInstance(registration);
     return { namespace, kind, reader: name, instance, state, behindMs, maxStaleMs };
   }
 }

@@ -1,6 +1,10 @@
-import { MetadError, type ReaderForgetReply, type ReaderForgetRequest } from '@metad/contract';
+import {
+  formatReaderInstance,
+  MetadError,
+  type ReaderForgetReply,
+  type ReaderForgetRequest,
+} from '@metad/contract';
 import type { ReaderPorts, RegistrationReply, RegistrationRequest } from './reader-ports.js';
-import { instanceOf } from './reader-rules.js';
 import { readerKeyOf, type Reader, type Registration } from './reader-table.js';
 
 /** The leader remembers this many closed readers, and forgets the oldest. */
@@ -41,7 +45,8 @@ export class ReaderRegistrar {
   /** A reader with a bound only lapses, because it may serve until that bound has passed. */
   async forget({ namespace, reader, instance }: ReaderForgetRequest): Promise<ReaderForgetReply> {
     const isMeant = (one: Registration): boolean =>
-      one.name === reader && [undefined, one.instance, instanceOf(one)].includes(instance);
+      one.name === reader &&
+      [undefined, one.instance, formatReaderInstance(one)].includes(instance);
     const found = (await this.ports.readTable(namespace)).list(namespace).filter(isMeant);
     if (found.length === 0) {
       const name = instance === undefined ? reader : `${reader} ${instance}`;

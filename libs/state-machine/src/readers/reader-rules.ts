@@ -4,7 +4,6 @@ import {
   type ClusterLogPosition,
   type ReaderStatus,
 } from '@metad/contract';
-import type { Reader } from './reader-table.js';
 
 /** The clock that measures a bound here may run faster than that of the reader. */
 export const withClockMargin = (boundMs: number): number => boundMs * 1.1;
@@ -13,8 +12,6 @@ export const withClockMargin = (boundMs: number): number => boundMs * 1.1;
 export const reaches = (report: ClusterLogPosition | null, target: ClusterLogPosition): boolean =>
   report?.incarnation === target.incarnation &&
   [...report.indexes].every(([partition, index]) => index >= (target.indexes.get(partition) ?? 0));
-
-export const instanceOf = ({ instance, id }: Reader): string => `${instance}/${id}`;
 
 /** Keeps the readers that fit into a reply, beginning with those that are furthest behind. */
 export function limitStatuses(all: readonly ReaderStatus[]): {

@@ -1,4 +1,5 @@
 import {
+  formatMultiPartitionPosition,
   MetadError,
   parseLogPosition,
   READER_LIMITS,
@@ -47,7 +48,7 @@ export class ReaderWaits {
   private async evaluate(request: WaitRequest): Promise<ReaderWaitReply> {
     const { ports, monitor } = this;
     const { namespace, kind, expect, assumeBoundMs } = request;
-    const position = request.position ?? (await ports.readPosition(request));
+    const position = completePosition(request.position, await ports.readPosition(request));
     const table = await ports.readTable(namespace);
     const incompleteMs = withClockMargin(assumeBoundMs) - ports.registeringMs(namespace);
     const listed = table.list(namespace).filter((one) => one.kind === kind);
@@ -55,7 +56,9 @@ export class ReaderWaits {
     const survey = await monitor.survey(group, position);
     const registrations = await monitor.retire(group);
     const { covered, pending } = this.classify(registrations, position, request);
-    const absent = expect.filter((name) => !registrations.some((one) => one.name === name));
+    const absent = expect.filter(
+      (name) => !registrations.some((one) => one.name === name && !one.isLapsed),
+    );
     const reason = describeObstacles(pending, absent, incompleteMs);
     return {
       done: reason === '',
@@ -90,6 +93,16 @@ export class ReaderWaits {
       pending,
     };
   }
+}
+
+/** Adds the partitions that a position omits, because it may be that of only one part of a transaction. */
+function completePosition(given: string | undefined, newest: string): string {
+  if (given === undefined) return newest;
+  const { incarnation, indexes } = parseLogPosition(given);
+  return formatMultiPartitionPosition(
+    incarnation,
+    new Map([...parseLogPosition(newest).indexes, ...indexes]),
+  );
 }
 
 /** Returns an empty text if nothing keeps the wait from being done. */

@@ -1,1 +1,0 @@
-export { ReaderRequests } from '@metad/state-machine';
