@@ -68,6 +68,8 @@ export default defineConfig(
     ignores: [
       ...TESTS,
       'libs/state-machine/src/{cascade,kind-change,lock-queue,transactions/driver}/**',
+      // Of named readers, only the table is replicated.
+      'libs/state-machine/src/readers/!(reader-table).ts',
     ],
     rules: {
       'no-restricted-globals': [

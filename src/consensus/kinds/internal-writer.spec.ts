@@ -70,6 +70,7 @@ beforeEach(() => {
     },
   };
   const directory = {
+    isGathered: () => false,
     cluster: () => cluster,
     members: () => ['n1', 'n2'],
     map: () => ({ partitions: () => [1] }),

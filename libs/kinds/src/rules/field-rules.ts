@@ -95,7 +95,7 @@ function numberRules(type: 'integer' | 'number', { min, max }: Bounds = {}) {
     const schema = build(wrongType);
     const form = isWhole ? INTEGER : NUMBER;
     const parse = (text: string): number => (form.test(text) ? Number(text) : Number.NaN);
-    const param = orText(schema, parse, range === null ? inRange : `must be ${noun}, ${range}`);
+    const param = orText(schema, parse, inRange);
     // Snapshots contain the errors of stored values, so their wording must not change.
     return { schema, stored: build(inRange), param };
   });

@@ -78,7 +78,7 @@ describe('a comparison in expect', () => {
     [{ note: { gt: 'a' } }, 'expect.note must be'],
     [{ version: { gt: 1 } }, 'expect.version must be a positive integer'],
     [{ cpu: 9 }, /^expect\.cpu must be 1 to 8$/],
-    [{ cpu: 'x' }, /^expect\.cpu must be 1 to 8$/],
+    [{ cpu: 'x' }, /^expect\.cpu must be a whole number$/],
   ])('%j is invalid', (condition, message) => {
     expect(() => validate(condition)).toThrow(message);
   });

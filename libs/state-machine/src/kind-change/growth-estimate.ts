@@ -60,7 +60,7 @@ export class GrowthEstimate {
     return (record) => {
       const claimed = claimsOfRecord(record, claiming).length * claimBytes;
       this.sums.claimBytes += claimed;
-      if (this.isGathered(record.namespace)) this.gatheredClaimBytes += claimed;
+      if (claimed > 0 && this.isGathered(record.namespace)) this.gatheredClaimBytes += claimed;
       if (!rewrites) return;
       const stored = storedByCheck ? storedByCheck(record.value) : record.value;
       const converted = convertRecord(after, stored);
