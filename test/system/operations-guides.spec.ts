@@ -43,13 +43,21 @@ const COMPLETIONS = {
   'backup forget': '<location>',
   'backup status': '/backups/prod',
   'bucket remove': 'sites',
-  'bucket set': 'sites --kind project -n prod --take-over',
   'delete --force': 'project acme/shop -n prod',
   edit: 'resource acme/db-1 -n prod',
   'job show': '<jobId>',
   'log dump': 'data/n3',
   'retention trim --before 30d --wait': '--yes',
   undo: '-n prod --since 2h',
+};
+
+const PLACEHOLDERS = {
+  '<node>': 'n2',
+  '<partition>': '1',
+  '<name>': 'resource',
+  '<namespace>': 'prod',
+  '<reader>': 'gateway',
+  '<instance>': 'pod-7',
 };
 
 const PROJECT = {
@@ -94,10 +102,12 @@ let folder: string;
 let cluster: TestCluster;
 let broker;
 let s3;
+let reader;
 
 /** What a guide tells its reader to do before a command, by the start of the command line. */
 const PREPARATIONS = {
   'backup forget': () => expectClean('backup verify <location>'),
+  'bucket remove': () => expectClean('bucket set sites --kind project -n prod'),
   'member add': () => void cluster.launch('n4'),
   async 'member remove'() {
     await eventually('n4 has the history', async () => {
@@ -113,6 +123,12 @@ const PREPARATIONS = {
   async 'cluster replicas 3 --dry-run'() {
     await cluster.start('n3');
     await cluster.settled();
+  },
+  async 'reader forget'() {
+    reader = cluster.client.cache('project', { reader: 'gateway', instance: 'pod-7' });
+    await eventually('the reader is registered', async () =>
+      (await run('reader list')).out.includes('gateway'),
+    );
   },
   'recover inspect': () => cluster.kill('n2', 'n3'),
   'secret rotate': () => appendFileSync(join(folder, 'keys'), `\n${generateFieldKey().line}`),
@@ -132,9 +148,7 @@ async function toArgument(word) {
   if (word === '<jobId>') return (await cluster.admin('_any', 'job.list')).items[0].jobId;
   if (word.startsWith('data/')) return cluster.disk(word.slice('data/'.length));
   if (/^\/|\.json$|^<location>$/.test(word)) return join(folder, word);
-  return (
-    { '<node>': 'n2', '<partition>': '1', '<name>': 'resource' }[word] ?? word.replaceAll("'", '')
-  );
+  return PLACEHOLDERS[word] ?? word.replaceAll("'", '');
 }
 
 async function run(line, extraEnv = {}) {
@@ -231,6 +245,7 @@ describeWith(missingNatsServer() ?? missingS3Server(), 'the operating guides', (
         const out = await expectClean(line, { code: Number(code) });
         if (outputFile) writeFileSync(await toArgument(outputFile), out);
       }
+      await reader?.close();
     });
   });
 });
