@@ -14,14 +14,15 @@ export interface TableReports {
 export async function fetchTableReports(
   requester: AdminRequester,
   nodes: readonly string[],
+  isWanted: (projection: string) => boolean = () => true,
 ): Promise<TableReports> {
   const errors = new Set<string>();
-  const ask = async <Item>(verb: string): Promise<OnNode<Item>[]> => {
+  const ask = async <Item extends { name: string }>(verb: string): Promise<OnNode<Item>[]> => {
     const answers = await Promise.all(
       nodes.map(async (node) => {
         try {
           const { items } = (await requester.admin(node, 'projection', verb)) as { items: Item[] };
-          return items.map((item) => ({ node, ...item }));
+          return items.filter(({ name }) => isWanted(name)).map((item) => ({ node, ...item }));
         } catch (error) {
           errors.add(`${node}: ${(error as Error).message}`);
           return [];

@@ -14,15 +14,22 @@ import {
   ReadOnlyAdminOperation,
 } from '../admin-operation.js';
 import type { AdminCaller } from '../admin-router.js';
+import { holdsCurrentRecords } from './current-records.js';
 import { requireProjectionService } from './require-projections.js';
 
 const name = z.string().min(1).max(64).describe('The name of a projection or of a kind');
 const listBody = z.strictObject({ name: name.optional() });
 const nameBody = z.strictObject({ name });
 type NameBody = z.infer<typeof nameBody>;
-const rebuildBody = z.strictObject({
-  name,
-  source: z.enum(['log', 'snapshot']).default('log'),
+const jobBody = nameBody.extend({
+  current: z
+    .boolean()
+    .optional()
+    .describe('Accepts only tables of current records, and rebuilds them from the newest snapshot'),
+});
+type JobBody = z.infer<typeof jobBody>;
+const rebuildBody = jobBody.extend({
+  source: z.enum(['log', 'snapshot']).optional().describe('Defaults to log, unless current is set'),
   throttle: z.int().min(1).nullable().default(null),
   activate: z.boolean().default(true),
   /** If true, rebuilds the projection on every node in turn, coordinated by a job on this node. */
@@ -33,6 +40,11 @@ type StartedJob = AdminReply<'projection.rebuild'>;
 
 /** Time limit for another node to start a job. It covers that node's wait for a lock. */
 const startMs = 15_000;
+
+function checkCurrent({ name, current }: JobBody): void {
+  if (current && !holdsCurrentRecords(name))
+    throw new MetadError('INVALID_ARGUMENT', `${name} holds past changes, so current excludes it`);
+}
 
 /** Lists, pauses and resumes the projections of this node, and starts jobs on them. */
 @Injectable()
@@ -63,8 +75,12 @@ export class ProjectionOperations {
 
   @MutatingAdminOperation('projection.rebuild', rebuildBody)
   rebuild(body: z.infer<typeof rebuildBody>, caller: AdminCaller): Promise<StartedJob> {
-    const { name, allNodes, ...rest } = body;
-    const options: ProjectionJobOptions = { ...rest, compareWithLive: true };
+    const { name, allNodes, current, throttle, activate } = body;
+    const { source = current ? 'snapshot' : 'log' } = body;
+    checkCurrent(body);
+    if (current && source === 'log')
+      throw new MetadError('INVALID_ARGUMENT', 'current cannot be combined with the source log');
+    const options: ProjectionJobOptions = { source, throttle, activate, compareWithLive: true };
     return this.startJob('rebuild', body, caller, (jobs) =>
       jobs[allNodes ? 'rebuildAll' : 'rebuild'](this.resolve(name), options),
     );
@@ -84,8 +100,9 @@ export class ProjectionOperations {
     );
   }
 
-  @MutatingAdminOperation('projection.verify', nameBody)
-  verify(body: NameBody, caller: AdminCaller): Promise<StartedJob> {
+  @MutatingAdminOperation('projection.verify', jobBody)
+  verify(body: JobBody, caller: AdminCaller): Promise<StartedJob> {
+    checkCurrent(body);
     return this.startJob('verify', body, caller, (jobs) => jobs.verify(this.resolve(body.name)));
   }
 

@@ -50,7 +50,12 @@ interface Named {
   readonly name: string;
 }
 
-interface RebuildRequest extends Named {
+interface JobRequest extends Named {
+  /** Accepts only tables of current records. A rebuild then starts from the newest snapshot. */
+  readonly current?: boolean;
+}
+
+interface RebuildRequest extends JobRequest {
   readonly source?: 'log' | 'snapshot';
   /** Maximum number of changes per second. */
   readonly throttle?: number | null;
@@ -96,7 +101,7 @@ export interface AdminOperations {
   'projection.rebuild': Operation<RebuildRequest, JobId>;
   'projection.activate': Operation<Named, JobId>;
   'projection.rollback': Operation<Named, JobId>;
-  'projection.verify': Operation<Named, JobId>;
+  'projection.verify': Operation<JobRequest, JobId>;
   'projection.pause': Operation<Named, PauseReply>;
   'projection.resume': Operation<Named, PauseReply>;
   'job.list': Operation<NoArguments, Items<JobReply>>;

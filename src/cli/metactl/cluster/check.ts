@@ -3,6 +3,7 @@ import type { HistoryCopies } from '@metad/contract';
 import { describeSlowness, type PartitionView, maxReplicaLag } from '@metad/contract/status';
 import { deriveFindings, fetchFindings } from '../../../admin/health/cluster-findings.js';
 import { mergeFindings } from '../../../admin/health/findings.js';
+import { holdsCurrentRecords } from '../../../admin/projections/current-records.js';
 import { fetchTableReports, findTableProblems } from '../../../admin/health/table-problems.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
@@ -85,9 +86,11 @@ export const checkTables = subcommandWithRequestTimeout(
       1,
       1_000_000_000,
     ),
+    current: booleanFlag('check only the tables of current records, and not the history'),
   },
-  async (session, { maxAge = Infinity }) => {
-    const reports = await fetchTableReports(session, await session.nodes());
+  async (session, { maxAge = Infinity, current }) => {
+    const nodes = await session.nodes();
+    const reports = await fetchTableReports(session, nodes, current && holdsCurrentRecords);
     printCheckResult(session, 'tables', findTableProblems(reports, Date.now() - maxAge * 1_000));
   },
 );

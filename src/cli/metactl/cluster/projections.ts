@@ -1,4 +1,5 @@
 import { MetadError, type DetailedJobReport } from '@metad/contract';
+import { holdsCurrentRecords } from '../../../admin/projections/current-records.js';
 import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { CliRejectedError, EXIT_CODES, UsageError, type ExitCode } from '../../errors.js';
 import { enumFlag, stringFlag, booleanFlag, integerFlag } from '../flags.js';
@@ -115,9 +116,13 @@ const ALL_FLAG = booleanFlag(
 );
 
 export const verifyProjection = subcommandWithRequestTimeout(
-  { all: ALL_FLAG, ...JOB_FLAGS },
-  (session, { all, node, detach }, name?: string) =>
-    runJobs(session, { verb: 'verify', node, detach, request: {} }, name, all),
+  {
+    all: ALL_FLAG,
+    current: booleanFlag('verify only tables of current records; without a name, all of them'),
+    ...JOB_FLAGS,
+  },
+  (session, { all, current, node, detach }, name?: string) =>
+    runJobs(session, { verb: 'verify', node, detach, request: {} }, { name, all, current }),
 );
 
 export const waitForJob = subcommandWithRequestTimeout(
@@ -147,6 +152,9 @@ const REBUILD_FLAGS = {
     'start one job (on --node) that rebuilds the projection on every node in turn',
   ),
   all: ALL_FLAG,
+  current: booleanFlag(
+    'rebuild only tables of current records, from the newest snapshot; without a name, all of them',
+  ),
   ...JOB_FLAGS,
 };
 
@@ -154,12 +162,16 @@ const REBUILD_FLAGS = {
 export const rebuildProjection = subcommandWithRequestTimeout(
   REBUILD_FLAGS,
   async (session, values, name?: string) => {
-    const { source, throttle, noActivate, allNodes, detach } = values;
+    const { all, current, throttle, noActivate, allNodes, detach } = values;
+    if (current && values.source === 'log')
+      throw new UsageError('--current cannot be combined with --source log');
+    // Unlike the field `current`, the source is understood by nodes of every release.
+    const source = current ? 'snapshot' : values.source;
     const activation = noActivate === true ? { activate: false } : {};
     const request = { source, throttle, ...activation, allNodes };
     // With `--all-nodes`, one node coordinates the job, which continues after metactl exits.
     const node = values.node ?? (allNodes === true ? (await session.writers())[0] : undefined);
-    await runJobs(session, { verb: 'rebuild', node, detach, request }, name, values.all);
+    await runJobs(session, { verb: 'rebuild', node, detach, request }, { name, all, current });
   },
 );
 
@@ -202,22 +214,27 @@ interface JobRequest {
 
 type UnnamedJobRequest = Omit<JobRequest, 'request'> & { readonly request: object };
 
+interface ProjectionSelection {
+  readonly name: string | undefined;
+  readonly all: true | undefined;
+  readonly current: true | undefined;
+}
+
 /** Runs a job for the named projection, or for all projections. */
 async function runJobs(
   session: MetactlSession,
   job: UnnamedJobRequest,
-  name: string | undefined,
-  all: true | undefined,
+  { name, all, current }: ProjectionSelection,
 ): Promise<void> {
-  if ((name === undefined) === (all === undefined))
-    throw new UsageError('give either the name of a projection or --all');
+  if (name === undefined ? !all && !current : all)
+    throw new UsageError('give either the name of a projection, or --all or --current');
+  const isWanted = (projection: string): boolean => !current || holdsCurrentRecords(projection);
+  if (name !== undefined && !isWanted(name))
+    throw new UsageError(`${name} holds past changes, so --current excludes it`);
   if (name !== undefined)
     return runJobOnEachNode(session, { ...job, request: { name, ...job.request } });
-  if (job.detach)
-    throw new UsageError(
-      '--all runs one job after another, so it cannot be combined with --detach',
-    );
-  return runJobForEachProjection(session, job);
+  if (job.detach) throw new UsageError('--detach needs the name of a projection');
+  return runJobForEachProjection(session, job, isWanted);
 }
 
 /**
@@ -227,6 +244,7 @@ async function runJobs(
 async function runJobForEachProjection(
   session: MetactlSession,
   job: UnnamedJobRequest,
+  isWanted: (projection: string) => boolean,
 ): Promise<void> {
   const { verb, request } = job;
   const jobs: JobRow[] = [];
@@ -241,7 +259,7 @@ async function runJobForEachProjection(
     } catch (error) {
       addFailure(node, null, error);
     }
-    for (const name of names) {
+    for (const name of names.filter(isWanted)) {
       try {
         const { jobId } = await session.admin(node, 'projection', verb, { name, ...request });
         const title = `${verb} ${name} on ${node}`;
