@@ -188,6 +188,11 @@ const bucketComparison = z
   .meta({ title: 'Admin_BucketComparison' });
 
 const started = z.object({ jobId: text });
+const notStarted = z.object({ name: text, error: z.object({ code: text, message: text }) });
+const startedJobs = started.extend({
+  with: z.array(z.union([started.extend({ name: text }), notStarted])).optional(),
+  hint: text.optional(),
+});
 const paused = z.object({ name: text, changed: z.boolean() });
 
 /**
@@ -200,10 +205,10 @@ export const ADMIN_REPLY_SCHEMAS: {
 } = {
   'projection.list': itemsOf(projectionStatus),
   'projection.verifications': itemsOf(verificationStatus),
-  'projection.rebuild': started,
+  'projection.rebuild': startedJobs,
   'projection.activate': started,
   'projection.rollback': started,
-  'projection.verify': started,
+  'projection.verify': startedJobs,
   'projection.pause': paused,
   'projection.resume': paused,
   'job.list': itemsOf(job).extend({ erasureBlockers: z.array(text).optional() }),

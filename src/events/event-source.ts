@@ -66,6 +66,8 @@ export interface PartitionImage {
    * replica's current records have this form. Iterate either these or `records`.
    */
   readonly unparsedRecords?: Iterable<UnparsedRecord>;
+  /** See `ReplayedPartitionRecords`. Only a replay on this node can be iterated again. */
+  readonly recordsOf?: (kind: string | null) => Iterable<StoredRecord>;
   /** Frees an image whose records will not be iterated. The end of an iteration also frees it. */
   close?(): void;
 }

@@ -14,6 +14,8 @@ export interface ReplayedPartitionRecords {
   readonly term: Term;
   readonly time: LogTime;
   readonly records: Iterable<StoredRecord>;
+  /** Returns a new iterator over the records of one kind, or of all kinds if `kind` is null. */
+  readonly recordsOf?: (kind: string | null) => Iterable<StoredRecord>;
 }
 
 /**
@@ -98,7 +100,8 @@ export class PartitionLogReplay {
    */
   state(): ReplayedPartitionRecords {
     const { term, time } = this.last;
-    return { index: this.index, term, time, records: this.machine.records() };
+    const recordsOf = (kind: string | null) => this.machine.records(kind);
+    return { index: this.index, term, time, records: recordsOf(null), recordsOf };
   }
 
   /**

@@ -32,9 +32,9 @@ export interface LogReplayStateMachine extends Pick<
 > {
   /**
    * Returns the state machine's current records in any order. The result is valid only until the
-   * next log entry is applied.
+   * next log entry is applied. If `kind` is given, the records of other kinds may be omitted.
    */
-  records(): Iterable<StoredRecord>;
+  records(kind?: string | null): Iterable<StoredRecord>;
   /** Returns the timestamp of the last applied entry that has one. */
   logTime?(): LogTime;
 }

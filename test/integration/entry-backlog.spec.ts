@@ -12,7 +12,7 @@ const start = asLogIndex(0);
 function follow(bytesMax?: number) {
   const cluster = new PlacedLog(1, 30);
   const [node] = cluster.nodes;
-  const backlog = new EntryBacklog(node.source, bytesMax);
+  const backlog = new EntryBacklog(node.source, { bytesMax });
   backlog.keepAfter(partition, start);
   const append = async (count: number) => {
     for (let added = 0; added < count; added += 10) {

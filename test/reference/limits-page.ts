@@ -805,6 +805,11 @@ function nodeRows(): Row[] {
       'The next snapshot begins',
     ],
     [
+      'Rebuilds or verifications that one request starts',
+      count(sourceConstant('src/admin/projections/job-selection.ts', 'groupJobsMax')),
+      '`INVALID_ARGUMENT`; metactl sends several requests',
+    ],
+    [
       'Compressed log entries that a rebuild has yet to write',
       bytes(sourceConstant('libs/projection/src/rebuild/entry-backlog.ts', 'backlogBytesMax')),
       'The rebuild replays the partitions again',

@@ -72,6 +72,43 @@ describe('metactl check', () => {
 });
 
 describe('metactl projection rebuild --all', () => {
+  async function rebuild(flag: string, reply) {
+    const requests: unknown[] = [];
+    const items = ['a', 'b', 'c', 'history'].map((name) => ({ name }));
+    service.admin.set('projection.list', () => ({ items }));
+    service.admin.set('projection.rebuild', (_node, body) => {
+      requests.push(body);
+      return { jobId: body.name, hint: 'a hint', ...(body.with && reply()) };
+    });
+    service.admin.set('job.show', (_node, { jobId }) => ({ projection: jobId, state: 'done' }));
+    const { out, err } = await metactl('projection', 'rebuild', flag, '--node', 'n1');
+    const jobs = JSON.parse(out).jobs.map(({ projection, state }) => `${projection} ${state}`);
+    return { requests, jobs, err };
+  }
+
+  it('starts the jobs together, and repeats those for which the node had no time', async () => {
+    const others = [
+      { name: 'b', error: { code: 'RULE_VIOLATED', message: 'busy' } },
+      { name: 'c', jobId: 'c' },
+      { name: 'history', error: { code: 'OVERLOADED', message: 'late' } },
+    ];
+    expect(await rebuild('--all', () => ({ with: others }))).toEqual({
+      requests: [{ name: 'a', with: ['b', 'c', 'history'] }, { name: 'history' }],
+      jobs: ['a done', 'b failed', 'c done', 'history done'],
+      err: 'a hint\n',
+    });
+  });
+
+  it('starts the jobs in turn on an older node', async () => {
+    const { requests, jobs } = await rebuild('--current', () => {
+      throw new MetadError('INVALID_ARGUMENT', 'with is not a known field');
+    });
+    expect(requests.slice(1)).toEqual(
+      ['a', 'b', 'c'].map((name) => ({ name, source: 'snapshot' })),
+    );
+    expect(jobs).toEqual(['a done', 'b done', 'c done']);
+  });
+
   it('lists a job that cannot start as failed, and runs the others', async () => {
     service.admin.set('projection.list', () => ({ items: [{ name: 'busy' }, { name: 'tenant' }] }));
     service.admin.set('projection.rebuild', (_node, { name }) => {

@@ -17,8 +17,8 @@ const get = async (path: string) => {
   const { http } = await operator.cluster.client.admin('node.describe', {}, { node: 'n1' });
   return (await fetch(`${String(http)}${path}`)).text();
 };
-const runAll = async (verb: string) => {
-  const { code, out } = await metactl('projection', verb, '--all', '--node', 'n1');
+const runAll = async (verb: string, flag = '--all') => {
+  const { code, out } = await metactl('projection', verb, flag, '--node', 'n1');
   return { code, ...(JSON.parse(out) as { ok: boolean; jobs: JobReply[] }) };
 };
 
@@ -27,6 +27,11 @@ describe('scheduled jobs', () => {
     expect(await metactl('check', 'tables')).toMatchObject({
       code: 7,
       out: expect.stringContaining('projection resource has never been verified'),
+    });
+    expect((await runAll('verify', '--current')).jobs).toHaveLength(6);
+    expect(await metactl('check', 'tables', '--current')).toMatchObject({ code: 0 });
+    expect(await metactl('check', 'tables')).toMatchObject({
+      out: 'degraded: projection history has never been verified\n',
     });
     await operator.cluster.rows('n1', `UPDATE resource_v1 SET node = 'wrong'`);
     const verified = await runAll('verify');
@@ -81,7 +86,13 @@ describe('scheduled jobs', () => {
   });
 
   it('need either a name or --all', async () => {
-    for (const args of [[], ['resource', '--all'], ['--all', '--detach']]) {
+    for (const args of [
+      [],
+      ['resource', '--all'],
+      ['--all', '--detach'],
+      ['history', '--current'],
+      ['--current', '--source', 'log'],
+    ]) {
       expect(await metactl('projection', 'rebuild', ...args)).toMatchObject({ code: 1, out: '' });
     }
   });

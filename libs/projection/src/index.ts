@@ -74,6 +74,7 @@ export { parseConnectionTargets, tlsVerificationWarning } from './postgres/conne
 export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, pgClientTimeoutOptions, resolveDatabaseUrl } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';
+export { JobGroup, JobGroupMember } from './rebuild/job-group.js';
 export { describeRates } from './rebuild/pass-series.js';
 export { ProjectionRebuilder } from './rebuild/projection-rebuilder.js';
 export { VerificationFailed } from './rebuild/rebuild-verifier.js';

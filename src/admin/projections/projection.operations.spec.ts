@@ -5,13 +5,36 @@ import { AdminRouter } from '../admin-router.js';
 import { ProjectionOperations } from './projection.operations.js';
 
 /** Returns a function that sends a request to n1. A job's id is the name of the node that runs it. */
-function setUp(nearerNode: string | null, failure?: MetadError) {
-  const start = async () => ({ jobId: 'n1' });
-  const jobs = { rebuild: start, activate: start, rollback: start, verify: start };
+function setUp(nearerNode: string | null, failure?: MetadError, entries = 0) {
+  let now = 0;
+  const start = async (name: string) => {
+    if (name === 'busy') throw new MetadError('RULE_VIOLATED', 'a job is already running');
+    if (name === 'slow') now += 5_000;
+    return { jobId: 'n1' };
+  };
+  const jobs = {
+    rebuild: start,
+    activate: start,
+    rollback: start,
+    verify: start,
+    startTogether: (work) => work({}),
+    countRetainedEntries: () => entries,
+  };
   const ask = async (node: string) => (failure ? Promise.reject(failure) : { jobId: node });
-  const projections = { jobs, nearerNode, list: () => [{ name: 'tenant' }] };
+  const projections = {
+    jobs,
+    nearerNode,
+    list: () => ['tenant', 'history', 'busy', 'slow'].map((name) => ({ name })),
+  };
   const router = new AdminRouter();
-  router.register(new ProjectionOperations(projections as never, {} as never, { ask } as never));
+  router.register(
+    new ProjectionOperations(
+      projections as never,
+      {} as never,
+      { ask } as never,
+      { monotonic: () => now } as never,
+    ),
+  );
   const kinds = { withRefresh: (work) => work() };
   const handler = new AdminRequestHandler(
     router,
@@ -21,11 +44,11 @@ function setUp(nearerNode: string | null, failure?: MetadError) {
     kinds,
     {} as never,
   );
-  return (node: string, verb = 'rebuild') =>
+  return (node: string, verb = 'rebuild', body = {}) =>
     handler.execute({
       via: 'nats',
       names: [node, 'projection', verb],
-      read: () => ({ value: { name: 'tenant' } }),
+      read: () => ({ value: { name: 'tenant', ...body } }),
       header: () => null,
     } as never);
 }
@@ -50,4 +73,34 @@ it.each([
 ] as const)('%s %j from the near node ends the request with %s', async (code, details, wanted) => {
   const send = setUp('n2', new MetadError(code, 'failed', details));
   await expect(send('_any')).rejects.toMatchObject({ code: wanted });
+});
+
+it.each(['rebuild', 'verify'])('%s reports each further job that did not start', async (verb) => {
+  expect(await setUp(null)('n1', verb, { with: ['busy', 'slow', 'history'] })).toMatchObject({
+    jobId: 'n1',
+    with: [
+      { name: 'busy', error: { code: 'RULE_VIOLATED' } },
+      { name: 'slow', jobId: 'n1' },
+      { name: 'history', error: { code: 'OVERLOADED' } },
+    ],
+  });
+});
+
+it.each([
+  { current: true, name: 'history' },
+  { current: true, with: ['history'] },
+  { current: true, source: 'log' },
+  { with: ['history'], throttle: 1 },
+  { with: ['history'], allNodes: true },
+])('a rebuild rejects %j', async (body) => {
+  await expect(setUp(null)('n1', 'rebuild', body)).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+  });
+});
+
+it('a long replay has a hint, unless it was chosen or is needed', async () => {
+  const send = setUp(null, undefined, 90_000);
+  expect(await send('n1')).toMatchObject({ hint: expect.stringMatching(/90,000.*--current/) });
+  for (const body of [{ source: 'log' }, { current: true }, { name: 'history' }])
+    expect(await send('n1', 'rebuild', body)).toEqual({ jobId: 'n1' });
 });

@@ -1,6 +1,9 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { z } from 'zod';
 import { MetadError, type AdminReply } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import { describeFailure, type JobGroup } from '@metad/projection';
+import { CLOCK } from '../../common/tokens.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { listProjectionDefinitions } from '../../projection/projection-definition-provider.js';
@@ -14,7 +17,7 @@ import {
   ReadOnlyAdminOperation,
 } from '../admin-operation.js';
 import type { AdminCaller } from '../admin-router.js';
-import { holdsCurrentRecords } from './current-records.js';
+import { groupJobsMax, holdsCurrentRecords } from './job-selection.js';
 import { requireProjectionService } from './require-projections.js';
 
 const name = z.string().min(1).max(64).describe('The name of a projection or of a kind');
@@ -26,6 +29,11 @@ const jobBody = nameBody.extend({
     .boolean()
     .optional()
     .describe('Accepts only tables of current records, and rebuilds them from the newest snapshot'),
+  with: z
+    .array(name)
+    .max(groupJobsMax - 1)
+    .optional()
+    .describe('Further projections, whose jobs share one replay with that of name'),
 });
 type JobBody = z.infer<typeof jobBody>;
 const rebuildBody = jobBody.extend({
@@ -40,10 +48,25 @@ type StartedJob = AdminReply<'projection.rebuild'>;
 
 /** Time limit for another node to start a job. It covers that node's wait for a lock. */
 const startMs = 15_000;
+/** Time after which a request starts no further job, so that its sender still gets the reply. */
+const groupStartMsMax = 4_000;
+/** A replay of this many entries takes several seconds. */
+const longReplayEntries = 50_000;
 
-function checkCurrent({ name, current }: JobBody): void {
-  if (current && !holdsCurrentRecords(name))
+const namesOf = (body: JobBody): string[] => [body.name, ...(body.with ?? [])];
+
+function checkCurrent(body: JobBody): void {
+  const name = namesOf(body).find((one) => !holdsCurrentRecords(one));
+  if (body.current && name !== undefined)
     throw new MetadError('INVALID_ARGUMENT', `${name} holds past changes, so current excludes it`);
+}
+
+/** Returns advice for a rebuild that replays a long log only because that is the default. */
+function findHint(body: z.infer<typeof rebuildBody>, jobs: ProjectionJobRunner): string | null {
+  if (body.source || body.current || !namesOf(body).some(holdsCurrentRecords)) return null;
+  const entries = jobs.countRetainedEntries();
+  if (entries < longReplayEntries) return null;
+  return `this rebuild replays about ${entries.toLocaleString('en-US')} log entries; for every table except the history, --current gives the same rows from the newest snapshot`;
 }
 
 /** Lists, pauses and resumes the projections of this node, and starts jobs on them. */
@@ -53,6 +76,7 @@ export class ProjectionOperations {
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     private readonly kinds: KnownKinds,
     private readonly peers: PeerAdminClient,
+    @Inject(CLOCK) private readonly clock: Clock,
     @Optional() @Inject(READ_MODEL_ADAPTER) private readonly adapter?: ReadModelAdapter,
   ) {}
 
@@ -75,15 +99,24 @@ export class ProjectionOperations {
 
   @MutatingAdminOperation('projection.rebuild', rebuildBody)
   rebuild(body: z.infer<typeof rebuildBody>, caller: AdminCaller): Promise<StartedJob> {
-    const { name, allNodes, current, throttle, activate } = body;
+    const { allNodes, current, throttle, activate } = body;
     const { source = current ? 'snapshot' : 'log' } = body;
     checkCurrent(body);
     if (current && source === 'log')
       throw new MetadError('INVALID_ARGUMENT', 'current cannot be combined with the source log');
+    // Jobs that run at the same time would exceed the throttle, or rebuild several nodes at once.
+    if (body.with?.length && (throttle !== null || allNodes))
+      throw new MetadError('INVALID_ARGUMENT', 'the field with excludes throttle and allNodes');
     const options: ProjectionJobOptions = { source, throttle, activate, compareWithLive: true };
-    return this.startJob('rebuild', body, caller, (jobs) =>
-      jobs[allNodes ? 'rebuildAll' : 'rebuild'](this.resolve(name), options),
-    );
+    return this.startJob('rebuild', body, caller, async (jobs) => {
+      const hint = findHint(body, jobs);
+      const started = await this.startEach(jobs, body, (projection, group) =>
+        allNodes
+          ? jobs.rebuildAll(projection, options)
+          : jobs.rebuild(projection, options, undefined, group),
+      );
+      return { ...started, ...(hint !== null && { hint }) };
+    });
   }
 
   @MutatingAdminOperation('projection.activate', nameBody)
@@ -103,7 +136,9 @@ export class ProjectionOperations {
   @MutatingAdminOperation('projection.verify', jobBody)
   verify(body: JobBody, caller: AdminCaller): Promise<StartedJob> {
     checkCurrent(body);
-    return this.startJob('verify', body, caller, (jobs) => jobs.verify(this.resolve(body.name)));
+    return this.startJob('verify', body, caller, (jobs) =>
+      this.startEach(jobs, body, (projection, group) => jobs.verify(projection, group)),
+    );
   }
 
   @MutatingAdminOperation('projection.pause', nameBody)
@@ -130,8 +165,39 @@ export class ProjectionOperations {
     const projections = requireProjectionService(this.projections);
     const node = isForAnyNode === true ? projections.nearerNode : null;
     const passed = node === null ? null : await this.passJob(node, verb, body);
-    const { jobId } = passed ?? (await start(projections.jobs));
-    return { jobId };
+    const { jobId, with: others, hint } = passed ?? (await start(projections.jobs));
+    return { jobId, ...(others && { with: others }), ...(hint !== undefined && { hint }) };
+  }
+
+  /** Starts the job of `name`, or throws. Then starts those of `with`, and reports their errors. */
+  private async startEach(
+    jobs: ProjectionJobRunner,
+    { name: first, with: names }: JobBody,
+    start: (projection: string, group?: JobGroup) => Promise<StartedJob>,
+  ): Promise<StartedJob> {
+    if (!names?.length) return { ...(await start(this.resolve(first))), with: names && [] };
+    const deadline = this.clock.monotonic() + groupStartMsMax;
+    return jobs.startTogether(async (group) => {
+      const { jobId } = await start(this.resolve(first), group);
+      const others = [];
+      for (const name of names) {
+        try {
+          if (this.clock.monotonic() > deadline)
+            throw new MetadError(
+              'OVERLOADED',
+              'the other jobs took too long to start; request this one again',
+            );
+          others.push({ name, jobId: (await start(this.resolve(name), group)).jobId });
+        } catch (error) {
+          const { code, message } =
+            error instanceof MetadError
+              ? error
+              : new MetadError('OUTCOME_UNKNOWN', describeFailure(error));
+          others.push({ name, error: { code, message } });
+        }
+      }
+      return { jobId, with: others };
+    });
   }
 
   /** Asks another node to start a job. Returns null if that node is not connected to the broker. */

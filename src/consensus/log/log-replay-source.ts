@@ -58,7 +58,8 @@ export class LogReplaySource implements LogReplayDependencies {
       restore: (meta, chunks) => machine.restore(meta, chunks),
       appliedIndex: () => machine.appliedIndex(),
       logTime: () => machine.logTime(),
-      records: () => markRecordsWithoutHistory(machine.records.records(), machine.kinds.registry),
+      records: (kind) =>
+        markRecordsWithoutHistory(machine.records.records(kind), machine.kinds.registry),
     };
   }
 

@@ -7,6 +7,8 @@ import {
   describeFailure,
   createProjectionVersion,
   IndexBuildFailed,
+  JobGroup,
+  JobGroupMember,
   ProjectionJobThrottle,
   type PartitionRecordsAtLogIndex,
   type ProjectionDefinition,
@@ -57,6 +59,7 @@ const measureMs = 1_000;
 const refreshMs = 15_000;
 const COPIED_DAMAGE =
   'the new table does not match the checkpoint of the old one; rows older than the log were copied, and may be wrong';
+const STOPPING = 'the node is stopping; the job will resume when the node restarts';
 const fromLog = { source: 'log', throttle: null, compareWithLive: true } as const;
 
 async function assertLiveVersion(
@@ -106,6 +109,7 @@ export class ProjectionJobRunner {
     const known = new Set(this.ports.definitions().map(({ name }) => name));
     await this.refreshVerifications();
     const versions = await listProjectionVersions(this.ports.database);
+    const resumed: Job[] = [];
     for (const job of await loadUnfinishedJobs(this.ports.database)) {
       if (job.node !== this.ports.node) continue;
       if (!known.has(job.projection)) {
@@ -124,10 +128,39 @@ export class ProjectionJobRunner {
       // are already live, the job has therefore finished.
       const isOver = job.kind !== 'verify' && made?.state === 'live';
       if (isOver) await saveJob(this.ports.database, { ...job, state: 'done', reason: null });
-      else this.begin(job);
+      else resumed.push(job);
     }
+    this.resumeInGroups(resumed);
     this.saving.start();
     this.refreshing.start();
+  }
+
+  /** Resumes jobs. Groups are not stored, so the jobs that could have started together form one. */
+  private resumeInGroups(jobs: readonly Job[]): void {
+    const keyOf = ({ jobId, kind, options }: Job): string =>
+      kind === 'rollback' || options.isAutomatic === true || options.throttle !== null
+        ? jobId
+        : `${kind} ${options.source}`;
+    for (const key of new Set(jobs.map(keyOf))) {
+      const alike = jobs.filter((job) => keyOf(job) === key);
+      const group = alike.length > 1 ? new JobGroup(this.ports.clock) : undefined;
+      for (const job of alike) this.begin(job, group);
+      group?.start();
+    }
+  }
+
+  /** Runs `start`, whose rebuilds or verifications share a replay if it passes them the group. */
+  startTogether<T>(start: (group: JobGroup) => Promise<T>): Promise<T> {
+    const group = new JobGroup(this.ports.clock);
+    return start(group).finally(() => group.start());
+  }
+
+  /** Estimates the number of entries that a rebuild from the log replays. */
+  countRetainedEntries(): number {
+    const { source } = this.ports;
+    return this.ports
+      .partitions()
+      .reduce((sum, one) => sum + source.head(one) - source.horizon(one).index, 0);
   }
 
   /**
@@ -136,11 +169,7 @@ export class ProjectionJobRunner {
    */
   async stop(): Promise<void> {
     this.stopped = true;
-    for (const { pace } of this.runs.values()) {
-      pace.end(
-        new RunSuspended('the node is stopping; the job will resume when the node restarts'),
-      );
-    }
+    for (const { pace } of this.runs.values()) pace.end(new RunSuspended(STOPPING));
     for (const rollOut of this.rollOuts.values()) rollOut.suspend();
     await Promise.all([...this.working, this.saving.stop(), this.refreshing.stop()]);
   }
@@ -241,8 +270,9 @@ export class ProjectionJobRunner {
     projection: string,
     wanted: ProjectionJobOptions,
     expectedLive?: number | null,
+    group?: JobGroup,
   ): Promise<Job> {
-    return this.startExclusiveJob(projection, async (definition) => {
+    const make = async (definition: ProjectionDefinition): Promise<Job> => {
       await this.versions.dropAbandoned(projection);
       const live = this.find(projection);
       const isAlike = live?.matchesDeclaration === true && live.fault?.kind !== 'foreign';
@@ -256,7 +286,8 @@ export class ProjectionJobRunner {
         const made = newJob(this.ports.node, 'rebuild', projection, version, options);
         return insertJob(session, made);
       });
-    });
+    };
+    return this.startExclusiveJob(projection, make, group);
   }
 
   /** Starts a rebuild on every node, one node at a time. Throws NOT_FOUND or RULE_VIOLATED. */
@@ -324,13 +355,14 @@ export class ProjectionJobRunner {
    * Starts a job that checks a projection's live tables against their stored checksum and against
    * the records in the state machine.
    */
-  verify(projection: string): Promise<Job> {
-    return this.startExclusiveJob(projection, async () => {
+  verify(projection: string, group?: JobGroup): Promise<Job> {
+    const make = async (): Promise<Job> => {
       const options = { ...fromLog, activate: false };
       const { version } = this.live(projection);
       const job = newJob(this.ports.node, 'verify', projection, version, options);
       return insertJob(this.ports.database, job);
-    });
+    };
+    return this.startExclusiveJob(projection, make, group);
   }
 
   async pause(jobId: string): Promise<Job> {
@@ -431,6 +463,7 @@ export class ProjectionJobRunner {
   private async startExclusiveJob(
     projection: string,
     make: (definition: ProjectionDefinition) => Promise<Job>,
+    group?: JobGroup,
   ): Promise<Job> {
     const definition = this.definition(projection);
     if (this.isBusy(projection)) {
@@ -444,7 +477,7 @@ export class ProjectionJobRunner {
     this.beginning.add(projection);
     try {
       const job = await make(definition);
-      this.begin(job);
+      this.begin(job, group);
       return job;
     } finally {
       this.beginning.delete(projection);
@@ -466,20 +499,29 @@ export class ProjectionJobRunner {
     return this.ports.database.transaction(work, { durable: true });
   }
 
-  private begin(job: Job): void {
+  private begin(job: Job, group?: JobGroup): void {
     const throttle = new ProjectionJobThrottle(this.ports.clock, job.options.throttle);
-    const run = new RunningProjectionJob(
-      job,
-      throttle,
-      this.rebuildRun(job, throttle),
-      this.ports.clock,
-    );
+    if (this.stopped) throttle.end(new RunSuspended(STOPPING));
+    const member = group && this.join(group, job, throttle);
+    const rebuilder = this.rebuildRun(job, throttle, member);
+    const run = new RunningProjectionJob(job, throttle, rebuilder, this.ports.clock, member);
     this.runs.set(job.jobId, run);
     const working = this.work(run).finally(() => {
       this.runs.delete(job.jobId);
       this.working.delete(working);
     });
     this.working.add(working);
+  }
+
+  private join(
+    group: JobGroup,
+    job: Job,
+    throttle: ProjectionJobThrottle,
+  ): JobGroupMember | undefined {
+    const { handler } = this.definition(job.projection);
+    // A verification of the history needs no state, so it has nothing to share.
+    if (job.kind === 'verify' && !handler.rowsOf) return undefined;
+    return new JobGroupMember(group, throttle, this.ports.source, handler.kind ?? null);
   }
 
   private rollOut(job: Job): void {
@@ -494,7 +536,11 @@ export class ProjectionJobRunner {
     this.working.add(working);
   }
 
-  private rebuildRun(job: Job, throttle: ProjectionJobThrottle): ProjectionRebuilder | null {
+  private rebuildRun(
+    job: Job,
+    throttle: ProjectionJobThrottle,
+    group?: JobGroupMember,
+  ): ProjectionRebuilder | null {
     if (job.kind === 'verify' || job.version === null) return null;
     const version = new ProjectionVersion(this.definition(job.projection), job.version);
     const { source, compareWithLive, isAutomatic = false } = job.options;
@@ -502,8 +548,9 @@ export class ProjectionJobRunner {
       job.projection === 'history' ? findInheritedHistory(this.ports, partition, throttle) : null;
     const keepHistory = async (partition: PartitionId, state: PartitionRecordsAtLogIndex) =>
       job.projection === 'history' ? keepLiveHistory(this.ports, partition, state, throttle) : null;
-    const options = { source, compareWithLive, inherit, keepHistory, isAutomatic };
-    return new ProjectionRebuilder(this.ports, version, throttle, options);
+    const options = { source, compareWithLive, inherit, keepHistory, isAutomatic, group };
+    const ports = group ? { ...this.ports, source: group.source } : this.ports;
+    return new ProjectionRebuilder(ports, version, throttle, options);
   }
 
   /**
@@ -514,6 +561,7 @@ export class ProjectionJobRunner {
     const { job } = run;
     const ended = await this.perform(run);
     run.run?.release();
+    run.member?.leave();
     if (ended === null) return;
     if (ended.state === 'done') run.complete();
     else run.measure();
@@ -636,11 +684,11 @@ export class ProjectionJobRunner {
     }
   }
 
-  private async check({ job, pace }: RunningProjectionJob): Promise<JobOutcome> {
+  private async check({ job, pace, member }: RunningProjectionJob): Promise<JobOutcome> {
     const live = (): ProjectionVersion => this.live(job.projection);
     const run = new ProjectionRebuilder(this.ports, live(), pace, job.options);
     const verification = await run.withRetry(() =>
-      verifyLiveProjectionTables(this.ports, live, pace),
+      verifyLiveProjectionTables(this.ports, live, pace, member),
     );
     const lacks = verification.missingIndexes.length > 0 ? 'indexes are missing' : null;
     const differs = verification.missedErasures ? 'the table holds erased rows' : 'rows differ';

@@ -1,6 +1,7 @@
 import type { Clock } from '@metad/foundation';
 import {
   describeRates,
+  type JobGroupMember,
   type ProjectionJobThrottle,
   type ProjectionRebuilder,
 } from '@metad/projection';
@@ -31,6 +32,7 @@ export class RunningProjectionJob {
     readonly pace: ProjectionJobThrottle,
     readonly run: ProjectionRebuilder | null,
     private readonly clock: Clock,
+    readonly member?: JobGroupMember,
   ) {
     this.interruptedAt = clock.monotonic();
     if (job.state === 'paused') pace.pause();

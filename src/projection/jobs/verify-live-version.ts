@@ -2,6 +2,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import {
   sleepBeforeRetry,
   DatabaseWentBack,
+  type JobGroupMember,
   type ProjectionJobThrottle,
   type ProjectionVersion,
   type PartitionRecordsAtLogIndex,
@@ -34,8 +35,10 @@ export async function verifyLiveProjectionTables(
   >,
   live: () => ProjectionVersion,
   throttle: ProjectionJobThrottle,
+  member?: JobGroupMember,
 ): Promise<VerificationReport> {
-  const { partitions, source, processor } = ports;
+  const { partitions, processor } = ports;
+  const { source } = member ?? ports;
   await source.refresh?.(partitions());
   const heads = partitions().map((one): [PartitionId, LogIndex] => [one, source.head(one)]);
   const isMoving = (): boolean => live().fault === null;
@@ -54,13 +57,13 @@ export async function verifyLiveProjectionTables(
     }
   }
   const { database, clock } = ports;
-  const turn = (): Promise<void> => throttle.turn();
   const version = live();
   // Another node that shares the tables may have written rows for log entries that this node
   // cannot read yet. Wait until those entries are readable.
   const recordsAt = async (
     partition: PartitionId,
     index: LogIndex,
+    turn: () => Promise<void>,
   ): Promise<PartitionRecordsAtLogIndex> => {
     await source.refresh?.([partition]);
     while (source.head(partition) < index) {
@@ -69,7 +72,7 @@ export async function verifyLiveProjectionTables(
       const { fault } = version;
       if (fault?.kind === 'foreign')
         throw new Error(`cannot verify the projection: ${fault.reason}`);
-      await throttle.turn().then(() => sleepBeforeRetry(clock, 0));
+      await turn().then(() => sleepBeforeRetry(clock, 0));
       await source.refresh?.([partition]);
     }
     if (source.head(partition) === index) {
@@ -79,14 +82,20 @@ export async function verifyLiveProjectionTables(
     }
     return source.recordsAt(partition, index);
   };
-  const known = {
-    recordsAt,
-    read: source.read.bind(source),
-    lowestCursor: source.lowestCursor.bind(source),
+  const scan = (turn: () => Promise<void>): Promise<VerificationReport> => {
+    const known = {
+      recordsAt: (partition: PartitionId, index: LogIndex) => recordsAt(partition, index, turn),
+      read: source.read.bind(source),
+      lowestCursor: source.lowestCursor.bind(source),
+    };
+    const scanPorts = { database, source: known, clock, turn };
+    return (
+      member?.verify({ ports: scanPorts, version }) ?? verifyProjectionVersion(scanPorts, version)
+    );
   };
   let report: VerificationReport;
   try {
-    report = await verifyProjectionVersion({ database, source: known, clock, turn }, version);
+    report = await throttle.runScan(scan);
     report = await verifyErasures(ports, version, report, throttle);
   } catch (error) {
     if (!isMissingSchemaObjectError(error)) throw error;
@@ -94,7 +103,7 @@ export async function verifyLiveProjectionTables(
     // tables, and then verify those.
     await sleepBeforeRetry(clock, longest);
     if (live() === version) throw error;
-    return verifyLiveProjectionTables(ports, live, throttle);
+    return verifyLiveProjectionTables(ports, live, throttle, member);
   }
   for (const [partition, head] of isMoving() ? heads : []) {
     const held = report.partitions.find((found) => found.partition === partition)?.index ?? 0;

@@ -53,6 +53,8 @@ interface Named {
 interface JobRequest extends Named {
   /** Accepts only tables of current records. A rebuild then starts from the newest snapshot. */
   readonly current?: boolean;
+  /** Further projections, whose jobs share one replay with that of `name`. At most 31. */
+  readonly with?: readonly string[];
 }
 
 interface RebuildRequest extends JobRequest {
@@ -69,6 +71,16 @@ interface BucketName {
 
 interface JobId {
   readonly jobId: string;
+}
+
+interface StartedJobs extends JobId {
+  /** For each name in the request's `with`, its job or the reason why none has started. */
+  readonly with?:
+    | readonly (Named &
+        (JobId | { readonly error: { readonly code: string; readonly message: string } }))[]
+    | undefined;
+  /** Advice for the operator, if the same rows can be rebuilt faster. */
+  readonly hint?: string | undefined;
 }
 
 interface TrimRequest {
@@ -98,10 +110,10 @@ type DeadLetterDecision = Operation<{ readonly id: number; readonly actor?: stri
 export interface AdminOperations {
   'projection.list': Operation<Partial<Named>, Items<ProjectionStatusReply>>;
   'projection.verifications': Operation<NoArguments, Items<VerificationStatusReply>>;
-  'projection.rebuild': Operation<RebuildRequest, JobId>;
+  'projection.rebuild': Operation<RebuildRequest, StartedJobs>;
   'projection.activate': Operation<Named, JobId>;
   'projection.rollback': Operation<Named, JobId>;
-  'projection.verify': Operation<JobRequest, JobId>;
+  'projection.verify': Operation<JobRequest, StartedJobs>;
   'projection.pause': Operation<Named, PauseReply>;
   'projection.resume': Operation<Named, PauseReply>;
   'job.list': Operation<NoArguments, Items<JobReply>>;

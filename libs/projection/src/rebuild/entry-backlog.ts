@@ -1,5 +1,6 @@
-import type { AppliedEntry } from '@metad/eventsourcing';
+import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { ProjectionVersion } from '../processor/projection-version.js';
 import { EntryQueue } from './entry-queue.js';
 import type { RebuildPorts } from './rebuild-ports.js';
 
@@ -8,6 +9,19 @@ const backlogBytesMax = 64 * 1024 * 1024;
 /** Average number of new entries per partition at which the backlog should be applied. */
 const drainEntries = 250;
 const readEntriesMax = 512;
+
+/**
+ * Returns the part of an entry that a projection needs. Otherwise each of the rebuilds that run
+ * together would encode and keep the changes of all the others.
+ */
+export function reduceEntry(entry: AppliedEntry, version: ProjectionVersion): AppliedEntry {
+  const { kind } = version.definition.handler;
+  if (kind === undefined) return entry;
+  const isNeeded = (change: RecordChange): boolean => change.kind === kind;
+  const [changes, prolonged] = [entry.changes.filter(isNeeded), entry.prolonged.filter(isNeeded)];
+  const isEmpty = changes.length + prolonged.length === 0;
+  return { ...entry, changes, prolonged, ...(isEmpty && { commandId: null, reason: null }) };
+}
 
 /**
  * Follows the log for a rebuild, and keeps the new entries until the rebuild has written them.
@@ -28,11 +42,16 @@ export class EntryBacklog {
   private bytes = 0;
   private entriesSinceDrain = 0;
   private unsubscribe: (() => void) | null = null;
+  private readonly bytesMax: number;
+  private readonly reduce: (entry: AppliedEntry) => AppliedEntry;
 
   constructor(
     private readonly source: RebuildPorts['source'],
-    private readonly bytesMax = backlogBytesMax,
-  ) {}
+    { bytesMax = backlogBytesMax, reduce = (entry: AppliedEntry) => entry } = {},
+  ) {
+    this.bytesMax = bytesMax;
+    this.reduce = reduce;
+  }
 
   /** True if the rebuild should apply the backlog as soon as it can write. */
   get isLarge(): boolean {
@@ -144,7 +163,7 @@ export class EntryBacklog {
       if (this.bytes >= this.bytesMax) return;
       // `read` and `collect` may have requested the same entries.
       if (entry.index !== queue.end + 1) continue;
-      this.resize(queue, () => queue.push(entry));
+      this.resize(queue, () => queue.push(this.reduce(entry)));
       this.entriesSinceDrain += 1;
     }
   }

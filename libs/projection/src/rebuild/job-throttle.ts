@@ -10,6 +10,8 @@ export class RunSuspended extends Error {
   override readonly name = 'RunSuspended';
 }
 
+class RunPaused extends Error {}
+
 /** A job that reaches this share of its rate limit counts as held back by the limit. */
 const limitedShare = 0.75;
 
@@ -71,9 +73,29 @@ export class ProjectionJobThrottle {
   }
 
   /** Resolves when the job may continue. Throws if the job was cancelled or suspended. */
-  async turn(): Promise<void> {
+  turn(): Promise<void> {
+    return this.waitForTurn('wait');
+  }
+
+  /**
+   * Runs a scan of tables, which must call the given `turn`. A pause aborts the scan, because other
+   * jobs wait for its connection. The scan starts again when the job is resumed.
+   */
+  async runScan<T>(scan: (turn: () => Promise<void>) => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await scan(() => this.waitForTurn('throw'));
+      } catch (error) {
+        if (!(error instanceof RunPaused)) throw error;
+        await this.turn();
+      }
+    }
+  }
+
+  private async waitForTurn(ifPaused: 'wait' | 'throw'): Promise<void> {
     for (;;) {
       if (this.ending) throw this.ending;
+      if (this.paused && ifPaused === 'throw') throw new RunPaused();
       const waitMs = this.paused ? null : this.notBefore - this.clock.monotonic();
       if (waitMs !== null && waitMs <= 0) return;
       await this.sleep(waitMs);

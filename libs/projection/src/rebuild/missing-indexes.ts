@@ -1,4 +1,4 @@
-import type { SqlDatabase } from '../postgres/sql-database.js';
+import type { SqlSession } from '../postgres/sql-database.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import { quoteIdentifier } from '../table/statements.js';
 import { requiredIndexesOf } from '../table/table-definition.js';
@@ -28,15 +28,15 @@ const COLUMN_PART = /^[("\s]*(\w+)[)"\s]*(?:\s\w[\w\s".]*)?$/;
  * its columns and expressions. Only the catalog is read, which needs no privilege.
  */
 export async function findMissingTableIndexes(
-  database: SqlDatabase,
+  session: SqlSession,
   version: ProjectionVersion,
 ): Promise<readonly string[]> {
   const missing: string[] = [];
   for (const { name, shape } of version.tables) {
     const table = quoteIdentifier(name);
-    const { rows } = await database.run<StoredIndex>({ text: SELECT_INDEXES, values: [table] });
+    const { rows } = await session.run<StoredIndex>({ text: SELECT_INDEXES, values: [table] });
     const stored = new Set(rows);
-    const { rows: names } = await database.run<Record<'name' | 'quoted', string>>({
+    const { rows: names } = await session.run<Record<'name' | 'quoted', string>>({
       text: 'SELECT name, quote_ident(name) AS quoted FROM unnest($1::text[]) name',
       values: [[...shape.columns.map((column) => column.name), 'partition']],
     });

@@ -60,6 +60,7 @@ export class RebuildLoader {
         await this.ports.applyMissedErasures?.(this.throttle);
       }
       await this.loadAllPartitions();
+      await this.waitForTurnToFinish();
       await this.catchUp();
     });
   }
@@ -138,6 +139,18 @@ export class RebuildLoader {
     const remote = loaded.map(([one]) => one).filter((one) => this.ports.isRemote?.(one) === true);
     if (remote.length > 0) await this.ports.processor.pollCheckpoints(remote);
     await this.advance(this.targets.limit(loaded));
+  }
+
+  private async waitForTurnToFinish(): Promise<void> {
+    const { throttle, writer } = this;
+    const isBlocked = (): boolean => throttle.isPaused || writer.waitReason !== null;
+    while (this.options.group?.tryToFinish(isBlocked) === false) {
+      writer.waitReason = 'waiting for another rebuild to finish';
+      await delay(this.ports.clock, pollIntervalMs);
+      await throttle.turn();
+      await this.drainBacklog();
+    }
+    writer.waitReason = null;
   }
 
   private async loadAllPartitions(): Promise<void> {

@@ -52,6 +52,17 @@ export interface RebuildRecordSource extends StateMachineRecordSource {
   atOldestSnapshot(partition: PartitionId): Promise<PartitionRecordsAtLogIndex | null>;
 }
 
+/** What a rebuild needs from the `JobGroup` with which it shares its load. */
+export interface RebuildGroup {
+  /** Returns the database to which the rebuild writes its next batch. */
+  databaseForBatch(database: SqlDatabase): SqlDatabase;
+  /**
+   * Ends the rebuild's shared reads, and returns true if it is its turn to finish. While `isBlocked`
+   * returns true, another rebuild may then begin to finish too.
+   */
+  tryToFinish(isBlocked: () => boolean): boolean;
+}
+
 export interface RebuildOptions {
   /**
    * Where the rebuild starts. `log` replays every entry that still exists, from the partition's base
@@ -59,6 +70,7 @@ export interface RebuildOptions {
    */
   readonly source: 'log' | 'snapshot';
   readonly changesMax?: number;
+  readonly group?: RebuildGroup | undefined;
   /**
    * Set to false to skip comparing the rebuilt tables with the live tables, when the live tables
    * are known to be unreliable.

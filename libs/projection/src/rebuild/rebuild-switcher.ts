@@ -88,8 +88,10 @@ export class RebuildSwitcher {
     const { comparison } = this;
     if (comparison === null) return null;
     const { source, database, clock } = this.ports;
-    const ports = { source, database, clock, turn: () => this.throttle.turn() };
-    return countDifferingRows(ports, comparison.tables, (one) => source.horizon(one).index);
+    const horizonOf = (partition: PartitionId): number => source.horizon(partition).index;
+    return this.throttle.runScan((turn) =>
+      countDifferingRows({ source, database, clock, turn }, comparison.tables, horizonOf),
+    );
   }
 
   /**

@@ -54,12 +54,13 @@ export class RebuildVerifier {
   async verify(): Promise<VerificationReport> {
     const { source, database, clock } = this.ports;
     const ports = { source, database, clock, turn: () => this.throttle.turn() };
-    const report = await this.writer.withRetry(async () => {
+    const scan = async (turn: () => Promise<void>): Promise<VerificationReport> => {
       const known = await this.prepareVerification(ports);
       // Each expected digest in `known` holds for one log index, so no further entry may be written
       // to the tables until the verification has taken its database snapshot.
       const found = await runWithBackgroundWork(
-        (onSnapshot) => verifyProjectionVersion({ ...ports, onSnapshot }, this.version, known),
+        (onSnapshot) =>
+          verifyProjectionVersion({ ...ports, turn, onSnapshot }, this.version, known),
         (isRunning) =>
           this.writer.withRetry(async () => {
             await this.indexes.createAll(() => this.loader.drainBacklog());
@@ -70,7 +71,8 @@ export class RebuildVerifier {
           }),
       );
       return { ...found, missingIndexes: await findMissingTableIndexes(database, this.version) };
-    });
+    };
+    const report = await this.writer.withRetry(() => this.throttle.runScan(scan));
     if (!report.equal) throw new VerificationFailed(report);
     return report;
   }

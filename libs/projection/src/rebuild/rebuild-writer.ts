@@ -19,7 +19,7 @@ import { readPartitionIntoBatch, HandlerFailure, type EntryReader } from '../pro
 import { RecordLoadFailure, type ProjectionBatch } from '../processor/projection-batch.js';
 import { recordKey, type ProjectionVersion } from '../processor/projection-version.js';
 import { IndexBuildFailed } from './deferred-indexes.js';
-import { EntryBacklog } from './entry-backlog.js';
+import { EntryBacklog, reduceEntry } from './entry-backlog.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import { LOAD_PHASE, type RebuildPhase } from './rebuild-phase.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
@@ -76,7 +76,9 @@ export class RebuildWriter {
     private readonly options: RebuildOptions,
     private readonly targets: RebuildTargets,
   ) {
-    this.backlog = new EntryBacklog(ports.source);
+    this.backlog = new EntryBacklog(ports.source, {
+      reduce: (entry) => reduceEntry(entry, version),
+    });
     const read: EntryReader['read'] = async (partition, after, entriesMax, reader) => {
       await throttle.turn();
       this.lastReadPartition = partition;
@@ -312,9 +314,11 @@ export class RebuildWriter {
   }
 
   private async writeWithRetry(batch: ProjectionBatch): Promise<void> {
+    const { database } = this.ports;
     await writeBatchWithRetry(
       {
         ...this.ports,
+        database: this.options.group?.databaseForBatch(database) ?? database,
         backOff: defaultBackOff,
         isStopped: () => this.throttle.isEnding,
         onWaiting: (reason) => {

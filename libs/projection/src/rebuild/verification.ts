@@ -1,3 +1,4 @@
+import type { StoredRecord } from '@metad/eventsourcing';
 import {
   asLogIndex,
   type Clock,
@@ -36,6 +37,8 @@ export interface PartitionRecordsAtLogIndex {
    * between records.
    */
   readonly records: RecordStream;
+  /** Returns a new iterator over the records of one kind, or of all. Only a local replay has it. */
+  readonly recordsOf?: (kind: string | null) => Iterable<StoredRecord>;
   /** Frees the records at the node that sends them. Call this method if they will not be read. */
   close?(): void;
 }
@@ -94,14 +97,21 @@ export interface VerificationDependencies {
   onSnapshot?(): void;
 }
 
-/** The expected digest of each partition, computed from the state machine, with its log index. */
-export type ExpectedDigestsByPartition = ReadonlyMap<
-  PartitionId,
-  { readonly index: LogIndex; readonly digest: RowDigest }
->;
+/** The digest of a partition's rows, computed from the state machine, with its log index. */
+interface ExpectedDigest {
+  readonly index: LogIndex;
+  readonly digest: RowDigest;
+}
+
+export type ExpectedDigestsByPartition = ReadonlyMap<PartitionId, ExpectedDigest>;
 
 /** Runs a scan after all verifications and comparisons that were queued earlier have ended. */
 export const queueTableScan = createDatabaseQueue();
+
+const scanSnapshot = <T>(
+  database: SqlDatabase,
+  scan: (session: SqlSession) => Promise<T>,
+): Promise<T> => queueTableScan(database, () => database.transaction(scan, { frozen: true }));
 
 /**
  * Verifies a projection's tables. Computes a checksum (digest) of the rows in one database
@@ -118,13 +128,66 @@ export function verifyProjectionVersion(
   version: ProjectionVersion,
   known: ExpectedDigestsByPartition = new Map(),
 ): Promise<VerificationReport> {
-  return queueTableScan(ports.database, () => verify(ports, version, known));
+  return scanSnapshot(ports.database, (session) => verify(session, ports, version, known));
+}
+
+export interface VerificationRequest {
+  readonly ports: VerificationDependencies;
+  readonly version: ProjectionVersion;
+}
+
+/** Each request has either a report or an error. */
+interface VerificationOutcomes {
+  readonly reports: Map<VerificationRequest, VerificationReport>;
+  readonly errors: Map<VerificationRequest, unknown>;
 }
 
 /**
- * A `TimeSlicer` that checks the job's state whenever it yields. It waits while the job is paused,
- * and throws if the job was cancelled.
+ * Verifies the tables of several projections of current records in one database snapshot, in which
+ * all running projections have the same checkpoints. The requests for one state of a partition
+ * follow each other, so the source has to keep only the latest state.
  */
+export function verifyProjectionVersions(
+  database: SqlDatabase,
+  requests: readonly VerificationRequest[],
+): Promise<VerificationOutcomes> {
+  return scanSnapshot(database, async (session) => {
+    const { reports, errors }: VerificationOutcomes = { reports: new Map(), errors: new Map() };
+    const attempt = async (request: VerificationRequest, work: () => Promise<unknown>) => {
+      if (!errors.has(request)) await work().catch((error: unknown) => errors.set(request, error));
+    };
+    const jobs = requests.map((request) => ({
+      request,
+      known: new Map<PartitionId, ExpectedDigest>(),
+    }));
+    const checkpoints = [];
+    for (const job of jobs) {
+      for (const cursor of await frozenCursors(session, job.request.version))
+        checkpoints.push({ ...job, cursor });
+    }
+    checkpoints.sort(
+      ({ cursor: a }, { cursor: b }) => a.partition - b.partition || a.index - b.index,
+    );
+    for (const { request, known, cursor } of checkpoints) {
+      await attempt(request, async () => {
+        await request.ports.turn();
+        const digest = await machineDigest(request.ports, request.version, cursor, known);
+        known.set(cursor.partition, { index: cursor.index, digest });
+      });
+    }
+    await session.run({ text: 'SAVEPOINT scan' });
+    for (const { request, known } of jobs) {
+      await attempt(request, async () =>
+        reports.set(request, await verify(session, request.ports, request.version, known)),
+      );
+      // The rollback releases the locks on the scanned tables, and clears a failed statement.
+      await session.run({ text: 'ROLLBACK TO scan' });
+    }
+    return { reports, errors };
+  });
+}
+
+/** A `TimeSlicer` that calls `turn` whenever it yields, so that the job can be paused or ended. */
 export class ThrottledTimeSlicer extends TimeSlicer {
   constructor(private readonly ports: Pick<VerificationDependencies, 'clock' | 'turn'>) {
     super(ports.clock);
@@ -137,56 +200,51 @@ export class ThrottledTimeSlicer extends TimeSlicer {
 }
 
 async function verify(
+  session: SqlSession,
   ports: VerificationDependencies,
   version: ProjectionVersion,
   known: ExpectedDigestsByPartition,
 ): Promise<VerificationReport> {
-  const { database, source } = ports;
+  const { source } = ports;
   await ports.turn();
-  const lacking = await findMissingTableIndexes(database, version);
-  return database.transaction(
-    async (session) => {
-      const slices = new ThrottledTimeSlicer(ports);
-      const cursors = await frozenCursors(session, version);
-      ports.onSnapshot?.();
-      const found = await digestStoredRows(session, version.tables, slices);
-      const partitions: PartitionFinding[] = [];
-      const differences: RowDifference[] = [];
-      const isPresent = version.definition.handler.rowsOf !== undefined;
-      const isPast = version.tables.every(({ shape }) => shape.writes === 'append');
-      for (const cursor of cursors) {
-        const { partition, index } = cursor;
-        const rows = found.get(partition) ?? new RowDigest();
-        const machine = isPresent ? await machineDigest(ports, version, cursor, known) : null;
-        const finding = compareDigests(cursor, rows, machine);
-        partitions.push(finding);
-        if (finding.equal) continue;
-        const scan = { session, version, partition, slices };
-        const expected = createExpectedRowIterator(version, cursor, source, slices);
-        if (isPresent) differences.push(...(await findRowDifferences(scan, expected)).all);
-        else if (isPast)
-          differences.push(...(await compareHistoryTableWithLog(scan, source, index)));
-      }
-      // No log produces rows for a partition without a checkpoint, so all of them are unexpected.
-      for (const [partition, rows] of found) {
-        if (cursors.some((cursor) => cursor.partition === partition)) continue;
-        const empty = { partition, index: asLogIndex(0), digest: new RowDigest() };
-        partitions.push(compareDigests(empty, rows, null));
-        const scan = { session, version, partition, slices };
-        differences.push(...(await findRowDifferences(scan, async () => undefined)).all);
-      }
-      const equal = partitions.every((finding) => finding.equal);
-      return {
-        projection: version.name,
-        version: version.version,
-        equal,
-        partitions,
-        differences: differences.slice(0, maxReportedDifferences),
-        missingIndexes: lacking,
-      };
-    },
-    { frozen: true },
-  );
+  const lacking = await findMissingTableIndexes(session, version);
+  const slices = new ThrottledTimeSlicer(ports);
+  const cursors = await frozenCursors(session, version);
+  ports.onSnapshot?.();
+  const found = await digestStoredRows(session, version.tables, slices);
+  const partitions: PartitionFinding[] = [];
+  const differences: RowDifference[] = [];
+  const isPresent = version.definition.handler.rowsOf !== undefined;
+  const isPast = version.tables.every(({ shape }) => shape.writes === 'append');
+  for (const cursor of cursors) {
+    const { partition, index } = cursor;
+    const rows = found.get(partition) ?? new RowDigest();
+    const machine = isPresent ? await machineDigest(ports, version, cursor, known) : null;
+    const finding = compareDigests(cursor, rows, machine);
+    partitions.push(finding);
+    if (finding.equal) continue;
+    const scan = { session, version, partition, slices };
+    const expected = createExpectedRowIterator(version, cursor, source, slices);
+    if (isPresent) differences.push(...(await findRowDifferences(scan, expected)).all);
+    else if (isPast) differences.push(...(await compareHistoryTableWithLog(scan, source, index)));
+  }
+  // No log produces rows for a partition without a checkpoint, so all of them are unexpected.
+  for (const [partition, rows] of found) {
+    if (cursors.some((cursor) => cursor.partition === partition)) continue;
+    const empty = { partition, index: asLogIndex(0), digest: new RowDigest() };
+    partitions.push(compareDigests(empty, rows, null));
+    const scan = { session, version, partition, slices };
+    differences.push(...(await findRowDifferences(scan, async () => undefined)).all);
+  }
+  const equal = partitions.every((finding) => finding.equal);
+  return {
+    projection: version.name,
+    version: version.version,
+    equal,
+    partitions,
+    differences: differences.slice(0, maxReportedDifferences),
+    missingIndexes: lacking,
+  };
 }
 
 /**

@@ -3,7 +3,7 @@ import type { HistoryCopies } from '@metad/contract';
 import { describeSlowness, type PartitionView, maxReplicaLag } from '@metad/contract/status';
 import { deriveFindings, fetchFindings } from '../../../admin/health/cluster-findings.js';
 import { mergeFindings } from '../../../admin/health/findings.js';
-import { holdsCurrentRecords } from '../../../admin/projections/current-records.js';
+import { holdsCurrentRecords } from '../../../admin/projections/job-selection.js';
 import { fetchTableReports, findTableProblems } from '../../../admin/health/table-problems.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';

@@ -1,5 +1,5 @@
 import { MetadError, type DetailedJobReport } from '@metad/contract';
-import { holdsCurrentRecords } from '../../../admin/projections/current-records.js';
+import { holdsCurrentRecords } from '../../../admin/projections/job-selection.js';
 import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { CliRejectedError, EXIT_CODES, UsageError, type ExitCode } from '../../errors.js';
 import { enumFlag, stringFlag, booleanFlag, integerFlag } from '../flags.js';
@@ -19,6 +19,7 @@ import {
   type MetactlSession,
 } from '../session/metactl-session.js';
 import { hasJobEnded, showJobProgressUntilDone, type JobRow } from './follow-job.js';
+import { startJobs } from './start-jobs.js';
 
 const VERSION_COLUMNS = [
   fieldColumn('node'),
@@ -112,7 +113,7 @@ export const activateProjection = jobSubcommand('activate');
 export const rollBackProjection = jobSubcommand('rollback');
 
 const ALL_FLAG = booleanFlag(
-  'run the job for every projection in turn, and print one JSON document',
+  'run the job for every projection, with one replay of the log, and print one JSON document',
 );
 
 export const verifyProjection = subcommandWithRequestTimeout(
@@ -238,7 +239,7 @@ async function runJobs(
 }
 
 /**
- * Runs a job for every projection, one at a time, and prints all results as one document. A job
+ * Runs a job for every projection, and prints all results as one document. A job
  * that cannot be started or followed is listed as failed, and the remaining jobs still run.
  */
 async function runJobForEachProjection(
@@ -246,7 +247,7 @@ async function runJobForEachProjection(
   job: UnnamedJobRequest,
   isWanted: (projection: string) => boolean,
 ): Promise<void> {
-  const { verb, request } = job;
+  const { verb } = job;
   const jobs: JobRow[] = [];
   const addFailure = (node: string, projection: string | null, error: unknown): void => {
     jobs.push({ node, kind: verb, projection, state: 'failed', reason: (error as Error).message });
@@ -259,11 +260,12 @@ async function runJobForEachProjection(
     } catch (error) {
       addFailure(node, null, error);
     }
-    for (const name of names.filter(isWanted)) {
+    for await (const started of startJobs(session, node, job, names.filter(isWanted))) {
+      const { name } = started;
       try {
-        const { jobId } = await session.admin(node, 'projection', verb, { name, ...request });
         const title = `${verb} ${name} on ${node}`;
-        jobs.push(await showJobProgressUntilDone(session, node, String(jobId), title));
+        if ('error' in started) addFailure(node, name, started.error);
+        else jobs.push(await showJobProgressUntilDone(session, node, started.jobId, title));
       } catch (error) {
         addFailure(node, name, error);
       }
@@ -344,7 +346,8 @@ async function runJobOnNode(
   print: (result: OutputTableRow) => void,
 ): Promise<void> {
   const { printer } = session;
-  const { jobId } = await session.admin(node, 'projection', verb, request);
+  const { jobId, hint } = await session.admin(node, 'projection', verb, request);
+  if (typeof hint === 'string') printer.note(hint);
   const about = { node, projection: request.name };
   if (detach === true) {
     print({ ...about, jobId });

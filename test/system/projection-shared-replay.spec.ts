@@ -1,0 +1,319 @@
+import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { asLogIndex, asPartitionId } from '@metad/foundation';
+import { compileKinds, defineProjection } from '@metad/kinds/custom';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { eventually, pause } from '../fixtures/eventually.js';
+import { tablesHolding } from '../fixtures/marked-value.js';
+import { assigned, placed, released } from '../fixtures/projection/applied-log.js';
+import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
+import { allDefinitions } from '../fixtures/projection/read-model.js';
+import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+
+// Rebuilds and verifications that start together. Every replay creates one state machine, so the
+// tests count those.
+
+const [one, two] = [asPartitionId(1), asPartitionId(2)];
+const NAMES = ['disk', 'history', 'node_load', 'resource', 'tenant'];
+const except = (...names) => NAMES.filter((name) => !names.includes(name));
+const EQUAL = { state: 'done', report: { verification: { equal: true } } };
+
+describe('jobs that start together', () => {
+  let database: TestDatabase;
+  let node: ProjectedNode;
+  let kinds: KnownKinds;
+  let started = {};
+  let pendingActions = 0;
+  /** Called whenever the custom projection computes rows. */
+  let onCustomRow = () => {};
+
+  const load = defineProjection({
+    name: 'node_load',
+    about: 'The number of resources on each node',
+    version: 1,
+    of: ['resource'],
+    key: { node: { type: 'text' } },
+    sums: { resources: 'Their number' },
+    from: ({ data }) => {
+      onCustomRow();
+      return [{ node: data.node, resources: 1 }];
+    },
+  });
+  const definitions = [
+    ...allDefinitions().filter(({ name }) => NAMES.includes(name)),
+    ...compileKinds([], true, undefined, [load]).projections,
+  ];
+
+  beforeAll(async () => {
+    database = await openTestDatabase();
+  });
+  afterAll(() => database.close());
+  afterEach(async () => {
+    jest.restoreAllMocks();
+    onCustomRow = () => {};
+    try {
+      expect(pendingActions).toBe(0);
+      await node.proven();
+    } finally {
+      await node.dispose();
+    }
+  });
+
+  const jobs = () => node.projections.jobs;
+
+  function declareDisk(more = {}) {
+    const fields = { gb: { type: 'integer' }, ...more };
+    const written = { kind: 'disk', about: 'Disks', key: ['name'], fields };
+    const generation = kinds.now.generation + 1;
+    kinds.learn({
+      kinds: { generation, applied: [{ kind: 'disk', written, generation, since: 1 }] },
+    });
+  }
+
+  function open(options = {}) {
+    node = new ProjectedNode({
+      url: database.url,
+      partitions: 2,
+      held: 200,
+      kinds,
+      definitions,
+      ...options,
+    });
+  }
+
+  async function begin(entries = 1_500) {
+    pendingActions = 0;
+    kinds = new KnownKinds();
+    declareDisk();
+    open();
+    const disk = { type: 'DiskChanged', kind: 'disk', namespace: 'prod', key: 'a' };
+    node.log.append(one, placed('acme', 'cell'), { ...disk, value: { name: 'a', gb: 1 } });
+    node.log.append(two, assigned('acme', 'gone', 'marked'), released('acme', 'gone'));
+    node.work(1, entries);
+    await node.settled();
+    await eventually('the first builds end', () => !NAMES.some((name) => jobs().isBusy(name)));
+    for (const partition of [one, two]) node.source['replayer'].dropReplaysOfPartition(partition);
+    node.replayed.machines = 0;
+  }
+
+  const startAll = (start) =>
+    jobs().startTogether(async (group) => {
+      started = {};
+      for (const name of NAMES) started[name] = await start(name, group);
+    });
+  const rebuildAll = (options = {}) =>
+    startAll((name, group) => jobs().rebuild(name, { ...fromLog, ...options }, undefined, group));
+
+  async function expectEqual(names = NAMES) {
+    for (const name of names) {
+      const job = await node.finished(started[name]);
+      expect(job).toMatchObject({ ...EQUAL, projection: name, reason: null });
+      expect(job.report).not.toMatchObject({ equalsLive: false });
+    }
+  }
+
+  /** Runs `action` once, when a replay has passed entry 600 of the partition. */
+  function duringReplay(partition, action) {
+    pendingActions += 1;
+    const read = node.replayed.read.bind(node.replayed);
+    const spy = jest.spyOn(node.replayed, 'read').mockImplementation(async (of, from) => {
+      if (of === partition && from > 600) {
+        spy.mockRestore();
+        await action();
+        pendingActions -= 1;
+      }
+      return read(of, from);
+    });
+  }
+
+  it('replay each partition once, while writes arrive', async () => {
+    // Each partition needs two batches, which end at different entries in different jobs.
+    await begin(5_000);
+    duringReplay(two, () => node.work(2, 50));
+    await rebuildAll();
+    await expectEqual();
+    expect(node.replayed.machines).toBe(2);
+  });
+
+  it('restore a snapshot once for its records, and once for the entries after it', async () => {
+    await begin();
+    node.replayed.snapshotsAt.push(300);
+    await rebuildAll({ source: 'snapshot', activate: false });
+    for (const name of NAMES)
+      expect(await node.finished(started[name])).toMatchObject({ ...EQUAL, state: 'ready' });
+    expect(node.replayed.machines).toBe(4);
+  });
+
+  it('continue without a job that throws, is paused or is cancelled', async () => {
+    await begin();
+    duringReplay(one, async () => {
+      onCustomRow = () => {
+        throw new Error('no rows today');
+      };
+      await jobs().pause(started.resource.jobId);
+      await jobs().cancel(started.tenant.jobId);
+    });
+    await rebuildAll();
+    await expectEqual(['disk', 'history']);
+    expect(node.replayed.machines).toBe(2);
+    expect(await node.finished(started.node_load)).toMatchObject({
+      state: 'failed',
+      reason: expect.stringContaining('no rows today'),
+    });
+    expect(started).toMatchObject({
+      tenant: { state: 'cancelled' },
+      resource: { state: 'paused' },
+    });
+    await jobs().resume(started.resource.jobId);
+    await expectEqual(['resource']);
+  });
+
+  it('share a replay again after a restart', async () => {
+    await begin();
+    const stopped = new Promise((resolve) =>
+      duringReplay(one, async () => {
+        const runner = jobs();
+        resolve(node.stop());
+        await eventually('the jobs are suspended', () => !runner.isBusy('history'));
+      }),
+    );
+    await rebuildAll();
+    await stopped;
+    open({ log: node.log, schema: node.schema });
+    await expectEqual();
+    expect(node.replayed.machines).toBe(2);
+  });
+
+  it('start a partition again when a trim overtakes them', async () => {
+    await begin(2_600);
+    duringReplay(two, () => {
+      node.replayed.snapshotsAt.push(1_100);
+      node.replayed.horizons.set(two, {
+        index: 1_100,
+        at: node.log.entryAt(two, asLogIndex(1_100)).time,
+      });
+    });
+    await rebuildAll();
+    await expectEqual();
+    // The base is restored once for its records, and once for the entries after it.
+    expect(node.source.replays.get('rebuild')).toBe(4);
+  });
+
+  it('follow an erasure and a change of a kind', async () => {
+    await begin();
+    duringReplay(one, async () => {
+      node.log.erase(two, { namespace: 'prod', kind: 'resource', key: 'acme/gone' });
+      node.catchUp();
+      declareDisk({ zone: { type: 'text', optional: true } });
+      await node.finished(started.disk);
+    });
+    await rebuildAll();
+    await expectEqual(except('disk'));
+    expect(started.disk.state).toBe('cancelled');
+    await eventually('the kind has its column', () => node.sql('SELECT zone FROM disk'));
+    await eventually('no table has the erased record', async () => {
+      return (await tablesHolding(database.url, node.schema, 'marked')).length === 0;
+    });
+  });
+
+  it('verify against one state of each partition, when the log is ahead of the tables', async () => {
+    await begin();
+    for (const name of NAMES) await node.projections.pause(name);
+    node.work(2, 20);
+    await startAll((name, group) => jobs().verify(name, group));
+    await expectEqual();
+    expect(node.replayed.machines).toBe(2);
+    for (const name of NAMES) await node.projections.resume(name);
+  });
+
+  it('verify the other tables if one job is paused and one table differs', async () => {
+    await begin();
+    await node.sql(`UPDATE tenant_v1 SET cell = 'wrong'`);
+    let pausing;
+    onCustomRow = () => void (pausing ??= jobs().pause(started.node_load.jobId));
+    await startAll((name, group) => jobs().verify(name, group));
+    await expectEqual(except('node_load', 'tenant'));
+    expect(await node.finished(started.tenant)).toMatchObject({ reason: 'rows differ' });
+    expect(await pausing).toMatchObject({ state: 'paused' });
+    await jobs().resume(started.node_load.jobId);
+    await expectEqual(['node_load']);
+    await node.sql(`UPDATE tenant_v1 SET cell = 'cell'`);
+  });
+});
+
+describe.each([
+  ['their own tables', 2, { METAD_TABLES: 'own' }],
+  ['shared tables and a replication factor', 4, { METAD_REPLICAS: '3' }],
+])('real nodes with %s', (_, nodes, settings) => {
+  let cluster: TestCluster;
+  let written = 0;
+  const write = () => {
+    written += 1;
+    return cluster.client.command('PlaceTenant', {
+      tenantId: `t${written % 300}`,
+      cell: `c${written}`,
+    });
+  };
+
+  beforeAll(async () => {
+    const env = { ...FREQUENT_SNAPSHOTS, ...settings };
+    cluster = await TestCluster.start({ nodes, partitions: 1, database: true, env });
+  });
+  afterAll(() => cluster.close());
+
+  async function countReplays(reader: string) {
+    let count = 0;
+    for (const node of cluster.nodes) {
+      const metrics = await (await fetch(`${cluster.httpOf(node)}/metrics`)).text();
+      count += Number(
+        new RegExp(`^metad_replays_total\\{reader="${reader}".* (\\d+)$`, 'm').exec(metrics)[1],
+      );
+    }
+    return count;
+  }
+
+  it('rebuild and verify everything under writes, also if the node is killed', async () => {
+    const { replicas } = await eventually('the placement has settled', async () => {
+      const { settled, items } = await cluster.admin('n1', 'cluster.replicas');
+      return settled && items.find(({ partition }) => partition === 1);
+    });
+    const node = cluster.nodes.find((name) => !replicas.includes(name)) ?? 'n2';
+    for (let round = 0; round < 20; round += 1)
+      await Promise.all(Array.from({ length: 60 }, write));
+    await cluster.settled();
+    await cluster.jobsEnded();
+
+    const request = { name: 'history', with: ['tenant', 'resource', 'shard', 'route'] };
+    const first = await cluster.admin(node, 'projection.rebuild', request);
+    // After the restart, no node has the older entries in memory.
+    await cluster.kill(...cluster.nodes);
+    await cluster.start(...cluster.nodes);
+    for (const { jobId } of [first, ...first.with])
+      expect(await cluster.client.waitForJob(jobId, { node })).toMatchObject({ state: 'done' });
+    await cluster.settled();
+
+    const run = async (verb: string, flag: string, jobs: number) => {
+      const reader = verb === 'rebuild' ? 'rebuild' : 'other';
+      const before = await countReplays(reader);
+      const { out } = await cluster.metactl(['projection', verb, flag, '--node', node]);
+      expect(JSON.parse(out)).toMatchObject({
+        ok: true,
+        jobs: Array.from({ length: jobs }, () => EQUAL),
+      });
+      expect(out).not.toMatch(/"equalsLive": ?false/);
+      return (await countReplays(reader)) - before;
+    };
+    const load = { isOver: false };
+    const writing = (async () => {
+      while (!load.isOver) await write().then(() => pause(20));
+    })();
+    try {
+      expect(await run('rebuild', '--all', 7)).toBe(1);
+      expect(await run('rebuild', '--current', 6)).toBeLessThanOrEqual(2);
+      expect(await run('verify', '--all', 7)).toBeLessThanOrEqual(1);
+    } finally {
+      load.isOver = true;
+      await writing;
+    }
+  });
+});
