@@ -1,6 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { compileKinds, defineProjection } from '@metad/kinds/custom';
+import { ProjectionProcessor } from '@metad/projection';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { eventually, pause } from '../fixtures/eventually.js';
@@ -179,6 +180,11 @@ describe('jobs that start together', () => {
     );
     await rebuildAll();
     await stopped;
+    // The jobs resume before the checkpoints of the live tables have been loaded.
+    const { start } = ProjectionProcessor.prototype;
+    jest.spyOn(ProjectionProcessor.prototype, 'start').mockImplementation(function () {
+      setTimeout(() => start.call(this), 500);
+    });
     open({ log: node.log, schema: node.schema });
     await expectEqual();
     expect(node.replayed.machines).toBe(2);
@@ -278,7 +284,8 @@ describe.each([
       return settled && items.find(({ partition }) => partition === 1);
     });
     const node = cluster.nodes.find((name) => !replicas.includes(name)) ?? 'n2';
-    for (let round = 0; round < 20; round += 1)
+    // The log must be longer than the two reads that a node keeps of an earlier replay.
+    for (let round = 0; round < 40; round += 1)
       await Promise.all(Array.from({ length: 60 }, write));
     await cluster.settled();
     await cluster.jobsEnded();
@@ -289,7 +296,7 @@ describe.each([
     await cluster.kill(...cluster.nodes);
     await cluster.start(...cluster.nodes);
     for (const { jobId } of [first, ...first.with])
-      expect(await cluster.client.waitForJob(jobId, { node })).toMatchObject({ state: 'done' });
+      expect(await cluster.client.waitForJob(jobId)).toMatchObject({ state: 'done' });
     await cluster.settled();
 
     const run = async (verb: string, flag: string, jobs: number) => {
