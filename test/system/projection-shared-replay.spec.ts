@@ -216,7 +216,9 @@ describe('jobs that start together', () => {
     await rebuildAll();
     await expectEqual(except('disk'));
     expect(started.disk.state).toBe('cancelled');
-    await eventually('the kind has its column', () => node.sql('SELECT zone FROM disk'));
+    await eventually('the kind has its column', () =>
+      node.sql(`SELECT zone FROM ${node.schema}.disk`),
+    );
     await eventually('no table has the erased record', async () => {
       return (await tablesHolding(database.url, node.schema, 'marked')).length === 0;
     });
@@ -234,8 +236,8 @@ describe('jobs that start together', () => {
 
   it('verify the other tables if one job is paused and one table differs', async () => {
     await begin();
-    await node.sql(`UPDATE tenant_v1 SET cell = 'wrong'`);
-    let pausing;
+    await node.sql(`UPDATE ${node.schema}.tenant_v1 SET cell = 'wrong'`);
+    let pausing = null as Promise<object> | null;
     onCustomRow = () => void (pausing ??= jobs().pause(started.node_load.jobId));
     await startAll((name, group) => jobs().verify(name, group));
     await expectEqual(except('node_load', 'tenant'));
@@ -243,7 +245,7 @@ describe('jobs that start together', () => {
     expect(await pausing).toMatchObject({ state: 'paused' });
     await jobs().resume(started.node_load.jobId);
     await expectEqual(['node_load']);
-    await node.sql(`UPDATE tenant_v1 SET cell = 'cell'`);
+    await node.sql(`UPDATE ${node.schema}.tenant_v1 SET cell = 'cell'`);
   });
 });
 
