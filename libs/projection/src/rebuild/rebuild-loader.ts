@@ -51,12 +51,6 @@ export class RebuildLoader {
    * nearly caught up with the live tables.
    */
   async load(): Promise<void> {
-    // The targets are 0 until the live checkpoints are known. A resumed job would then skip the
-    // shared load, and replay the log by itself afterwards.
-    while (this.options.group && this.ports.processor.state === 'starting') {
-      await delay(this.ports.clock, pollIntervalMs);
-      await this.throttle.turn();
-    }
     await this.writer.withRetry(async () => {
       await this.writer.loadCheckpoints();
       await this.ports.source.refresh?.(this.ports.partitions());

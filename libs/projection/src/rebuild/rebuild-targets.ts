@@ -44,6 +44,12 @@ export class RebuildTargets {
       await processor.pollCheckpoints(remote);
       await source.refresh?.(remote);
     }
+    // After a restart, the targets are 0 until the live checkpoints have been loaded. A job would
+    // then skip the replay that it shares with others, and repeat it by itself afterwards.
+    while (this.findRunningVersion() && processor.durable(this.version.name).length === 0) {
+      await delay(clock, pollIntervalMs);
+      await this.throttle.turn();
+    }
     const running = this.findRunningVersion();
     const targets = new Map(partitions.map((partition) => [partition, this.current(partition)]));
     // Another node may have written rows for entries that this node cannot read yet.
