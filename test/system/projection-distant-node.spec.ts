@@ -1,7 +1,8 @@
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
+import { PgDatabase } from '@metad/projection';
 import { LinkProxy } from '../cluster/topology/link-proxy.js';
-import { eventually } from '../fixtures/eventually.js';
+import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { testPort } from '../fixtures/ports.js';
 import {
   AppliedLog,
@@ -10,6 +11,7 @@ import {
   placed,
 } from '../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
+import { schemaName } from '../fixtures/projection/read-model.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
 // Two nodes share a schema. The node that leads every partition is far from the database.
@@ -99,4 +101,74 @@ it('the distant node takes no lock to find that the near node is building the ta
 it('the distant node still runs a job that it is given', async () => {
   const job = await far.finished(await far.projections.jobs.rebuild('tenant', fromLog));
   expect(job).toMatchObject({ state: 'done', node: 'far', report: { equalsLive: true } });
+});
+
+describe('a takeover of the writing', () => {
+  let node: ProjectedNode;
+  let taker: PgDatabase;
+  /** The number of transactions that the takeover has ended. */
+  let ended = 0;
+
+  // The takeover meets each of the node's transactions just before its commit. It spares the repetition
+  // of an ended transaction, because a real takeover does not last for ever either.
+  beforeAll(() => {
+    const [url, schema] = [postgres.url, schemaName()];
+    const limits = { connectionsMax: 1, statementTimeoutMs: patienceMs, applicationName: 'test' };
+    taker = new PgDatabase({ ...limits, url, schema });
+    const { transaction } = PgDatabase.prototype;
+    const interrupted = new Set<string>();
+    jest.spyOn(PgDatabase.prototype, 'transaction').mockImplementation(function (work, options) {
+      if (this === taker || this.schema !== schema) return transaction.call(this, work, options);
+      const meetTakeover = async (session) => {
+        const result = await work(session);
+        if (interrupted.delete(String(work))) return result;
+        const count = await taker.terminateTransactionsOf(
+          'n1',
+          'projection_checkpoint',
+          patienceMs,
+        );
+        if (count > 0) interrupted.add(String(work));
+        ended += count;
+        return result;
+      };
+      return transaction.call(this, meetTakeover, options);
+    });
+    node = new ProjectedNode({ url, schema, partitions: 1 });
+  });
+  afterAll(async () => {
+    jest.restoreAllMocks();
+    await Promise.all([node.stop(), taker.close()]);
+  });
+
+  it('lets a slow node open its tables', async () => {
+    await eventually('the first attempt', () => node.projections.session ?? node.troubles[0]);
+    expect(node.troubles).toEqual([]);
+  });
+
+  it('ends its batch of live rows', async () => {
+    node.work(1, 20);
+    await node.settled();
+    expect(ended).toBeGreaterThan(0);
+  });
+
+  it.each(['tenant', 'history'])(
+    'lets it start, finish and clean up the jobs of %s',
+    async (name) => {
+      const { jobs } = node.projections;
+      const run = async (start) => {
+        await eventually('the previous job ends', () => !jobs.isBusy(name));
+        return node.finished(await start());
+      };
+      const rebuild = () => jobs.rebuild(name, fromLog);
+      for (const start of [rebuild, rebuild, () => jobs.rollback(name), () => jobs.verify(name)])
+        expect(await run(start)).toMatchObject({ state: 'done', reason: null });
+      const { jobId } = await run(() => jobs.rebuild(name, { ...fromLog, activate: false }));
+      expect(await jobs.cancel(jobId)).toMatchObject({ state: 'cancelled' });
+      expect(
+        await node.sql(
+          `SELECT state FROM projection_version WHERE projection = '${name}' ORDER BY version`,
+        ),
+      ).toEqual([{ state: 'live' }, { state: 'previous' }]);
+    },
+  );
 });

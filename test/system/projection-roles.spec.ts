@@ -57,7 +57,7 @@ async function takeOver(schema: string, frozenUrl: string, takerUrl = frozenUrl)
     await Promise.allSettled([transaction, frozen.close(), taker.close()]);
   });
   await eventually('the lock', () => thaw);
-  expect(await taker.terminateTransactionsOf('n1', 'progress')).toBe(1);
+  expect(await taker.terminateTransactionsOf('n1', 'progress', 0)).toBe(1);
   const { rows } = await taker.run({ text: 'SELECT current_user, count(*)::int FROM progress' });
   expect(rows).toEqual([{ current_user: schema, count: 0 }]);
 }

@@ -81,6 +81,11 @@ const refreshIntervalMs = 1_000;
  * partitions are taken over earlier; see `AvailableWriters`.
  */
 const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
+/**
+ * An unavailable node has abandoned a transaction in which it has sent no statement for this long.
+ * This time must pass before `HEARTBEAT_TIMEOUT`, after which its transactions are no longer examined.
+ */
+const silentMs = 2_000;
 /** How long one node writes all partitions after the last request for that. */
 const soleWriterMs = 30_000;
 
@@ -376,7 +381,7 @@ export class SchemaMembership {
     const { database, ports } = this;
     const subject = `the open transactions of node ${node}, which no longer writes the tables`;
     try {
-      const count = await database.terminateTransactionsOf(node, 'projection_checkpoint');
+      const count = await database.terminateTransactionsOf(node, 'projection_checkpoint', silentMs);
       if (count > 0) ports.onTrouble(`ended ${subject}`, null);
     } catch (error) {
       ports.onTrouble(`failed to end ${subject}`, error);

@@ -158,12 +158,12 @@ export class PgDatabase implements SqlDatabase {
   }
 
   /**
-   * Ends the sessions in which another pool's `owner` has an open transaction that has used `table`.
-   * Returns their number. Read-only snapshot transactions are spared. Rejects if neither this pool's
-   * current role nor its login role may signal those sessions.
+   * Ends the sessions in which another pool's `owner` may block the writers of `table`; see
+   * `terminateTransactionsStatement`. Returns their number. Read-only snapshot transactions are spared.
+   * Rejects if neither this pool's current role nor its login role may signal those sessions.
    */
-  async terminateTransactionsOf(owner: string, table: string): Promise<number> {
-    const statement = terminateTransactionsStatement(this.schema, owner, table);
+  async terminateTransactionsOf(owner: string, table: string, silentMs: number): Promise<number> {
+    const statement = terminateTransactionsStatement(this.schema, owner, table, silentMs);
     // PGlite has one session, in which no other transaction is open during this one.
     return this.transaction(async (session) =>
       session.isExclusive === true ? 0 : (await session.run(statement)).count,

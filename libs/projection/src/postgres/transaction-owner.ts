@@ -20,20 +20,29 @@ export const markTransactionSql = (schema: string, owner: string): string =>
   `SELECT pg_advisory_xact_lock_shared(${lockKeysOf(schema, owner).join(', ')})`;
 
 /**
- * Returns the statement that ends the owner's transactions that have used a table. It finds the table
- * without the search path, because a login role may lack the right to use the schema.
+ * Returns the statement that ends those of the owner's transactions that have locked rows of a table
+ * with `FOR UPDATE`, or have used the table otherwise and then waited `silentMs` for the owner. The
+ * others are spared, because an owner that is merely slow still runs its jobs. A session whose
+ * activity the caller may not see counts as silent.
+ *
+ * The statement finds the table without the search path, because a login role may lack the right to
+ * use the schema.
  */
 export const terminateTransactionsStatement = (
   schema: string,
   owner: string,
   table: string,
+  silentMs: number,
 ): SqlStatement => ({
   text: `WITH locks AS (SELECT * FROM pg_locks
-      WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database()))
+      WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())),
+    silent AS (SELECT pid FROM pg_stat_activity WHERE state_change IS NULL
+      OR (wait_event_type = 'Client' AND state_change <= clock_timestamp() - $5 * interval '1 ms'))
     SELECT pg_terminate_backend(pid) FROM (
       SELECT pid FROM locks
         WHERE locktype = 'advisory' AND classid = $1 AND objid = $2 AND objsubid = 2
       INTERSECT SELECT pid FROM locks JOIN pg_class c ON c.oid = relation
-        JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = $3 AND relname = $4) found`,
-  values: [...lockKeysOf(schema, owner), schema, table],
+        JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = $3 AND relname = $4
+          AND (mode = 'RowShareLock' OR pid IN (SELECT pid FROM silent))) found`,
+  values: [...lockKeysOf(schema, owner), schema, table, silentMs],
 });
