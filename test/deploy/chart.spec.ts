@@ -131,6 +131,29 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(job.containers[0].env).toContainEqual({ name: 'AWS_REGION', value: 'eu-1' });
   });
 
+  it('verifies the history every night, unless it has a schedule of its own', () => {
+    const jobsWith = (...values: string[]) =>
+      manifestsIn(template('verification.enabled=true', ...values))
+        .filter((one) => one.kind === 'CronJob')
+        .map(({ metadata, spec }) => {
+          const [{ command }] = spec.jobTemplate.spec.template.spec.containers;
+          return `${metadata.name} ${spec.schedule} ${command.at(-1)}`;
+        });
+    const weekly = 'verification.fullSchedule=45 4 * * 0';
+    for (const values of [[], ['verification.fullSchedule=null']]) {
+      expect(jobsWith(...values)).toEqual([
+        'east-verify 15 3 * * * metactl projection verify --all && metactl check digest',
+      ]);
+    }
+    expect(jobsWith(weekly)).toEqual([
+      'east-verify 15 3 * * * metactl projection verify --current && metactl check digest',
+      'east-full 45 4 * * 0 metactl projection verify --all',
+    ]);
+    expect(jobsWith(weekly, 'tables=none')).toEqual([
+      'east-verify 15 3 * * * metactl check digest',
+    ]);
+  });
+
   it('quotes the names that Kubernetes would read as booleans', () => {
     const names = ['secrets.node', 'secrets.tls', 'storage.class', 'backup.secret'];
     const text = template(...everything, ...names.map((name) => `${name}=off`));

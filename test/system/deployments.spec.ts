@@ -212,7 +212,9 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
       ...parseEnv(read(folder, 'setup/application.env')),
       NODE_EXTRA_CA_CERTS: admin.ca,
     });
-    for (const { command, env } of pods.jobs())
+    const jobs = pods.jobs();
+    expect(jobs).toHaveLength(3);
+    for (const { command, env } of jobs)
       expect((await run(command, env)).stderr).not.toMatch(/warning|denied/);
   });
 });

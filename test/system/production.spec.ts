@@ -152,6 +152,7 @@ describeWith(missing, 'the way to production', () => {
       expect(await follow('Schedule backups and verifications')).not.toMatch(/warning|denied/i);
       expect(machine.enabledTimers).toEqual(['metad-backup.timer', 'metad-verify.timer']);
       expect(await follow('Check the result')).toMatch(/^ok/);
+      expect(await type('metactl check tables --max-age 8d --context metad-jobs')).toMatch(/^ok/);
       for (const { log } of machine.services.values())
         expect(log).not.toMatch(/configuration warning|Violation/);
     },

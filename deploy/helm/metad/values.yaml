@@ -130,3 +130,6 @@ backup:
 verification:
   enabled: false
   schedule: '15 3 * * *'
+  # The schedule of a second job that verifies all tables, such as '45 4 * * 0'. If it is set, the
+  # nightly job skips the history, whose verification takes longer as the log grows.
+  fullSchedule: ''

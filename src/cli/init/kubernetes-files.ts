@@ -55,7 +55,7 @@ export function renderKubernetesFiles(setup: Setup): SetupFile[] {
       secret: addSecret('metad-operator', { 'operator.nk': secrets.nkeys.jobs.seed }),
       ...brokerCa,
     },
-    verification: { enabled: true },
+    verification: { enabled: true, fullSchedule: '45 4 * * 0' },
     monitors: {
       enabled: true,
       tokenSecret: addSecret('metad-reader', { token: secrets.tokens.prometheus }),

@@ -17,7 +17,7 @@ import { renderJobUnits, renderNodeUnit } from './systemd-units.js';
 
 const REFERENCE = 'See docs/reference/configuration.md.';
 const JOBS_COMMENT =
-  'Settings of metad-backup.service and metad-verify.service. For S3, add the AWS_… variables.';
+  'Settings of the scheduled backups and verifications. For S3, add the AWS_… variables.';
 
 /** Every node gets the files of the jobs too, so that any machine can take them over. */
 export const renderSystemdFiles = (setup: Setup): SetupFile[] =>

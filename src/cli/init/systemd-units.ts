@@ -56,8 +56,10 @@ WantedBy=multi-user.target
 interface Job {
   readonly unit: string;
   readonly description: string;
-  /** The local time at which the job runs each day. */
+  /** The local time at which the job runs. */
   readonly time: string;
+  /** Set for a weekly job, whose timer starts and stops with that of the nightly job `follows`. */
+  readonly weekly?: { readonly day: string; readonly follows: string };
   /** The arguments of `metactl`. A command that fails ends the job. */
   readonly commands: readonly string[];
 }
@@ -71,9 +73,16 @@ const JOBS: readonly Job[] = [
   },
   {
     unit: 'metad-verify',
-    description: 'Verify the tables and replicas of metad',
+    description: 'Verify the current records and replicas of metad',
     time: '03:15',
-    commands: ['projection verify --all', 'check digest'],
+    commands: ['projection verify --current', 'check digest'],
+  },
+  {
+    unit: 'metad-verify-full',
+    description: 'Verify all tables of metad, including the history',
+    time: '04:45',
+    weekly: { day: 'Sun', follows: 'metad-verify' },
+    commands: ['projection verify --all'],
   },
 ];
 
@@ -84,9 +93,9 @@ export const renderJobUnits = (root: string): (readonly [name: string, text: str
     [`${job.unit}.timer`, renderJobTimer(job)] as const,
   ]);
 
-const renderJobService = ({ description, commands }: Job, root: string): string => `[Unit]
+const renderJobService = ({ description, commands, weekly }: Job, root: string): string => `[Unit]
 Description=${description}
-After=network-online.target remote-fs.target
+After=network-online.target remote-fs.target${weekly ? ` ${weekly.follows}.service` : ''}
 Wants=network-online.target
 
 [Service]
@@ -102,13 +111,23 @@ NoNewPrivileges=true
 UMask=0077
 `;
 
-const renderJobTimer = ({
-  unit,
-  time,
-}: Job): string => `# Enable this timer on one machine only: systemctl enable --now ${unit}.timer
+function renderJobTimer({ unit, time, weekly }: Job): string {
+  if (weekly) {
+    return `# ${weekly.follows}.timer starts and stops this timer.
+[Unit]
+Description=Run ${unit}.service every week
+PartOf=${weekly.follows}.timer
+
+[Timer]
+OnCalendar=${weekly.day} *-*-* ${time}
+Persistent=true
+`;
+  }
+  const followers = JOBS.filter((job) => job.weekly?.follows === unit);
+  return `# Enable this timer on one machine only: systemctl enable --now ${unit}.timer
 [Unit]
 Description=Run ${unit}.service every night
-
+${followers.map((job) => `Wants=${job.unit}.timer\n`).join('')}
 [Timer]
 OnCalendar=*-*-* ${time}
 Persistent=true
@@ -116,3 +135,4 @@ Persistent=true
 [Install]
 WantedBy=timers.target
 `;
+}

@@ -196,6 +196,7 @@ inBrowser('a rebuild', () => {
     await page.getByLabel('Maximum rows per second').waitFor();
     await page.getByLabel('Maximum rows per second').focus();
     await keyboard.type('30');
+    await page.getByText(/rebuild resource --node n\d --current --throttle 30/).waitFor();
     await keyboard.press('Enter');
     const job = page.getByRole('article', { name: /^Rebuild of resource on/ });
     const title = (await job.getAttribute('aria-label')) ?? '';
@@ -230,6 +231,7 @@ inBrowser('a rebuild', () => {
     await page.getByRole('button', { name: 'Actions for history' }).click();
     await page.getByRole('button', { name: /^Rebuild/ }).click();
     await page.getByLabel('Maximum rows per second').fill('20');
+    await page.getByText(/rebuild history --node n\d --source log --throttle 20/).waitFor();
     await page.getByRole('button', { name: 'Rebuild', exact: true }).click();
     await page.getByRole('button', { name: /^Cancel: Rebuild of history/ }).click();
     await page.getByRole('button', { name: 'Cancel the job' }).click();

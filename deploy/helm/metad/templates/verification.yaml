@@ -1,12 +1,24 @@
 {{- if (.Values.verification | default dict).enabled }}
 {{- $labels := dict "app.kubernetes.io/name" "metad-verify" "app.kubernetes.io/instance" .Release.Name }}
+{{- $nightly := dict "name" "verify" "schedule" (.Values.verification.schedule | default "15 3 * * *") "command" "metactl check digest" }}
+{{- $jobs := list $nightly }}
+{{- if ne .Values.tables "none" }}
+{{- $scope := "--all" }}
+{{- with .Values.verification.fullSchedule }}
+{{- $scope = "--current" }}
+{{- $jobs = append $jobs (dict "name" "full" "schedule" . "command" "metactl projection verify --all") }}
+{{- end }}
+{{- $_ := set $nightly "command" (printf "metactl projection verify %s && %s" $scope $nightly.command) }}
+{{- end }}
+{{- range $jobs }}
+---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-verify
+  name: {{ $.Release.Name }}-{{ .name }}
   labels: {{ toJson $labels }}
 spec:
-  schedule: {{ .Values.verification.schedule | default "15 3 * * *" | quote }}
+  schedule: {{ quote .schedule }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -14,27 +26,28 @@ spec:
       template:
         metadata:
           labels: {{ toJson $labels }}
-          {{- with .Values.backup.podAnnotations }}
+          {{- with $.Values.backup.podAnnotations }}
           annotations:
             {{- toYaml . | nindent 12 }}
           {{- end }}
         spec:
           # Kubernetes keeps the pod of a failed run, whose log lists the differences.
           restartPolicy: Never
-          {{- include "metad.pod" . | nindent 10 }}
+          {{- include "metad.pod" $ | nindent 10 }}
           containers:
             - name: verify
-              image: {{ include "metad.image" . }}
-              imagePullPolicy: {{ .Values.image.pullPolicy }}
-              command: [sh, -c, '{{ if ne .Values.tables "none" }}metactl projection verify --all && {{ end }}metactl check digest']
+              image: {{ include "metad.image" $ }}
+              imagePullPolicy: {{ $.Values.image.pullPolicy }}
+              command: [sh, -c, '{{ .command }}']
               env:
-                {{- include "metad.jobEnv" . | nindent 16 }}
+                {{- include "metad.jobEnv" $ | nindent 16 }}
               resources:
                 requests: { cpu: 100m, memory: 128Mi }
                 limits: { memory: 512Mi }
-              {{- include "metad.container" . | nindent 14 }}
+              {{- include "metad.container" $ | nindent 14 }}
               volumeMounts:
-                {{- include "metad.jobMounts" . | nindent 16 }}
+                {{- include "metad.jobMounts" $ | nindent 16 }}
           volumes:
-            {{- include "metad.jobVolumes" . | nindent 12 }}
+            {{- include "metad.jobVolumes" $ | nindent 12 }}
+{{- end }}
 {{- end }}

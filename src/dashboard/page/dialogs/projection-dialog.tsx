@@ -35,7 +35,7 @@ const ACTS: readonly Act[] = [
     'rebuild',
     'Rebuild',
     isFree,
-    'Builds a new version of the tables from the log, while the active version keeps serving.',
+    'Builds a new version of the tables, while the active version keeps serving.',
   ],
   ['verify', 'Verify', isFree, 'Compares every row with the state machine. Changes nothing.'],
   ['activate', 'Activate', isReady, 'Switches queries to the rebuilt version.'],
@@ -69,10 +69,10 @@ function confirm([verb, title, , does]: Act, target: ActedProjection): void {
   openDialog({
     title: `${title} ${titleOf(target)}?`,
     lead: does,
-    content: isRebuild && REBUILD_OPTIONS,
+    content: isRebuild && rebuildOptions(name),
     whyNot: adminDeniedReason(),
     line: (form) =>
-      `metactl projection ${verb} ${name} --node ${node}${isRebuild ? rebuildFlags(form) : ''}`,
+      `metactl projection ${verb} ${name} --node ${node}${isRebuild ? rebuildFlags(name, form) : ''}`,
     submit: title,
     look: DANGEROUS.has(verb) ? 'danger' : 'primary',
     onSubmit: (form) => {
@@ -87,12 +87,21 @@ function confirm([verb, title, , does]: Act, target: ActedProjection): void {
 
 const titleOf = ({ name, nodes }: ActedProjection): string => `${name} of ${nodes.join(', ')}`;
 
-const REBUILD_OPTIONS = (
+/** The sources of a rebuild with their labels. The first one is preselected. */
+const SOURCES = {
+  current: { snapshot: 'Newest snapshot', log: 'Whole log (same rows, slower)' },
+  history: { log: 'Whole log', snapshot: 'Newest snapshot (drops the earlier history)' },
+};
+
+const rebuildOptions = (name: string) => (
   <>
     <LabelledFormField name="Source">
       <select name="source">
-        <option value="log">Log, from its beginning (history included)</option>
-        <option value="snapshot">Newest snapshot (faster)</option>
+        {Object.entries(name === 'history' ? SOURCES.history : SOURCES.current).map(
+          ([source, label]) => (
+            <option value={source}>{label}</option>
+          ),
+        )}
       </select>
     </LabelledFormField>
     <LabelledFormField name="Maximum rows per second">
@@ -111,9 +120,13 @@ const rebuildBody = (form: FormData) => ({
   activate: form.has('activate'),
 });
 
-function rebuildFlags(form: FormData): string {
+function rebuildFlags(name: string, form: FormData): string {
   const { source, throttle, activate } = rebuildBody(form);
-  const flags = [`--source ${source}`, throttle && `--throttle ${throttle}`];
+  const isCurrent = source === 'snapshot' && name !== 'history';
+  const flags = [
+    isCurrent ? '--current' : `--source ${source}`,
+    throttle && `--throttle ${throttle}`,
+  ];
   return ['', ...flags, !activate && '--no-activate']
     .filter((flag) => flag !== false && flag !== null)
     .join(' ');
