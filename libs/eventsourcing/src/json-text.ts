@@ -1,17 +1,23 @@
 import type { JsonRecordData } from './record.js';
 
-// Caches the last serialized value. Values are immutable, so the same object gives the same JSON.
-let lastValue: JsonRecordData | null = null;
-let lastText = '';
+/** A move changes three records: the one that moves, and its old and new targets. */
+const cachedValuesMax = 3;
+
+// Caches the last serialized values. Values are immutable, so the same object gives the same JSON.
+const values: JsonRecordData[] = [];
+const texts: string[] = [];
+let oldest = 0;
 
 /**
- * Returns `JSON.stringify(value)` and caches the last result, because a command's data object is
- * serialized again in its event, in the resulting record and in the reply.
+ * Returns `JSON.stringify(value)` and caches the last results, because the value of each record that
+ * a command changes is serialized again in the remembered outcome and in the reply.
  */
 export function stringifyJsonCached(value: JsonRecordData): string {
-  if (value === lastValue) return lastText;
+  const at = values.indexOf(value);
+  if (at >= 0) return texts[at] as string;
   const text = JSON.stringify(value);
-  lastValue = value;
-  lastText = text;
+  values[oldest] = value;
+  texts[oldest] = text;
+  oldest = (oldest + 1) % cachedValuesMax;
   return text;
 }

@@ -22,8 +22,15 @@ export function targetIdOf(
   { by }: ReferenceDeclaration,
   data: Readonly<Record<string, unknown>>,
 ): string | null {
-  const key = by.map((path) => (valueAtPath(data, path) ?? null) as string | number | null);
-  return key.includes(null) ? null : key.join('/');
+  let id = '';
+  let separator = '';
+  for (const path of by) {
+    const part = (valueAtPath(data, path) ?? null) as string | number | null;
+    if (part === null) return null;
+    id += `${separator}${part}`;
+    separator = '/';
+  }
+  return id;
 }
 
 export function describeMissingTarget({ kind, id, by }: ReferenceTarget): string {
