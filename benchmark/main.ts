@@ -31,7 +31,7 @@ import { manyPartitions } from './measures/partitions.js';
 import { placement } from './measures/placement.js';
 import { profile } from './measures/profile.js';
 import { projection } from './measures/projection.js';
-import { rebuild } from './measures/rebuild.js';
+import { rebuild, rebuildAsLogGrows } from './measures/rebuild.js';
 import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
 import { retention, trimming } from './measures/retention/retention.js';
 import { backup, layoutChange } from './measures/lifecycle/backup.js';
@@ -60,7 +60,9 @@ import type { FigureReport, Report } from './report/report.js';
 import { saveReport } from './report/save.js';
 
 const usage = `usage: npm run bench -- <what> [options]
-  watch | look-ups | projection | rebuild | failover | idle | recovery | growth
+  watch | look-ups | projection | failover | idle | recovery | growth
+  rebuild                 metactl's rebuilds and verifications of a real log, beside PostgreSQL's copies
+  rebuild age             the jobs with --current after 300,000 and 900,000 moves
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
   silence                 slow calls while a node or a zone is frozen, cut off or slow
@@ -125,7 +127,7 @@ options
                           ${BASELINE_LOADS.join(', ')}
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              rounds in versus (5), coordination, placement and overload (3), trimming (2),
+  --rounds N              rounds in versus (5), coordination, placement, rebuild and overload (3), trimming (2),
                           in capacity and transactions (5), partitions (8) and baseline (40),
                           kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
@@ -153,6 +155,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   rebuild: (options, load) => {
     const count = /^load-(\d+)$/.exec(load)?.[1];
     if (count) return nothing(rebuildUnderLoad(options, Number(count)).then(printFigures));
+    if (load === 'age') return rebuildAsLogGrows(options);
     return load === 'load' ? rebuildUnderLoad(options, null) : rebuild(options);
   },
   failover,

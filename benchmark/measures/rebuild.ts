@@ -1,83 +1,122 @@
-import { join } from 'node:path';
-import { Client } from 'pg';
-import { eventually } from '../../test/cluster/process/child.js';
-import { PostgresServer } from '../../test/cluster/process/postgres-server.js';
+import type { PgDatabase } from '@metad/projection';
 import { median } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/system-under-test.js';
-import { startMetad, type MetadServers } from '../peers/metad/servers.js';
-import { largestLag } from '../projection/lag.js';
-import { timeBaselineUpserts, rebuildInNode } from '../projection/node-rebuild.js';
-import { projectionRate, rebuildAtSize } from '../projection/projection-rate.js';
+import { withDatabase } from '../projection/node-rebuild.js';
+import { PlacementCluster } from '../projection/placement-cluster.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import type { VersusOptions } from './versus.js';
 
-const records = 1_000_000;
-const recordsQuick = 100_000;
-const sizes = [1_000_000, 5_000_000];
-const sizesQuick = [20_000, 100_000];
-const nodeRecords = 200_000;
-const nodeRecordsQuick = 50_000;
-const turns = 3;
-const port = 20536;
+/** Both of the full `ages`, in moves, are enough to fill the deduplication table. */
+const FULL = { placements: 30_000, moves: 60_000, ages: [300_000, 900_000], rounds: 3 };
+const QUICK = { placements: 1_000, moves: 1_000, ages: [1_000, 3_000], rounds: 1 };
 
-/** Measures projection throughput and a rebuild under load, on a dedicated PostgreSQL server. */
-export async function rebuild(options: VersusOptions): Promise<FigureReport> {
-  const { directory } = options;
-  const server = await PostgresServer.start({ directory: join(directory, 'pg'), port });
-  try {
-    await eventually('the server', () => answers(server.url), 30_000);
-    const alone = await projectionRate(server.url, options.quick ? recordsQuick : records);
-    const rows = [...alone, ...(await inNode(options))];
-    for (const size of options.quick ? sizesQuick : sizes)
-      rows.push(...(await rebuildAtSize(server.url, size)));
-    const note = 'one process, one PostgreSQL; the log grows by 800 entries a second meanwhile';
-    return { what: 'rebuild', machine: describeMachine(), note, rows };
-  } finally {
-    await server.stop();
-  }
-}
+const CURRENT_JOBS = ['rebuild --current', 'verify --current'];
+const STEPS = [
+  'rebuild --all',
+  'rebuild history',
+  'copy history',
+  'rebuild placement',
+  'rebuild placement --current',
+  'copy placement',
+  'verify --all',
+  ...CURRENT_JOBS,
+];
 
-/** Compares a node's rebuild from the log with a plain upsert loop, in alternating rounds. */
-async function inNode(options: VersusOptions): Promise<Figure[]> {
-  const count = options.quick ? nodeRecordsQuick : nodeRecords;
-  let started: MetadServers | null = null;
-  const alone = { ...options, projections: true, tables: 'own', members: 1 } as const;
-  const side = await SystemUnderTest.start('node', options.directory, async (directory) => {
-    return (started = await startMetad({ ...alone, kind: 'resource', directory }));
-  });
-  try {
-    const servers = started as unknown as MetadServers;
-    const arrival = { kind: 'closed', outstanding: 256 } as const;
-    const plan = { operation: 'insert', arrival, records: count, valueBytes: 256 } as const;
-    await side.run({ ...plan, seconds: 0, warmupSeconds: 0 });
-    const drained = async (): Promise<boolean> => (await largestLag(servers)) === 0;
-    await eventually('the tables to catch up', drained, 120_000);
-    const proved: number[] = [];
-    for (let turn = 0; turn < turns; turn += 1) {
-      const loopMs = await timeBaselineUpserts(servers, count, options.partitions);
-      const provedMs = await rebuildInNode(servers);
-      proved.push((loopMs / provedMs) * 100);
-      console.log(`  loop ${loopMs | 0} ms, proved ${provedMs | 0} ms`);
-    }
-    const name = `rebuild of ${count} rows in a node, of a bare loop beside it`;
-    return [
-      { name: `${name}, until proved and in use`, unit: '%', value: Math.round(median(proved)) },
+/** Times the jobs of `metactl projection` on idle nodes, beside PostgreSQL's copies of the tables. */
+export function rebuild(options: VersusOptions): Promise<FigureReport> {
+  const size = options.quick ? QUICK : FULL;
+  const { rounds = size.rounds } = options;
+  return PlacementCluster.run({ ...options, members: 3 }, async (cluster) => {
+    const writing = await secondsOf(async () => {
+      await cluster.place(size.placements);
+      await cluster.moveUntil(size.moves);
+    });
+    const times = await timeSteps(cluster, STEPS, rounds);
+    const rows = [
+      { name: 'writing the log', unit: 's', value: writing },
+      ...times,
+      ratioOf(times, 'rebuild --all', 'rebuild history'),
+      ratioOf(times, 'rebuild placement --current', 'copy placement'),
+      ratioOf(times, 'rebuild history', 'copy history'),
     ];
-  } finally {
-    await side.stop();
-  }
+    const note = `${size.placements} placements, ${size.moves} moves, three nodes; medians of ${rounds}`;
+    return { what: 'rebuild', machine: describeMachine(), note, rows };
+  });
 }
 
-async function answers(url: string): Promise<boolean> {
-  const client = new Client({ connectionString: url });
-  client.on('error', () => undefined);
-  try {
-    await client.connect();
-    return true;
-  } catch {
-    return false; // The server is listening but still starting up.
-  } finally {
-    await client.end();
+/**
+ * Times the jobs with `--current` at two lengths of one log. To write that log quickly, the cluster
+ * has one node, and the history, which these jobs do not read, is paused.
+ */
+export function rebuildAsLogGrows(options: VersusOptions): Promise<FigureReport> {
+  const size = options.quick ? QUICK : FULL;
+  const { rounds = size.rounds } = options;
+  return PlacementCluster.run({ ...options, members: 1 }, async (cluster) => {
+    await cluster.metactl('projection', 'pause', 'history');
+    await cluster.place(size.placements);
+    // Without this round, only the shorter log would pay for compiling the jobs' code.
+    await timeSteps(cluster, CURRENT_JOBS, 1);
+    const times: Figure[] = [];
+    for (const moves of size.ages) {
+      const seconds = await secondsOf(() => cluster.moveUntil(moves));
+      console.log(`  writing until ${moves} moves: ${seconds} s`);
+      for (const time of await timeSteps(cluster, CURRENT_JOBS, rounds))
+        times.push({ ...time, name: `${moves}: ${time.name}` });
+    }
+    const [short, long] = size.ages;
+    const ratios = CURRENT_JOBS.map((job) => ratioOf(times, `${long}: ${job}`, `${short}: ${job}`));
+    const note = `${size.placements} placements, one node, the history paused; medians of ${rounds}`;
+    return { what: 'rebuild-age', machine: describeMachine(), note, rows: [...times, ...ratios] };
+  });
+}
+
+/** Runs the steps in turn, and returns their median times. A step is a job or `copy <table>`. */
+async function timeSteps(
+  cluster: PlacementCluster,
+  steps: readonly string[],
+  rounds: number,
+): Promise<Figure[]> {
+  const results = steps.map((name) => ({ name, times: [] as number[] }));
+  for (let round = 0; round < rounds; round += 1) {
+    for (const { name, times } of results) {
+      const table = /^copy (\w+)$/.exec(name)?.[1];
+      const seconds = await (table === undefined
+        ? secondsOf(() => cluster.metactl('projection', ...name.split(' ')))
+        : withDatabase(cluster.servers, (database) => timeCopy(database, table)));
+      console.log(`  ${name}: ${seconds} s`);
+      times.push(seconds);
+      await cluster.servers.settled?.();
+    }
   }
+  return results.map(({ name, times }) => ({ name, unit: 's', value: median(times) }));
+}
+
+/** Returns the seconds in which PostgreSQL copies a live table and then creates the same indexes. */
+async function timeCopy(database: PgDatabase, projection: string): Promise<number> {
+  const { rows } = await database.run<{ tablename: string; indexdef: string }>({
+    text: `SELECT tablename, indexdef FROM projection_version
+      JOIN pg_indexes ON schemaname = current_schema() AND tablename = projection || '_v' || version
+      WHERE projection = $1 AND state = 'live'`,
+    values: [projection],
+  });
+  if (!rows[0]) throw new Error(`the projection ${projection} has no live table`);
+  const text = [
+    `CREATE TABLE copied AS TABLE ${rows[0].tablename}`,
+    ...rows.map(({ indexdef }) => indexdef.replace(/INDEX .+? USING/, 'INDEX ON copied USING')),
+  ].join('; ');
+  const seconds = await secondsOf(() => database.run({ text }));
+  await database.run({ text: 'DROP TABLE copied' });
+  return seconds;
+}
+
+async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now();
+  await work();
+  return Math.round(performance.now() - startedAt) / 1_000;
+}
+
+function ratioOf(times: readonly Figure[], one: string, other: string): Figure {
+  const timeOf = (step: string): number => Number(times.find(({ name }) => name === step)?.value);
+  const value = Number((timeOf(one) / timeOf(other)).toFixed(2));
+  return { name: `${one} / ${other}`, unit: 'ratio', value };
 }

@@ -736,43 +736,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'rebuild',
-    title: 'Rebuilding a table',
-    method:
-      'One process rebuilds 1,000,000 rows while the log grows by 800 entries per second. The entries ' +
-      'are generated, not decided by a state machine, and pass through the entry buffer of a node. ' +
-      'The measurements that name a size have no live table and no queries beside the rebuild.',
-    figures: [
-      ['rebuild under load', 'Rebuild, until the table is in use', 'rows per second'],
-      ['verification', 'Verification and indexes alone', 'rows per second'],
-      ['memory grew by at most', 'Additional memory', 'MiB'],
-      ['rebuild time at 1000000', '1,000,000 rows: time until the table is in use', 's'],
-      ['replays per partition at 1000000', '1,000,000 rows: replays per partition, at most', ''],
-      [
-        'longest pause in following the log at 1000000',
-        '1,000,000 rows: longest pause in following the log',
-        'ms',
-      ],
-      [
-        'longest pause in writing at 1000000',
-        '1,000,000 rows: longest pause in writing the new table',
-        'ms',
-      ],
-      ['rebuild time at 5000000', '5,000,000 rows: time until the table is in use', 's'],
-      ['replays per partition at 5000000', '5,000,000 rows: replays per partition, at most', ''],
-      [
-        'longest pause in following the log at 5000000',
-        '5,000,000 rows: longest pause in following the log',
-        'ms',
-      ],
-      [
-        'longest pause in writing at 5000000',
-        '5,000,000 rows: longest pause in writing the new table',
-        'ms',
-      ],
-    ],
-  },
-  {
     what: 'retention',
     title: 'Disk use with a retention policy',
     method:
