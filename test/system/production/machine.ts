@@ -93,7 +93,17 @@ export class Machine {
       const starts = operation === 'enable' ? words.includes('--now') : operation !== 'stop';
       return starts ? this.start(unit) : '';
     };
-    return (await Promise.all(words.filter((word) => word !== '--now').map(handle))).join('');
+    const jobs = new Map();
+    for (const unit of words.filter((word) => word !== '--now')) {
+      const file = unit.endsWith('.timer') ? unit : `${unit.replace(/@.*/, '@')}.service`;
+      const after = this.readUnit(file)('After').flatMap((names) => names.split(' '));
+      const earlier = Promise.all(after.map((name) => jobs.get(name)));
+      jobs.set(
+        `${unit}.service`,
+        earlier.then(() => handle(unit)),
+      );
+    }
+    return (await Promise.all(jobs.values())).join('');
   }
 
   /** Returns a function that gives the values of one of a unit's settings. */
