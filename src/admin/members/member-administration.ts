@@ -103,7 +103,13 @@ export class MemberAdministration {
     await leader.runOnLeader(['member', 'change', command], changeMs, () =>
       this.changeAsLeader(command),
     );
-    await leader.caughtUp();
+    try {
+      await leader.caughtUp();
+    } catch (error) {
+      // A node that has passed on its own removal may no longer receive partition 0.
+      if (command.type !== 'DismissMember' || command.node !== this.node.self) throw error;
+      return { node: command.node, state: 'leaving' };
+    }
     if (command.type === 'PinVoters') return this.replicas(command.partition as PartitionId);
     const { node } = command;
     const [row] = await this.describe(
