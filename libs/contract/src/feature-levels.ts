@@ -130,4 +130,8 @@ export const LEVEL_OF = {
   referenceConditions: 8,
   /** In a cluster with secret fields, the removal of a field makes the remembered replies brief. */
   briefRepliesAfterDrops: 8,
+  /** The log may contain `pause` entries, which pause and resume the writes. */
+  pausedWrites: 8,
+  /** The log may contain `transcribed` entries, which hold the history of a former layout. */
+  transcripts: 8,
 } as const;

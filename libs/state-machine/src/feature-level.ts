@@ -27,7 +27,7 @@ export const FEATURE_LEVELS: FeatureLevels = [
   'references, cascades, checks, capacity of ancestors, lastError, ifExists, apiGroup, computed and dropped fields, knownFields, changes of uniqueInNamespace in kinds that have records, undo of whole transactions, and a share of open transactions for each namespace',
   'queue groups that leave a silent node behind, whole transactions in SQL and lists, conversion of past versions after a rename, pairs with an optional field, and failed check steps that name their record',
   'gathered namespaces, KV buckets and secret fields',
-  'named readers, conditions on references, verifications of backups that outlast a restart, checks that bind changes of secrets, and remembered replies without the values of dropped fields',
+  'named readers, conditions on references, paused writes, changes of the layout that keep the history, verifications of backups that outlast a restart, checks that bind changes of secrets, and remembered replies without the values of dropped fields',
 ];
 
 /** Creates the error for a request that uses a feature above the cluster's active level. */
