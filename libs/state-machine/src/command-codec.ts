@@ -6,6 +6,7 @@ import { type CarriedEntry } from './carried/carried-entry.js';
 import type { InheritedAge, LeaderClockReading } from './log-clock.js';
 import { FEATURE_LEVELS, assertFeatureLevelSupported, UnreadableEntry } from './feature-level.js';
 import type { StateMachineSettings } from './machine-settings.js';
+import type { PauseEntryPayload } from './pause/pause-rules.js';
 import type { ReadersEntryPayload } from './readers/reader-table.js';
 import type { EraseEntryPayload } from './retention/erasure.js';
 import type { RetainEntryPayload } from './retention/partition-retention.js';
@@ -52,7 +53,8 @@ const TYPES = [
   'resolve',
   'forget',
   'kindsFragment',
-  'readers', // Written only at cluster feature level 8 or higher.
+  'readers', // Written only at cluster feature level 8 or higher, like those below.
+  'pause',
 ] as const;
 /**
  * Type of a decoded log entry. The stored type `provedCommand` (a command with an authenticated
@@ -82,6 +84,7 @@ interface Payloads {
   readonly resolve: ResolveEntryPayload;
   readonly forget: ForgetEntryPayload;
   readonly readers: ReadersEntryPayload;
+  readonly pause: PauseEntryPayload;
 }
 
 interface CommandEntry extends LogEntryHeaderFields {

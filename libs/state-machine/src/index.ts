@@ -11,6 +11,7 @@
  */
 export { LockQueues } from './lock-queue/lock-queues.js';
 export { isLockCommand } from './lock-queue/lock-request.js';
+export { unlessPaused, writesPausedError, type PausedResult } from './pause/pause-rules.js';
 export { PartitionStateMachine } from './partition-state-machine.js';
 export type { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 export {

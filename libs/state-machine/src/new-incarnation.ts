@@ -25,6 +25,7 @@ export function beginPartitionIncarnation(
   state.transactions = new TransactionTable();
   // The restored readers may have ended long ago. Those that still run register again.
   state.readers = new ReaderTable();
+  state.isPaused = false;
   // Partition 0 may have been restored to an earlier revision of the retention policy.
   if (state.retention !== null) state.retention = { ...state.retention, revision: 0 };
   if (level < LEVEL_OF.risingFences) {

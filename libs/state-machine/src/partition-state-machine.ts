@@ -44,6 +44,7 @@ import {
 } from './machine-settings.js';
 import { beginPartitionIncarnation } from './new-incarnation.js';
 import type { ApplyResult, DryRunResult, CommandOutcome } from './outcome.js';
+import { PAUSED, type PausedResult, type PauseEntryPayload } from './pause/pause-rules.js';
 import { ReaderTable, type ReadersEntryPayload } from './readers/reader-table.js';
 import type { Probe, ProbeAnswer } from './references/probe.js';
 import { ReferenceReader } from './references/reference-reader.js';
@@ -189,6 +190,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     return this.state.readers;
   }
 
+  /** True while the partition's writes are paused. See `pause-rules.ts`. */
+  get isPaused(): boolean {
+    return this.state.isPaused;
+  }
+
   get transactions(): TransactionsView {
     return this.transactionsReader;
   }
@@ -236,7 +242,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
    * `monotonic` is the leader's monotonic clock.
    */
   isRetainDue(policy: RevisedRetentionPolicy, term: Term, monotonic: number): boolean {
-    const { retention, clock, index } = this.state;
+    const { retention, clock, index, isPaused } = this.state;
+    if (isPaused) return false;
     const isAging = clock.term === term;
     const age = isAging ? clock.ageAt(monotonic) : clock.age;
     const next = { index: (index + 1) as LogIndex, at: clock.time, age };
@@ -365,7 +372,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
    */
   takeDueExpiries(term: Term, now: number, limit: number, retryMs = 1_000): StoredRecord[] {
     const { clock, records } = this.state;
-    if (!this.isLeaseClockStarted(term)) return [];
+    if (this.isPaused || !this.isLeaseClockStarted(term)) return [];
     return records.leases.takeDue(clock.ageAt(now), limit, retryMs);
   }
 
@@ -461,8 +468,10 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'retain':
+        if (this.isPaused) return this.refuseDuringPause();
         return this.applyRetain(JSON.parse(decoded.body) as RetainEntryPayload);
       case 'erase':
+        if (this.isPaused) return this.refuseDuringPause();
         return this.applyErase(JSON.parse(decoded.body) as EraseEntryPayload);
       case 'prepare':
         return this.applyPrepare(JSON.parse(decoded.body) as PrepareEntryPayload);
@@ -474,6 +483,10 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         return undefined;
       case 'readers':
         return this.applyReaders(JSON.parse(decoded.body) as ReadersEntryPayload);
+      case 'pause':
+        this.state.isPaused = (JSON.parse(decoded.body) as PauseEntryPayload).paused;
+        this.dispatch(NOTHING_DONE);
+        return undefined;
       case 'incarnation':
         this.dispatch({
           ...NOTHING_DONE,
@@ -487,6 +500,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       case 'system':
         throw new UnreadableEntry('a system command in a user partition');
     }
+  }
+
+  private refuseDuringPause(): PausedResult {
+    this.dispatch(NOTHING_DONE);
+    return PAUSED;
   }
 
   private applyReaders(payload: ReadersEntryPayload): string[] {
@@ -612,7 +630,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   private applyExpiry(decoded: DecodedStateMachineEntry): void {
     const payload = JSON.parse(decoded.body) as LeaseExpiryEntryPayload;
     const execution = this.execution();
-    if (payload.term === this.state.term) {
+    if (payload.term === this.state.term && !this.isPaused) {
       for (const expiring of payload.records) this.expireOne(expiring, execution);
     }
     if (execution.changes.length > 0) countWrite(this.state.retention);
@@ -690,6 +708,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       retention: null,
       transactions: new TransactionTable(),
       readers: new ReaderTable(),
+      isPaused: false,
     };
   }
 

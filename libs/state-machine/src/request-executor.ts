@@ -1,4 +1,4 @@
-import { LEVEL_OF } from '@metad/contract';
+import { isRenewal, LEVEL_OF } from '@metad/contract';
 import type { JsonRecordData, Rejection } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
 import { hasSteps, isResealing } from '@metad/kinds/rules';
@@ -20,6 +20,7 @@ import type {
   CommandOutcome,
   DryRunResult,
 } from './outcome.js';
+import { PAUSED } from './pause/pause-rules.js';
 import {
   COUNT_REFERENCES_COMMAND_NAME,
   countedRecordsPerCommand,
@@ -57,8 +58,9 @@ type DryRunEffects = Pick<DryRunResult, keyof ForeignEffects | 'addedClaims'>;
  *
  * 1. does nothing if an open part locks one of the request's keys or its id;
  * 2. returns the stored result if the request is a retry;
- * 3. checks the deadline, and runs the request;
- * 4. stores the result for later retries, or opens a part if other partitions must agree first.
+ * 3. does nothing if the partition is paused, unless the request is a renewal or another home's part;
+ * 4. checks the deadline, and runs the request;
+ * 5. stores the result for later retries, or opens a part if other partitions must agree first.
  *
  * A gathered namespace has no other partitions, so its command takes its claims and checks its
  * references at once. Such a command must never open a part, which would lock only the command's keys.
@@ -82,6 +84,7 @@ export class RequestExecutor {
     if (blocker !== null) return { status: 'locked', by: blocker.index };
     const answer = this.answerRetry(addressed, execution);
     if (answer !== null) return answer;
+    if (this.state.isPaused) return this.executeDuringPause(addressed, execution);
     const outcome = this.runCommand(addressed, execution);
     if (!outcome.accepted) return this.remember(addressed, outcome, execution);
     const effects = this.foreignEffectsOf(namespace, execution);
@@ -104,6 +107,7 @@ export class RequestExecutor {
     const request = deduplicatedRequestOf(payload);
     const answer = request && this.answerRetry(request, execution);
     if (answer !== null) return answer;
+    if (this.state.isPaused && payload.home === null) return PAUSED;
     const keys = lockKeysOfPrepare(this.state.kinds.registry, payload);
     // A part that holds the keys and is no blocker came from an earlier copy of this entry.
     const earlier = this.state.transactions.lockingKeys(payload.namespace, keys);
@@ -133,6 +137,19 @@ export class RequestExecutor {
       { ...now, level },
       run,
     );
+  }
+
+  private executeDuringPause(
+    addressed: NamespacedCommandRequest,
+    execution: EntryExecution,
+  ): CommandResult {
+    const { command, request } = addressed;
+    if (!isRenewal(command, request.data, request.expect)) return PAUSED;
+    const outcome = this.runCommand(addressed, execution);
+    if (execution.changes.length === 0) return this.remember(addressed, outcome, execution);
+    // The request only looked like a renewal. For example, it claimed a lease that had run out.
+    this.commandRunner.undo(execution);
+    return PAUSED;
   }
 
   private runAndUndo(

@@ -88,6 +88,8 @@ interface Header {
   readonly partialKindsDiff?: PartialKindsDiff;
   /** Never present below feature level 8. */
   readonly readers?: ReaderTableSnapshot;
+  /** Never present below feature level 8. */
+  readonly isPaused?: true;
 }
 
 interface Footer {
@@ -106,6 +108,7 @@ const headerOf = ({
   transactions,
   partialKindsDiff,
   readers,
+  isPaused,
   ...state
 }: UserPartitionState): Header => ({
   clock: { ...clock },
@@ -123,6 +126,7 @@ const headerOf = ({
   ...(!transactions.isEmpty && { transactions: transactions.header() }),
   ...(partialKindsDiff !== null && { partialKindsDiff }),
   ...(readers.sinceAge !== null && { readers: readers.capture() }),
+  ...(isPaused && { isPaused }),
 });
 
 /**
@@ -308,6 +312,7 @@ function readHeader(state: UserPartitionState, header: Header): void {
   state.retention = header.retention ?? null;
   if (header.transactions !== undefined) state.transactions.restoreHeader(header.transactions);
   if (header.readers !== undefined) state.readers.restore(header.readers);
+  state.isPaused = header.isPaused ?? false;
   state.remembered.forgotten.restore(header.forgotten);
   state.records.leases.grantAll(header.granted);
   if (header.grace !== undefined) state.records.leases.beginGrace(header.grace);

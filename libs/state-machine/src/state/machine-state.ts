@@ -37,6 +37,8 @@ export interface UserPartitionState {
   retention: PartitionRetention | null;
   transactions: TransactionTable;
   readers: ReaderTable;
+  /** See `pause-rules.ts`. */
+  isPaused: boolean;
 }
 
 /** The joined fragments of a change of kinds that is still incomplete. See `kinds-fragments.ts`. */

@@ -1,6 +1,7 @@
 // The results of the entries that transactions affect. They are JSON, so peers can exchange them.
 import type { LogIndex } from '@metad/foundation';
 import type { AcceptedCommandOutcome, ApplyResult } from '../outcome.js';
+import type { PausedResult } from '../pause/pause-rules.js';
 import { needsProbes, type ReferenceEffects } from '../references/reference-effects.js';
 import type { RetentionEntryResult } from '../retention/erasure.js';
 import type { ClaimChange } from './claims.js';
@@ -54,7 +55,7 @@ export type CommandResult = PrepareResult | UncountedResult;
  * The result of a `prepare` entry. An `ApplyResult` opens no part. At the home it is the final
  * answer: a duplicate or a rejection. Elsewhere it is a rejection, which is not remembered there.
  */
-export type PrepareResult = ApplyResult | LockedResult | FullResult | PreparedResult;
+export type PrepareResult = ApplyResult | LockedResult | FullResult | PausedResult | PreparedResult;
 
 /** The result of one request in a `renewals` entry. */
 export type RenewalResult = ApplyResult | LockedResult;

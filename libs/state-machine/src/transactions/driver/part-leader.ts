@@ -3,11 +3,12 @@ import { delay, type PartitionId } from '@metad/foundation';
 import { encodeJsonLogEntry } from '../../command-codec.js';
 import type { ApplyResult, DryRunResult } from '../../outcome.js';
 import type { PartitionStateMachine } from '../../partition-state-machine.js';
+import { writesPausedError } from '../../pause/pause-rules.js';
 import type { Probe, ProbeAnswer } from '../../references/probe.js';
 import { lockKeysOfPrepare } from '../lock-keys.js';
 import type { PrepareEntryPayload, ResolveEntryPayload } from '../transaction-entries.js';
 import type {
-  FullResult,
+  LockedResult,
   PreparedResult,
   PrepareResult,
   ResolveResult,
@@ -99,7 +100,7 @@ export class PartLeader implements PartOperations {
   ): Promise<ApplyResult | PreparedResult> {
     const { ports } = this;
     const keys = keysToAwait(this.ledMachine(partition), payload);
-    const result = await this.queueOf(partition).run<ApplyResult | PreparedResult | FullResult>({
+    const result = await this.queueOf(partition).run<Exclude<PrepareResult, LockedResult>>({
       namespace: payload.namespace,
       keys,
       onWait,
@@ -112,6 +113,7 @@ export class PartLeader implements PartOperations {
       },
     });
     if (result.status === 'full') throw partitionFullError(partition);
+    if (result.status === 'paused') throw writesPausedError();
     const isRejected = result.status === undefined && !result.duplicate;
     if (isRejected && payload.home === null) this.decisions.rejected += 1;
     return result;

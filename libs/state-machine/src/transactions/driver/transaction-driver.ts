@@ -2,6 +2,7 @@ import { asPartitionId, type LogIndex, type PartitionId } from '@metad/foundatio
 import type { ValidatedPart } from '@metad/kinds/rules';
 import { encodeCommandLogEntry } from '../../command-codec.js';
 import type { ApplyResult, DryRunResult } from '../../outcome.js';
+import { writesPausedError } from '../../pause/pause-rules.js';
 import type { TargetName } from '../../references/reference-effects.js';
 import { lockKeysOfCommand, lockKeysOfSteps } from '../lock-keys.js';
 import { TRANSACTION_LIMITS } from '../transaction-limits.js';
@@ -175,6 +176,7 @@ export class TransactionDriver {
   ): Promise<AttemptResult> {
     if (home.status === undefined) return this.coordinator.answerRetry(driven, home);
     if (home.status === 'full') throw partitionFullError(driven.partition);
+    if (home.status === 'paused') throw writesPausedError();
     if (home.status === 'uncounted') throw referenceBusyError(driven.partition);
     return this.coordinator.drive(driven, home, deadline);
   }
