@@ -117,6 +117,8 @@ export type {
 } from './system/placement-state.js';
 export type {
   ClusterMember,
+  FormerLayout,
+  LayoutEnd,
   SystemCommand,
   SystemCommandResult,
   SystemState,

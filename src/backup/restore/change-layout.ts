@@ -24,6 +24,8 @@ export interface LayoutChange {
   readonly partitions?: number;
   /** Null to spread all namespaces. */
   readonly gathered?: NonNullable<Layout['gathered']> | null;
+  /** True to transcribe the history into the new logs. */
+  readonly keepsHistory?: boolean;
 }
 
 /** Returns the layout after a change. Throws `RestoreRefused` if no cluster can have it. */

@@ -8,6 +8,7 @@ import {
   SystemStateMachine,
   type AvailableLog,
   type ConsistentCut,
+  type LayoutEnd,
   type SystemState,
   type PartitionProgress,
 } from '@metad/state-machine';
@@ -30,6 +31,7 @@ import { OverruledDecisions } from './overruled-decisions.js';
 import { PartialTransactions } from './partial-transactions.js';
 import { recomputeClaims } from './recompute-claims.js';
 import {
+  checkLayoutUnchangedAfter,
   isBeyondCutoff,
   latestRestorableTime,
   RestoreRefused,
@@ -98,6 +100,7 @@ export class ClusterRestorer {
   notes: string[] = [];
   /** The index of the last entry that each partition took from the backup. */
   private readonly lastIndexes: number[] = [];
+  private readonly erasureIndexes = [0];
   private readonly progress: PartitionProgress[] = [];
   private readonly startedAt: number;
   private readonly first: RestoreMarkerEntryEncoder;
@@ -129,6 +132,7 @@ export class ClusterRestorer {
     const system = new SystemStateMachine(() => undefined);
     const systemLog = await openBackedUpLog(manifest, this.stores.from, SYSTEM, options.moment);
     const end = await this.replay(system, SYSTEM, await this.findCut([systemLog]));
+    await checkLayoutUnchangedAfter(end.index, this.manifest, this.stores.from);
     const state = system.state();
     if (state === null)
       throw new RestoreRefused('the cluster had not been initialized at the requested time');
@@ -149,7 +153,7 @@ export class ClusterRestorer {
     const after = { incarnation, clusterId, disks, expected, kinds, rules: program.fingerprint };
     const command = {
       ...buildBeginIncarnationCommand(state, after),
-      ...(layout ? { layout } : this.describeFork()),
+      ...(layout ? { layout, layoutEnd: this.describeLayoutEnd(system) } : this.describeFork()),
     };
     await this.begin(new RestoredLog(SYSTEM, system, end), this.first.ofSystem(command));
     return system.state() ?? state;
@@ -167,6 +171,13 @@ export class ClusterRestorer {
       ...(!this.options.isLossless && { lastIndexes }),
       ...(hasAddedEntries && { markerIndexes }),
     };
+  }
+
+  private describeLayoutEnd(system: SystemStateMachine): LayoutEnd {
+    const { moment: restoredUntil, lastIndexes, erasureIndexes } = this;
+    const at = Math.max(system.logTime(), ...this.progress.map(({ latestTime }) => latestTime));
+    const keepsHistory = this.options.layoutChange?.keepsHistory === true;
+    return { at, restoredUntil, lastIndexes, erasureIndexes, keepsHistory };
   }
 
   /** Replaces the restored user partitions. Their markers have already raised versions and fences. */
@@ -259,6 +270,7 @@ export class ClusterRestorer {
     const { partition, machine } = log;
     await this.begin(log, this.first.ofUsers(this.options.isLossless));
     this.progress.push(machine.progress());
+    this.erasureIndexes[partition] = machine.erasures().items.at(-1)?.index ?? 0;
     this.records += machine.records.sizeWithoutClaims;
     for (const record of machine.records.records()) this.recordLease(record);
     for (const id of findNeededFieldKeys(machine)) this.fieldKeys.add(id);

@@ -1,4 +1,4 @@
-import type { LogTime, PartitionId } from '@metad/foundation';
+import { asLogIndex, asPartitionId, type LogTime, type PartitionId } from '@metad/foundation';
 import type { DynamicKindsDiff } from '@metad/kinds/rules';
 import {
   decodeStateMachineEntry,
@@ -10,6 +10,9 @@ import {
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { allRestorableTimeRanges, restorableTimeRange, type BackupManifest } from '../manifest.js';
+import { findAllBackedUpLogRanges } from '../read/history.js';
+import { findLayoutChangeTime } from '../read/layout-change-time.js';
+import { entriesUpTo, type LogAndSnapshotStores } from '../read/stores.js';
 
 /**
  * Thrown when the requested restore is not possible with the given backup or target directory.
@@ -49,6 +52,26 @@ export function checkRestoreTime(manifest: BackupManifest, moment: LogTime): voi
       : '';
   throw new RestoreRefused(
     `${formatIsoTime(moment)} is outside the time range of this backup: ${listed}${gap}`,
+  );
+}
+
+/**
+ * Throws `RestoreRefused` if partition 0 changes the layout after the entry at `index`. It would
+ * otherwise return to the former layout, beside logs that have the new one. The time range of the
+ * manifest does not prevent this if an older release has written it.
+ */
+export async function checkLayoutUnchangedAfter(
+  index: number,
+  manifest: BackupManifest,
+  { archive }: LogAndSnapshotStores,
+): Promise<void> {
+  const range = findAllBackedUpLogRanges(manifest, 0).find(({ last }) => last >= index);
+  if (range === undefined || range.last === index) return;
+  const later = archive.read(asPartitionId(0), asLogIndex(index + 1));
+  const changedAt = await findLayoutChangeTime(entriesUpTo(later, range.last));
+  if (changedAt === null) return;
+  throw new RestoreRefused(
+    `the layout was changed at ${formatIsoTime(changedAt as LogTime)}, so this backup cannot restore an earlier time: use a backup from before the change`,
   );
 }
 

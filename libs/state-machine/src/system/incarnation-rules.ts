@@ -6,7 +6,7 @@ import {
 } from './decision.js';
 import { initialBusinessRulesFingerprints } from './active-rules.js';
 import { initialPlacement } from './placement-rules.js';
-import type { ClusterMember, SystemState } from './system-state.js';
+import type { ClusterMember, LayoutEnd, SystemState } from './system-state.js';
 
 /**
  * Maximum number of earlier incarnation ids that the cluster remembers. The id changes at every
@@ -50,6 +50,7 @@ export function beginClusterIncarnation(
     ...(markerIndexes && { markerIndexes }),
   };
   const forks = fork && [...(state.forks ?? []), fork].slice(-formerMax);
+  const formerLayouts = formerLayoutsAfter(state, command.layoutEnd, former);
   // The restored nodes hold every partition, whatever the replication factor at bootstrap was.
   const { replicas: _replicas, zones: _zones, ...formerBegan } = state.began;
   const began = { ...(command.layout ?? formerBegan), disks };
@@ -58,8 +59,7 @@ export function beginClusterIncarnation(
     clusterId,
     incarnation,
     featureLevel,
-    ...(!isCopy && { former }),
-    ...(!isCopy && forks && { forks }),
+    ...(!isCopy && { former, ...(forks && { forks }), ...formerLayouts }),
     began,
     members: names.map((node): ClusterMember => ({ node, disk: disks[node] ?? null })),
     forgotten: forgottenBy(state, Object.values(disks)),
@@ -72,6 +72,17 @@ export function beginClusterIncarnation(
     ...(placementGeneration !== undefined && { placementGeneration }),
     ...initialBusinessRulesFingerprints(command.rules),
   });
+}
+
+/** Adds the layout that has ended, if any, and omits the layouts of forgotten incarnations. */
+function formerLayoutsAfter(
+  { incarnation, forks, formerLayouts: earlier = [] }: SystemState,
+  end: LayoutEnd | undefined,
+  former: readonly string[],
+): Pick<SystemState, 'formerLayouts'> {
+  const all = end ? [...earlier, { ...end, incarnation, ...(forks && { forks }) }] : earlier;
+  const formerLayouts = all.filter((layout) => former.includes(layout.incarnation));
+  return formerLayouts.length > 0 ? { formerLayouts } : {};
 }
 
 /**

@@ -9,6 +9,26 @@ import type { ClusterBootstrapConfig } from './initial-placement.js';
 import type { ClusterPlacement, ReplicaMove, ReplicationFactor } from './placement-state.js';
 import type { QuotaOverrides } from './quota-rules.js';
 
+/** Where a restore that changed the layout has ended the logs of the former layout. */
+export interface LayoutEnd {
+  /** The time of the change. No entry that the restore read or wrote is later. */
+  readonly at: number;
+  /** The time to which the former logs were restored. */
+  readonly restoredUntil: number;
+  /** The last restored log index by former partition number. */
+  readonly lastIndexes: readonly number[];
+  /** The index of the last erasure by former partition number, or 0 if there was none. */
+  readonly erasureIndexes: readonly number[];
+  readonly keepsHistory: boolean;
+}
+
+export interface FormerLayout extends LayoutEnd {
+  /** The last incarnation that had the layout. */
+  readonly incarnation: string;
+  /** The `forks` of that incarnation. */
+  readonly forks?: NonNullable<SystemState['forks']>;
+}
+
 /** The cluster-wide state that partition 0 replicates to every node. It is plain JSON. */
 export interface SystemState {
   readonly clusterId: string;
@@ -32,6 +52,8 @@ export interface SystemState {
     /** The last index that the restore wrote. Absent if it added only one entry to each log. */
     readonly markerIndexes?: readonly number[];
   }[];
+  /** The layouts of the `former` incarnations, newest last. Recorded from feature level 8 on. */
+  readonly formerLayouts?: readonly FormerLayout[];
   /**
    * The cluster's feature level, a version number that enables new behaviour and data formats. See
    * `feature-level.ts`.
@@ -242,6 +264,8 @@ export type SystemCommand =
       readonly featureLevel: number;
       /** Present if the restore has moved the records into new partitions. */
       readonly layout?: Layout;
+      /** Accompanies `layout` from feature level 8 on. */
+      readonly layoutEnd?: LayoutEnd;
       /**
        * The newest declarations of run-time record kinds that the restored user partitions contain.
        * Set only if they are newer than the declarations in the restored system partition.

@@ -1,0 +1,19 @@
+import type { Entry } from '@metad/raft';
+import { decodeStateMachineEntry, type SystemCommand } from '@metad/state-machine';
+
+/** Returns the time of the last change of the layout in entries of partition 0, or null if none. */
+export async function findLayoutChangeTime(
+  runs: AsyncIterable<readonly Entry[]>,
+): Promise<number | null> {
+  let found: number | null = null;
+  for await (const run of runs) {
+    for (const { kind, data } of run) {
+      if (kind !== 'command') continue;
+      const { type, time, body } = decodeStateMachineEntry(data, false);
+      const command = type === 'system' ? (JSON.parse(body) as SystemCommand) : null;
+      if (command?.type === 'BeginIncarnation' && command.layout)
+        found = command.layoutEnd?.at ?? time;
+    }
+  }
+  return found;
+}
