@@ -24,7 +24,8 @@ const USAGE = `metad — run one node of a metad cluster
   metad init <folder> --nodes … (see metad init --help)
   metad serve [--node n1] [--members n1,n2,n3] [--nats-url nats://…] …
   metad restore <backup> <target> [--at <time>] [--keep-partial-transactions]
-                [--partitions <n>] [--gather <namespaces>|none] [--drop-history]
+                [--partitions <n>] [--gather <namespaces>|none]
+                [--keep-history|--drop-history]
   metad migrate <old directory>… <target>
   metad config print [--output table|json] [flags of serve]
   metad schema print [--schema metad] [--role metad_node] [--upgrade]

@@ -12,7 +12,7 @@ import { UnknownFlagError } from '../config/command-line.js';
 import { readNonEmptyEnvVariable, NEW_CLUSTER_PARTITIONS_MAX } from '../config/configuration.js';
 import { systemClock } from '@metad/client';
 import { ProgressBar } from './metactl/output/progress-bar.js';
-import type { LayoutChange } from '../backup/restore/change-layout.js';
+import type { LayoutChange } from '../backup/restore/layout/change-layout.js';
 import { readKeyFile } from '../secrets/key-file.js';
 import { readTargetNode } from './target-node.js';
 
@@ -30,7 +30,7 @@ type RestoreArgs = Pick<
   | 'keepsPartialTransactions'
   | 'layoutChange'
 > & {
-  /** The value of `--partitions` without `--drop-history`, which earlier releases ignored too. */
+  /** The value of `--partitions` without a flag for the history, which earlier releases ignored too. */
   readonly ignoredPartitions?: string;
   /** Null if the node is known to have no key file, and undefined if its settings may be incomplete. */
   readonly fieldKeysFile: string | null | undefined;
@@ -43,10 +43,18 @@ type RestoreArgs = Pick<
  */
 export function parseRestoreArgs(args: readonly string[], process: NodeJS.ProcessEnv): RestoreArgs {
   const flags = args.filter(
-    (arg) => !['--keep-partial-transactions', '--drop-history'].includes(arg),
+    (arg) => !['--keep-partial-transactions', '--keep-history', '--drop-history'].includes(arg),
   );
   const keepsPartialTransactions = args.includes('--keep-partial-transactions');
-  const dropsHistory = args.includes('--drop-history');
+  const keepsHistory = args.includes('--keep-history');
+  const changesLayout = keepsHistory || args.includes('--drop-history');
+  const lossy = ['--drop-history', '--at', '--keep-partial-transactions'].find((flag) =>
+    args.includes(flag),
+  );
+  if (keepsHistory && lossy !== undefined)
+    throw new UnknownFlagError(
+      `--keep-history keeps every change of a paused cluster: omit ${lossy}`,
+    );
   const named = flags[0]?.startsWith('--') === false ? flags.shift() : undefined;
   const backup = named ?? process['METAD_BACKUP'] ?? '';
   if (backup === '') {
@@ -68,9 +76,9 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     process,
   );
   const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } = explicit;
-  if (gathered !== undefined && !dropsHistory) {
+  if (gathered !== undefined && !changesLayout) {
     throw new UnknownFlagError(
-      '--gather ends the history of all records, also in SQL: dump what you need, and add --drop-history',
+      '--gather needs --keep-history, or else --drop-history, which ends the history of all records, also in SQL',
     );
   }
   return {
@@ -86,8 +94,13 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     expected: members.filter((member) => member !== node),
     cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,
     ...(keepsPartialTransactions && { keepsPartialTransactions }),
-    ...(dropsHistory && { layoutChange: parseLayoutChange(partitions, gathered) }),
-    ...(!dropsHistory && partitions !== undefined && { ignoredPartitions: partitions }),
+    ...(changesLayout && {
+      layoutChange: {
+        ...parseLayoutChange(partitions, gathered),
+        ...(keepsHistory && { keepsHistory }),
+      },
+    }),
+    ...(!changesLayout && partitions !== undefined && { ignoredPartitions: partitions }),
   };
 }
 
@@ -115,12 +128,12 @@ function describeLayout(
   if (layoutChange === undefined) {
     if (ignoredPartitions === undefined || Number(ignoredPartitions) === partitions) return [];
     return [
-      `the cluster keeps its ${partitions} partitions, because --partitions needs --drop-history`,
+      `the cluster keeps its ${partitions} partitions, because --partitions needs --drop-history or --keep-history`,
     ];
   }
   return [
     `the records are equal in the new layout: METAD_PARTITIONS=${partitions} METAD_GATHERED_NAMESPACES='${formatGatheredNamespaces(gathered)}'`,
-    'the history has ended: subscriptions get HistoryLost, and the event handlers of server modules skip what they had not handled',
+    `the history ${layoutChange.keepsHistory ? 'is kept, at new positions' : 'has ended'}: subscriptions get HistoryLost, and the event handlers of server modules skip what they had not handled`,
   ];
 }
 
@@ -164,22 +177,44 @@ function describeOwner(directory: string): string[] {
   ];
 }
 
+/** Gives each phase its own progress line, whose rate counts from the start of that phase. */
+class PhaseProgress {
+  private current: { readonly title: string; readonly bar: ProgressBar } | null = null;
+
+  phase(title: string, unit: string): (done: number, total: number) => void {
+    return (done, total) => {
+      if (this.current?.title !== title) this.end();
+      this.current ??= { title, bar: new ProgressBar(title, unit) };
+      this.current.bar.update(done, total);
+    };
+  }
+
+  printLine(text: string): void {
+    this.end();
+    process.stderr.write(`${text}\n`);
+  }
+
+  end(): void {
+    this.current?.bar.end();
+    this.current = null;
+  }
+}
+
 /** Restores a backup and returns whether it succeeded, with the message to print. */
 export async function restoreBackup(
   wanted: RestoreArgs,
   program: CompiledInKinds,
 ): Promise<{ readonly isDone: boolean; readonly text: string }> {
-  const [checked, replayed] = [
-    new ProgressBar('checked', 'bytes'),
-    new ProgressBar('restored', 'steps'),
-  ];
+  const progress = new PhaseProgress();
   try {
     const made = await restoreDataDirectoryFromBackup({
       ...wanted,
       program,
       clock: systemClock,
-      onChecked: (done, total) => checked.update(done, total),
-      onReplayed: (done, total) => replayed.update(done, total),
+      onChecked: progress.phase('checked', 'bytes'),
+      onReplayed: progress.phase('restored', 'steps'),
+      onTranscribed: progress.phase('transcribed', 'steps'),
+      onWarning: (message) => progress.printLine(`warning: ${message}`),
     });
     const { directory, node, expected } = wanted;
     const lines = [
@@ -200,7 +235,6 @@ export async function restoreBackup(
     if (!known.some((type) => fault instanceof type)) throw fault;
     return { isDone: false, text: `not restored: ${(fault as Error).message}` };
   } finally {
-    checked.end();
-    replayed.end();
+    progress.end();
   }
 }

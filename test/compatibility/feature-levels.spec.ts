@@ -34,6 +34,7 @@ const GOLDEN_FILE_OF = {
   secretFields: 'secret-fields',
   namedReaders: 'named-readers',
   countedWrites: 'counted-writes',
+  transcripts: 'transcript',
   backupVerifications: 'backup-verifications',
   secretChecks: 'secret-checks',
   referenceConditions: 'reference-conditions',

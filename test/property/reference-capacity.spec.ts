@@ -8,7 +8,10 @@ import { ManagedFieldRules } from '../../libs/state-machine/src/managed/managed-
 import { ConsumedTotals } from '../../libs/state-machine/src/records/consumed-totals.js';
 import { RequestExecutor } from '../../libs/state-machine/src/request-executor.js';
 import { cell, org, withBrokers } from '../../libs/state-machine/src/testing/control-plane.js';
-import { redistribute } from '../../src/backup/restore/change-layout.js';
+import {
+  changeLayoutInMemory,
+  storeLayout,
+} from '../../src/backup/testing/memory-layout-change.js';
 import { planWrites } from '../../src/cli/planner/write-planner.js';
 
 // The model keeps only what clients write. It computes each remainder as a sum over the records, and
@@ -107,10 +110,9 @@ function expectRemainders({ records }, { state, current }) {
   expect(clustersLeft).toBe(quota - Object.keys(state.clusters).length);
 }
 
-function gather(machine, layout = { partitions: 2, gathered: { prod: 1 } }) {
-  const { kinds } = machine;
-  const former = { registry: BUILT_IN_KINDS, kinds, system: {}, restoredUntil: 0 };
-  return redistribute({ ...former, progress: [machine.progress()], partitions: [machine] }, layout);
+async function gather(log, layout = { partitions: 2, gathered: { prod: 1 } }) {
+  const keepsHistory = log.entries.length % 4 === 0;
+  return (await changeLayoutInMemory(await storeLayout([log]), layout, { keepsHistory })).machines;
 }
 
 /** Plans the way back to an earlier state, as undo and apply do. Returns the steps of each request. */
@@ -215,7 +217,7 @@ async function compareWithModel(seed) {
     if (choice === 0) expire();
     else if (choice < (model.pending ? 5 : 2)) changeRule();
     else if (choice === 5) expectRemainders(await log.restored(), model);
-    else if (choice === 6) expectRemainders((await gather(log.machine)).get(1), model);
+    else if (choice === 6) expectRemainders((await gather(log))[0], model);
     else if (choice === 7 && model.pending === null) await swapBetweenFullCells();
     else if (choice < 10 && model.pending === null) await undo();
     else
@@ -251,7 +253,7 @@ describe('capacity through a reference', () => {
   it('is not available in a spread namespace', expectSpreadRejection);
 
   it('keeps a restore from spreading its records', async () => {
-    const spreading = gather(placeOne(true).log.machine, { partitions: 1 });
+    const spreading = gather(placeOne(true).log, { partitions: 1 });
     await expect(spreading).rejects.toThrow(/add prod to --gather/);
   });
 });

@@ -73,6 +73,7 @@ export {
   findLayoutError,
   formatGatheredNamespaces,
   parseGatheredNamespaces,
+  OTHER_NAMESPACES,
 } from './partitioning/layout.js';
 export type { GatheredNamespaces, Layout } from './partitioning/layout.js';
 export type { PartitionMapData } from './partitioning/partition-map-data.js';

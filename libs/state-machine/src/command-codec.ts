@@ -17,6 +17,7 @@ import type {
   PrepareEntryPayload,
   ResolveEntryPayload,
 } from './transactions/transaction-entries.js';
+import type { TranscribedEntryPayload } from './transcript/transcribed-entry.js';
 
 /**
  * Binary format of a log entry in a user partition (version 1, little endian):
@@ -55,6 +56,7 @@ const TYPES = [
   'kindsFragment',
   'readers', // Written only at cluster feature level 8 or higher, like those below.
   'pause',
+  'transcribed',
 ] as const;
 /**
  * Type of a decoded log entry. The stored type `provedCommand` (a command with an authenticated
@@ -85,6 +87,7 @@ interface Payloads {
   readonly forget: ForgetEntryPayload;
   readonly readers: ReadersEntryPayload;
   readonly pause: PauseEntryPayload;
+  readonly transcribed: TranscribedEntryPayload;
 }
 
 interface CommandEntry extends LogEntryHeaderFields {

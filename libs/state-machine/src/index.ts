@@ -12,7 +12,7 @@
 export { LockQueues } from './lock-queue/lock-queues.js';
 export { isLockCommand } from './lock-queue/lock-request.js';
 export { unlessPaused, writesPausedError, type PausedResult } from './pause/pause-rules.js';
-export { PartitionStateMachine } from './partition-state-machine.js';
+export { PartitionStateMachine, type PartitionProgress } from './partition-state-machine.js';
 export type { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 export {
   encodeCarriedEntry,
@@ -20,6 +20,7 @@ export {
   encodeJsonLogEntry,
   decodeStateMachineEntry,
   readEntryTime,
+  readEntryType,
 } from './command-codec.js';
 export { encodeKindsEntries } from './kinds-fragments.js';
 export type {
@@ -212,7 +213,14 @@ export type { KindChangePorts } from './kind-change/kind-change-ports.js';
 export type { KindChangeGrowth } from './kind-change/growth-estimate.js';
 export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';
 export type { UnparsedRecord } from './records/stored-record.js';
-export type { PartitionProgress } from './layout-change.js';
+export type { TranscriptBase } from './transcript/transcript.js';
+export {
+  transcribeChange,
+  type ChangeCause,
+  type TranscribedChange,
+  type TranscribedEntryPayload,
+  type TranscriptEnd,
+} from './transcript/transcribed-entry.js';
 export { describeSpreadNamespace, needsGatheredNamespace } from './references/spread-namespace.js';
 export { NamedReaders, READER_SWEEP_MS } from './readers/named-readers.js';
 export { parseWatchReader, ReaderRequests } from './readers/reader-requests.js';

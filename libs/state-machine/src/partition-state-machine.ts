@@ -12,6 +12,7 @@ import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/ra
 import {
   ActiveKinds,
   markChangesWithoutHistory,
+  markRecordsWithoutHistory,
   mayLackFieldDefaults,
   withFieldDefaults,
   type KindRegistry,
@@ -30,12 +31,6 @@ import { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 import { CommandRunner } from './command-runner.js';
 import { FEATURE_LEVELS, UnreadableEntry, type FeatureLevels } from './feature-level.js';
 import { applyKindsFragment } from './kinds-fragments.js';
-import {
-  beginLayout,
-  progressOf,
-  type LayoutOrigin,
-  type PartitionProgress,
-} from './layout-change.js';
 import { LogClock, type InheritedAge } from './log-clock.js';
 import {
   DEFAULT_STATE_MACHINE_SETTINGS,
@@ -99,6 +94,12 @@ import type {
 import { TransactionTable } from './transactions/transaction-table.js';
 import { TransactionsReader } from './transactions/transactions-reader.js';
 import type { TransactionsView } from './transactions/transactions-view.js';
+import {
+  addBaseRecord,
+  applyTranscribedEntry,
+  beginTranscriptAt,
+  type TranscriptBase,
+} from './transcript/transcript.js';
 
 interface PartitionMachineOptions {
   readonly partition: PartitionId;
@@ -113,6 +114,17 @@ interface PartitionMachineOptions {
   readonly hashSeed?: number;
   /** The feature levels that this binary supports. */
   readonly levels?: FeatureLevels;
+}
+
+/** What a new layout continues from, if it replaces a partition. */
+export interface PartitionProgress {
+  readonly index: LogIndex;
+  readonly term: number;
+  readonly version: number;
+  readonly age: number;
+  readonly latestTime: number;
+  readonly horizon: Horizon;
+  readonly digest: string;
 }
 
 /**
@@ -132,7 +144,7 @@ interface CommandAttachment {
  * The result depends only on the state and on the entry's bytes, term and index. It never depends
  * on a local clock, randomness or iteration order.
  *
- * Records change their partition only in a restore; see `layout-change.ts`.
+ * Records change their partition only in a restore; see `transcript.ts`.
  */
 export class PartitionStateMachine extends DigestCheckedStateMachine implements StateMachine {
   private state: UserPartitionState;
@@ -174,6 +186,16 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   /** The record store, for lookups, iteration, counts and digests. Callers must not modify it. */
   get records(): RecordStore {
     return this.state.records;
+  }
+
+  /** Iterates over the records as they are now, and marks those whose kind keeps no history. */
+  markedRecords(kind: string | null = null): Iterable<StoredRecord> {
+    const { records, transcript, kinds } = this.state;
+    const kindsWithoutHistory = new Set([
+      ...kinds.builtIn.kindsWithoutHistory,
+      ...(transcript ?? kinds.registry).kindsWithoutHistory,
+    ]);
+    return markRecordsWithoutHistory(records.records(kind), { kindsWithoutHistory });
   }
 
   /** The kinds (record types) that this partition currently accepts. */
@@ -407,20 +429,21 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     await loadCarriedSnapshot(this.state, snapshot);
   }
 
-  /** Returns what a partition of a new layout must continue from, if it receives these records. */
   progress(): PartitionProgress {
-    return progressOf(this.state);
+    const { index, term, version, latestTime } = this.state;
+    const [age, horizon, digest] = [this.age(), this.horizon(), this.digest()];
+    return { index, term, version, age, latestTime, horizon, digest };
   }
 
-  /** Gives an empty state machine its first state in a new layout. `adopt` then adds the records. */
-  beginLayout(origin: LayoutOrigin): void {
-    beginLayout(this.state, origin);
+  /** Gives an empty state machine its first state in a new layout. `addBaseRecord` then fills it. */
+  beginTranscriptAt(base: TranscriptBase): void {
+    beginTranscriptAt(this.state, base);
     this.rules = this.rulesOf(this.state);
   }
 
-  /** Stores a record of the former layout unchanged, without a log entry. */
-  adopt(record: StoredRecord): void {
-    this.state.records.replace(null, record);
+  /** Stores one of the `markedRecords` of a former partition, without a log entry. */
+  addBaseRecord(record: StoredRecord): void {
+    addBaseRecord(this.state, record);
   }
 
   /** Advances the clocks to the first timestamped entry of a term, and extends the leases. */
@@ -496,6 +519,9 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         return undefined;
       case 'carried':
         this.dispatch(applyCarriedEntry(this.state, decoded.body));
+        return undefined;
+      case 'transcribed':
+        this.dispatch(applyTranscribedEntry(this.state, decoded.body));
         return undefined;
       case 'system':
         throw new UnreadableEntry('a system command in a user partition');
@@ -669,7 +695,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   private dispatch(done: EntryEffect): void {
-    const { index, term, clock } = this.state;
+    const { index, term, clock, kinds, transcript } = this.state;
     const { commandId, command, actor, provedBy, reason, changes, prolonged, rejected } = done;
     const { partition } = this.options;
     // Copy the fields one by one, because object spread makes applying a log entry 10% slower.
@@ -683,7 +709,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       actor,
       provedBy,
       reason,
-      changes: markChangesWithoutHistory(changes, this.state.kinds.registry),
+      changes: markChangesWithoutHistory(changes, transcript ? kinds.builtIn : kinds.registry),
       prolonged,
       rejected,
     };
@@ -709,6 +735,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       transactions: new TransactionTable(),
       readers: new ReaderTable(),
       isPaused: false,
+      transcript: null,
     };
   }
 

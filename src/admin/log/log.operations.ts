@@ -13,6 +13,7 @@ import {
   type PrepareEntryPayload,
   type ReadersEntryPayload,
   type ResolveEntryPayload,
+  type TranscribedEntryPayload,
 } from '@metad/state-machine';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { isHolder } from '../../consensus/replica-holders.js';
@@ -181,6 +182,11 @@ function describeCommand(data: Uint8Array): Record<string, unknown> {
   const decoded = decodeStateMachineEntry(data, true);
   if (decoded.type === 'carried') {
     const { commandId, command } = JSON.parse(decoded.body) as CarriedEntry;
+    return { type: decoded.type, ...(commandId !== null && { commandId, command }) };
+  }
+  if (decoded.type === 'transcribed') {
+    const payload = JSON.parse(decoded.body) as TranscribedEntryPayload;
+    const { commandId = null, command } = payload.step === 'changes' ? payload.cause : {};
     return { type: decoded.type, ...(commandId !== null && { commandId, command }) };
   }
   if (decoded.type === 'prepare') {

@@ -10,10 +10,9 @@ import {
   type ConsistentCut,
   type LayoutEnd,
   type SystemState,
-  type PartitionProgress,
 } from '@metad/state-machine';
 import type { KindRegistry, DynamicKindSet } from '@metad/kinds/rules';
-import type { DiskIdsByNode, SnapshotMeta } from '@metad/raft';
+import type { DiskIdsByNode, LogEntryArchive, SnapshotMeta } from '@metad/raft';
 import { type Layout, PartitionMap } from '@metad/contract';
 import { BackupFault, partitionFault, type BackupManifest } from '../manifest.js';
 import {
@@ -45,7 +44,15 @@ import {
 import { RestoredKindsResolver } from './restored-kinds-resolver.js';
 import { RestoredLog } from './restored-log.js';
 import { describeUncheckedReferences } from './restored-references.js';
-import { redistribute, resolveLayout, type LayoutChange } from './change-layout.js';
+import {
+  describeEmptyNamespaces,
+  resolveLayout,
+  transcribe,
+  type LayoutChange,
+} from './layout/change-layout.js';
+import type { FormerPartition } from './layout/former-history.js';
+import { requirePaused, requireWholeHistory } from './layout/history-checks.js';
+import type { UserLog } from './layout/transcript-writer.js';
 
 const SYSTEM = asPartitionId(0);
 
@@ -62,7 +69,7 @@ export interface ClusterRestorerOptions extends RestoreCutoff {
    * fence can then have been used without being in the backup, so the restore changes neither.
    */
   readonly isLossless?: boolean;
-  /** If present, the records move into new partitions, which have no history. */
+  /** If present, the records move into new partitions. */
   readonly layoutChange?: LayoutChange;
   /** Nodes that will join the restored cluster with empty data directories. */
   readonly expected: readonly string[];
@@ -79,6 +86,18 @@ export interface ClusterRestorerOptions extends RestoreCutoff {
    * copied and then applied.
    */
   readonly onReplayed: (done: number, total: number) => void;
+  /** Reports the progress of a change of the layout that keeps the history. */
+  readonly onTranscribed?: (done: number, total: number) => void;
+  /** Receives a warning before the layout is changed, so that the operator can still interrupt. */
+  readonly onWarning?: (message: string) => void;
+}
+
+interface RestoreStores {
+  readonly from: LogAndSnapshotStores;
+  readonly to: LogAndSnapshotStores;
+  /** Receives the user partitions of the backup. It is `to`, unless the layout changes. */
+  readonly users: LogAndSnapshotStores;
+  readonly openScratchArchive: () => Promise<LogEntryArchive>;
 }
 
 /**
@@ -101,7 +120,8 @@ export class ClusterRestorer {
   /** The index of the last entry that each partition took from the backup. */
   private readonly lastIndexes: number[] = [];
   private readonly erasureIndexes = [0];
-  private readonly progress: PartitionProgress[] = [];
+  private readonly restored: FormerPartition[] = [];
+  private readonly namespaces = new Set<string>();
   private readonly startedAt: number;
   private readonly first: RestoreMarkerEntryEncoder;
   private readonly histories: ReadonlyMap<PartitionId, BackedUpLogRange>;
@@ -110,8 +130,7 @@ export class ClusterRestorer {
 
   constructor(
     private readonly manifest: BackupManifest,
-    /** `users` receives the user partitions of the backup. It is `to`, unless the layout changes. */
-    private readonly stores: Readonly<Record<'from' | 'to' | 'users', LogAndSnapshotStores>>,
+    private readonly stores: RestoreStores,
     private readonly disks: DiskIdsByNode,
     private readonly options: ClusterRestorerOptions,
     now: LogTime,
@@ -147,7 +166,7 @@ export class ClusterRestorer {
     const kinds = await resolver.resolve();
     this.notes.push(...resolver.notes);
     if (options.keepsPartialTransactions) this.notes.push(...describeUncheckedReferences(kinds));
-    if (layout) await this.changeLayout(layout, state, kinds, resolver);
+    if (layout) await this.changeLayout(layout, state, kinds);
     const clusterId = options.cluster ?? manifest.clusterId;
     const incarnation = createIncarnationId(manifest, state, clusterId, this.startedAt);
     const after = { incarnation, clusterId, disks, expected, kinds, rules: program.fingerprint };
@@ -175,7 +194,7 @@ export class ClusterRestorer {
 
   private describeLayoutEnd(system: SystemStateMachine): LayoutEnd {
     const { moment: restoredUntil, lastIndexes, erasureIndexes } = this;
-    const at = Math.max(system.logTime(), ...this.progress.map(({ latestTime }) => latestTime));
+    const at = Math.max(system.logTime(), ...this.restored.map(({ latestTime }) => latestTime));
     const keepsHistory = this.options.layoutChange?.keepsHistory === true;
     return { at, restoredUntil, lastIndexes, erasureIndexes, keepsHistory };
   }
@@ -185,26 +204,30 @@ export class ClusterRestorer {
     layout: Layout,
     system: SystemState,
     kinds: DynamicKindSet,
-    resolver: RestoredKindsResolver,
   ): Promise<void> {
-    const { progress, moment: restoredUntil, disks, stores } = this;
-    const { registry } = this.options.program;
-    const former = {
-      registry,
-      kinds,
-      system,
-      restoredUntil,
-      progress,
-      partitions: resolver.loadAll(),
-    };
-    const machines = await redistribute(former, layout);
+    const { restored: partitions, moment: restoredUntil, disks, stores, first } = this;
+    const { program, layoutChange = {}, onTranscribed, onWarning } = this.options;
+    for (const warning of describeEmptyNamespaces(layoutChange, this.namespaces))
+      onWarning?.(warning);
+    const logs = await transcribe(
+      {
+        registry: program.registry,
+        kinds,
+        system,
+        restoredUntil,
+        partitions,
+        stores: stores.users,
+      },
+      { map: PartitionMap.fromLayout(layout), stores: stores.to, disks, stamp: first.stamp },
+      {
+        keepsHistory: layoutChange.keepsHistory === true,
+        scratch: await stores.openScratchArchive(),
+        onProgress: onTranscribed,
+      },
+    );
     this.begun.clear();
-    for (const [partition, machine] of machines) {
-      const end = { index: machine.appliedIndex(), term: machine.appliedTerm() };
-      const log = new RestoredLog(partition, machine, end);
-      await log.writeBase(disks, stores.to);
-      this.begun.set(partition, await log.finish(this.first.ofUsers(true), disks, stores.to));
-    }
+    for (const log of logs)
+      this.begun.set(log.partition, await log.finish(first.ofUsers(true), disks, stores.to));
   }
 
   private findCut(logs: readonly AvailableLog[]): Promise<ConsistentCut> {
@@ -255,13 +278,18 @@ export class ClusterRestorer {
     cut: ConsistentCut,
     partial: PartialTransactions | null,
   ): Promise<UserLog> {
-    const { registry } = this.options.program;
+    const { program, layoutChange, cluster } = this.options;
     const machine = new PartitionStateMachine({
       partition,
-      registry,
+      registry: program.registry,
       sink: ({ changes }) => changes.forEach(({ before }) => this.recordLease(before)),
     });
     const end = await this.replay(partial?.observe(partition, machine) ?? machine, partition, cut);
+    if (layoutChange?.keepsHistory) {
+      const isDrill = cluster !== null && cluster !== this.manifest.cluster;
+      if (!isDrill) requirePaused(partition, machine);
+      requireWholeHistory(partition, machine, (this.histories.get(partition) ?? NO_HISTORY).after);
+    }
     await this.copyBase(partition, machine.horizon().index);
     return new RestoredLog(partition, machine, end);
   }
@@ -269,7 +297,8 @@ export class ClusterRestorer {
   private async finishUser(log: UserLog, resolver: RestoredKindsResolver): Promise<void> {
     const { partition, machine } = log;
     await this.begin(log, this.first.ofUsers(this.options.isLossless));
-    this.progress.push(machine.progress());
+    this.restored.push({ partition, ...machine.progress() });
+    for (const namespace of machine.records.shares.keys()) this.namespaces.add(namespace);
     this.erasureIndexes[partition] = machine.erasures().items.at(-1)?.index ?? 0;
     this.records += machine.records.sizeWithoutClaims;
     for (const record of machine.records.records()) this.recordLease(record);
@@ -319,6 +348,7 @@ export class ClusterRestorer {
     // Advance the progress count to the end of this partition. Some entries were never counted,
     // because a snapshot covers them or they are later than the restore time.
     this.steps = steps + stepsOf(history);
+    onReplayed(this.steps, stepsMax);
     return end;
   }
 
@@ -331,8 +361,6 @@ export class ClusterRestorer {
     return partition === SYSTEM ? this.stores.to : this.stores.users;
   }
 }
-
-type UserLog = RestoredLog<PartitionStateMachine>;
 
 const NO_HISTORY: BackedUpLogRange = { after: 0, last: 0, snapshots: [] };
 

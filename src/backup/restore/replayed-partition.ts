@@ -6,7 +6,7 @@ import { entriesUpTo, type LogAndSnapshotStores } from '../read/stores.js';
  * Maximum number of log entries per restored archive file, the same as on a running node. Files are
  * kept small because reading any entry requires scanning its file from the beginning.
  */
-const fileEntriesMax = 10_000;
+export const fileEntriesMax = 10_000;
 
 export interface PartitionReplayOptions {
   readonly partition: PartitionId;

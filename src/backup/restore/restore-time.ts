@@ -3,6 +3,7 @@ import type { DynamicKindsDiff } from '@metad/kinds/rules';
 import {
   decodeStateMachineEntry,
   readEntryTime,
+  readEntryType,
   type EntryReference,
   type KindsFragmentEntryPayload,
   type SystemCommand,
@@ -96,7 +97,8 @@ export function isBeyondCutoff(
   partition: PartitionId,
   { index, kind, data }: Entry,
 ): boolean {
-  if (kind !== 'command') return false;
+  // A transcript is restored whole, also if a former leader's clock was ahead.
+  if (kind !== 'command' || readEntryType(data) === 'transcribed') return false;
   if (moment !== null && readEntryTime(data) > moment) return true;
   if (overruled?.some((one) => one.partition === partition && one.index === index)) return true;
   return generationMax !== null && kindsGenerationOf(data) > generationMax;

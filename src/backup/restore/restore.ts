@@ -1,8 +1,14 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asLogTime, type Clock, type LogTime } from '@metad/foundation';
 import { loadKeyHashFunction, type Layout } from '@metad/contract';
-import { FileDiskIdentity, openArchive, openNodeLog, openSnapshotStore } from '@metad/raft';
+import {
+  FileDiskIdentity,
+  openArchive,
+  openNodeLog,
+  openSnapshotStore,
+  type LogEntryArchive,
+} from '@metad/raft';
 import { readBackup, type OpenedBackup } from '../read/open-backup.js';
 import { openBackupStores, type LogAndSnapshotStores } from '../read/stores.js';
 import { initializeRestoredLogs } from './begin-incarnation.js';
@@ -96,8 +102,11 @@ export async function fillDataDirectory(
     if (options.layoutChange) await mkdir(scratch);
     const to = openStores(directory, clock);
     const users = options.layoutChange ? openStores(scratch, clock) : to;
+    const openScratchArchive = async (): Promise<LogEntryArchive> =>
+      openStores(await mkdtemp(join(scratch, 'history-')), clock).archive;
+    const stores = { from, to, users, openScratchArchive };
     const now = asLogTime(Math.floor(clock.now()));
-    const restoration = new ClusterRestorer(manifest, { from, to, users }, disks, options, now);
+    const restoration = new ClusterRestorer(manifest, stores, disks, options, now);
     const { incarnation, former = [], began: layout } = await restoration.run();
     await rm(scratch, { recursive: true, force: true });
     const { begun, records, moment, longestLeaseMs } = restoration;

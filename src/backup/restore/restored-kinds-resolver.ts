@@ -392,7 +392,7 @@ export class RestoredKindsResolver {
   }
 
   /** Loads the restored partitions one at a time. */
-  async *loadAll(): AsyncGenerator<PartitionStateMachine> {
+  private async *loadAll(): AsyncGenerator<PartitionStateMachine> {
     for (const partition of this.partitions.keys()) yield await this.load(partition);
   }
 

@@ -1,31 +1,32 @@
 import { asLogIndex, asRaftTerm, type PartitionId } from '@metad/foundation';
-import type { DiskIdsByNode, Entry, SnapshotMeta, StateMachine } from '@metad/raft';
+import type { DiskIdsByNode, SnapshotMeta, StateMachine } from '@metad/raft';
 import { initialPartitionReplicas } from '@metad/state-machine';
 import type { LogAndSnapshotStores } from '../read/stores.js';
+import { ArchiveAppender } from './archive-appender.js';
 import type { LastLogEntryPosition } from './replayed-partition.js';
 
 /** A replayed partition, to which the restore appends its own entries in a new Raft term. */
 export class RestoredLog<Machine extends StateMachine = StateMachine> {
-  private readonly appended: Entry[] = [];
+  readonly appender: ArchiveAppender;
 
   constructor(
     readonly partition: PartitionId,
     readonly machine: Machine,
     /** The last entry that was taken from the backup. */
     private readonly end: LastLogEntryPosition,
-  ) {}
+  ) {
+    const next = { index: asLogIndex(end.index + 1), term: asRaftTerm(end.term + 1) };
+    this.appender = new ArchiveAppender(partition, next);
+  }
 
   /** The position of the next appended entry. */
   get next(): LastLogEntryPosition {
-    const { index, term } = this.end;
-    return { index: asLogIndex(index + this.appended.length + 1), term: asRaftTerm(term + 1) };
+    return this.appender.next;
   }
 
   /** Appends and applies an entry, and returns the state machine's result. */
   append(data: Uint8Array): unknown {
-    const entry: Entry = { ...this.next, kind: 'command', data, change: null };
-    this.appended.push(entry);
-    return this.machine.apply(entry, undefined);
+    return this.machine.apply(this.appender.append(data), undefined);
   }
 
   /**
@@ -38,13 +39,13 @@ export class RestoredLog<Machine extends StateMachine = StateMachine> {
     disks: DiskIdsByNode,
     to: LogAndSnapshotStores,
   ): Promise<SnapshotMeta> {
-    const { partition, next } = this;
+    const { next } = this;
     this.append(marker);
-    await to.archive.write(partition, only(this.appended));
+    await this.appender.flush(to.archive);
     return this.writeSnapshot(next, disks, to);
   }
 
-  /** Writes the state before the appended entries, which is all the history of a new partition. */
+  /** Writes the state before the appended entries, at which the history of a new partition begins. */
   async writeBase(disks: DiskIdsByNode, to: LogAndSnapshotStores): Promise<void> {
     await this.writeSnapshot(this.end, disks, to);
   }
@@ -65,8 +66,4 @@ export class RestoredLog<Machine extends StateMachine = StateMachine> {
     snapshot.release();
     return meta;
   }
-}
-
-async function* only<T>(item: T): AsyncGenerator<T> {
-  yield item;
 }

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import { markRecordsWithoutHistory, type KindRegistry } from '@metad/kinds/rules';
+import type { KindRegistry } from '@metad/kinds/rules';
 import { SnapshotCorruption } from '@metad/raft';
 import { PartitionStateMachine } from '@metad/state-machine';
 import type {
@@ -58,8 +58,7 @@ export class LogReplaySource implements LogReplayDependencies {
       restore: (meta, chunks) => machine.restore(meta, chunks),
       appliedIndex: () => machine.appliedIndex(),
       logTime: () => machine.logTime(),
-      records: (kind) =>
-        markRecordsWithoutHistory(machine.records.records(kind), machine.kinds.registry),
+      records: (kind) => machine.markedRecords(kind),
     };
   }
 

@@ -144,7 +144,7 @@ export class DecisionComparison {
       kind === null || this.options.changedKinds.includes(kind);
     if (rejection === null) {
       const deletes = this.changes.some(({ kind, after }) => after === null && isChanged(kind));
-      return deletes && decode(entry).type !== 'expiry';
+      return deletes && !['expiry', 'transcribed'].includes(decode(entry).type);
     }
     if (REQUEST_RULES.test(rejection.rule)) return false;
     return targetsOf(decode(entry), this.machine.kinds.registry).some(({ kind }) =>

@@ -18,7 +18,7 @@ export function markChangesWithoutHistory(
 
 export function* markRecordsWithoutHistory(
   records: Iterable<StoredRecord>,
-  { kindsWithoutHistory }: KindRegistry,
+  { kindsWithoutHistory }: Pick<KindRegistry, 'kindsWithoutHistory'>,
 ): Iterable<StoredRecord> {
   for (const record of records) {
     yield kindsWithoutHistory.has(record.kind) ? { ...record, hasNoHistory: true } : record;

@@ -17,4 +17,5 @@ export { findLinearizabilityViolation } from './simulation/workload/history.js';
 export type { RegisterOperation } from './simulation/workload/history.js';
 export { MemoryLogContent, MemoryNodeLog } from './memory/memory-node-log.js';
 export { MemorySnapshotStore } from './memory/memory-snapshot-store.js';
+export { MemoryArchive } from './memory/memory-archive.js';
 export { MemoryNetwork } from './memory/memory-network.js';

@@ -57,6 +57,9 @@ export class RecordStore {
     (row) => this.read(row),
   );
   private readonly kinds = new Map<string, RecordsOfKind>();
+  private readonly digests = new Map<string, RecordSetDigest>();
+  /** While the derived indexes are suspended, they cover only the rows below this number. */
+  private indexedBelow = Infinity;
   readonly references = new ReferenceCounts({
     end: (kind) => (this.countOf(kind) === 0 ? 0 : this.rows.length),
     read: (row, kind) => this.readOfKind(row, kind),
@@ -164,14 +167,14 @@ export class RecordStore {
         'a kind must have no records when it is removed',
       );
       this.kinds.delete(kind.kind);
+      this.digests.delete(kind.kind);
     }
     for (const kind of [...registry.kindsWithLocks, CLAIM_KIND]) {
       const known = this.kinds.get(kind.kind);
       if (known?.kind === kind) continue;
-      const { digest = new RecordSetDigest(), dependents = new Map<string, ChildCounts>() } =
-        known ?? {};
+      const dependents = known?.dependents ?? new Map<string, ChildCounts>();
       const unique = uniqueOf(kind);
-      this.kinds.set(kind.kind, { kind, digest, dependents, unique });
+      this.kinds.set(kind.kind, { kind, dependents, unique });
       if (known === undefined || unique.length === 0) continue;
       for (const record of this.records(kind.kind)) {
         for (const values of unique) values.replace(null, record);
@@ -235,18 +238,35 @@ export class RecordStore {
 
   /** Replaces the record `before` with `after`. One of them may be null, to insert or to delete. */
   replace(before: StoredRecord | null, after: StoredRecord | null, hash?: ContentHash): void {
-    const record = (before ?? after) as StoredRecord;
-    const row = this.rowOf(record);
-    for (const values of this.ofKind(record.kind).unique) values.replace(before, after);
-    this.consumed.replace(before, after);
+    let row = this.rowOf((before ?? after) as StoredRecord);
     if (after === null) this.remove(row);
-    else this.keepRecent(this.put(row, after, hash), after);
-    this.cascades.replace(after === null ? row : this.recentRow, before, after);
-    for (const counted of this.references.from(record.kind))
-      counted.replace(after === null ? row : this.recentRow, before, after);
+    else {
+      row = this.put(row, after, hash);
+      this.keepRecent(row, after);
+    }
     this.heap.compact();
-    if (before === null) this.countDependent(after as StoredRecord, 1);
-    if (after === null) this.countDependent(before as StoredRecord, -1);
+    if (row < this.indexedBelow) this.updateIndexes(row, before, after);
+  }
+
+  /**
+   * Stops deriving unique values, counts and totals, so that the store accepts records of any kind
+   * and form. Until the indexes are complete again, no rule may run and the kinds must not change.
+   */
+  suspendIndexes(): void {
+    invariant(this.size === 0, 'only an empty store can suspend its indexes');
+    this.indexedBelow = 0;
+  }
+
+  /** Adds up to `recordsMax` further records to the suspended indexes. */
+  resumeIndexes(recordsMax: number): void {
+    for (let left = recordsMax; this.indexedBelow < this.rows.length; this.indexedBelow += 1) {
+      const row = this.indexedBelow;
+      if (!this.rows.isTaken(row)) continue;
+      if (left === 0) return;
+      left -= 1;
+      this.updateIndexes(row, null, this.read(row));
+    }
+    this.indexedBelow = Infinity;
   }
 
   /** Replaces a record with a version that differs only in the expiry times of its leases. */
@@ -271,12 +291,14 @@ export class RecordStore {
   }
 
   digestOf(kind: string): RecordSetDigest {
-    return this.ofKind(kind).digest;
+    let digest = this.digests.get(kind);
+    if (digest === undefined) this.digests.set(kind, (digest = new RecordSetDigest()));
+    return digest;
   }
 
   digest(): RecordSetDigest {
     const sum = new RecordSetDigest();
-    for (const { digest } of this.kinds.values()) sum.merge(digest);
+    for (const digest of this.digests.values()) sum.merge(digest);
     return sum;
   }
 
@@ -311,6 +333,20 @@ export class RecordStore {
       const record = this.readOfKind(row, kind);
       if (record !== null) yield record;
     }
+  }
+
+  private updateIndexes(
+    row: number,
+    before: StoredRecord | null,
+    after: StoredRecord | null,
+  ): void {
+    const record = (before ?? after) as StoredRecord;
+    for (const values of this.ofKind(record.kind).unique) values.replace(before, after);
+    this.consumed.replace(before, after);
+    this.cascades.replace(row, before, after);
+    for (const counted of this.references.from(record.kind)) counted.replace(row, before, after);
+    if (before === null) this.countDependent(record, 1);
+    if (after === null) this.countDependent(record, -1);
   }
 
   private readOfKind(row: number, kind: string): StoredRecord | null {
@@ -483,7 +519,6 @@ type ChildCounts = Map<string, number>;
 
 interface RecordsOfKind {
   readonly kind: KindDefinition;
-  readonly digest: RecordSetDigest;
   /** Counts the children of this kind's records, separately for each kind of child. */
   readonly dependents: Map<string, ChildCounts>;
   /**

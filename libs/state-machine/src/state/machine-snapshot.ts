@@ -36,6 +36,7 @@ import {
   type StoredPart,
   type TransactionTableHeader,
 } from '../transactions/transaction-table.js';
+import { openTranscript } from '../transcript/transcript.js';
 
 /**
  * Snapshot format of a user partition: JSON lines mixed with binary data, sent in chunks of about
@@ -90,6 +91,8 @@ interface Header {
   readonly readers?: ReaderTableSnapshot;
   /** Never present below feature level 8. */
   readonly isPaused?: true;
+  /** Present only inside a transcript, and so never below feature level 8. */
+  readonly transcript?: { readonly kindsWithoutHistory: readonly string[] };
 }
 
 interface Footer {
@@ -109,6 +112,7 @@ const headerOf = ({
   partialKindsDiff,
   readers,
   isPaused,
+  transcript,
   ...state
 }: UserPartitionState): Header => ({
   clock: { ...clock },
@@ -127,6 +131,7 @@ const headerOf = ({
   ...(partialKindsDiff !== null && { partialKindsDiff }),
   ...(readers.sinceAge !== null && { readers: readers.capture() }),
   ...(isPaused && { isPaused }),
+  ...(transcript && { transcript: { kindsWithoutHistory: [...transcript.kindsWithoutHistory] } }),
 });
 
 /**
@@ -313,6 +318,7 @@ function readHeader(state: UserPartitionState, header: Header): void {
   if (header.transactions !== undefined) state.transactions.restoreHeader(header.transactions);
   if (header.readers !== undefined) state.readers.restore(header.readers);
   state.isPaused = header.isPaused ?? false;
+  if (header.transcript !== undefined) openTranscript(state, header.transcript.kindsWithoutHistory);
   state.remembered.forgotten.restore(header.forgotten);
   state.records.leases.grantAll(header.granted);
   if (header.grace !== undefined) state.records.leases.beginGrace(header.grace);

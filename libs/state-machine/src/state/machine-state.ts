@@ -39,6 +39,11 @@ export interface UserPartitionState {
   readers: ReaderTable;
   /** See `pause-rules.ts`. */
   isPaused: boolean;
+  /**
+   * Null outside a transcript; see `transcript.ts`. Inside one, `kinds` are those of a later time, so the
+   * dynamic kinds that had `history: false` are learned from the marks of the records and changes.
+   */
+  transcript: { readonly kindsWithoutHistory: Set<string> } | null;
 }
 
 /** The joined fragments of a change of kinds that is still incomplete. See `kinds-fragments.ts`. */
