@@ -34,7 +34,8 @@ import { projection } from './measures/projection.js';
 import { rebuild, rebuildAsLogGrows } from './measures/rebuild.js';
 import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
 import { retention, trimming } from './measures/retention/retention.js';
-import { backup, layoutChange } from './measures/lifecycle/backup.js';
+import { backup } from './measures/lifecycle/backup.js';
+import { layoutChange } from './measures/lifecycle/layout-change.js';
 import { distantSnapshot } from './measures/lifecycle/distant-snapshot.js';
 import { recovery } from './measures/lifecycle/recovery.js';
 import { restart } from './measures/lifecycle/restart.js';
@@ -94,7 +95,7 @@ const usage = `usage: npm run bench -- <what> [options]
   transactions hot-key    transactions on one key, with 16 and with 512 callers
   whole-reads             the lag of tables and the latency of lists, beside transactions
   backup                  throughput during a backup of a million records, and the restore time
-  layout-change           downtime for gathering a million records with a restore
+  layout-change           the pause for gathering 100,000 and 1,000,000 changes, and a million records
   large-namespace         snapshot, catch-up, rebuild and restart of 600,000 records in both layouts
   rule-cost               CPU time of puts with a unique value or a new reference, in both layouts
   retention               disk use over ten retention periods

@@ -2,13 +2,12 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { peakResidentBytes } from '../../load/processor-use.js';
 import { SystemUnderTest } from '../../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
-import { fillItems } from '../../control-plane/filled-kinds.js';
-import { namespace } from '../../peers/metad/records.js';
 
 const recordsWanted = 1_000_000;
 const recordsWantedQuick = 100_000;
@@ -52,14 +51,14 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
     await making;
     const madeMs = performance.now() - startedAt;
     without.push(await rate(), await rate());
-    const restoredMs = await restored(servers, place);
+    const { readyMs } = await restoreAndStart(servers, place);
     const row = (name: string, unit: string, value: number) => ({ name, unit, value });
     const rows = [
       row('commands without a backup', 'commands/s', Math.round(mean(without))),
       row('commands while it is made', 'commands/s', Math.round(mean(during))),
       row('the second in the first', 'ratio', round(mean(during) / mean(without))),
       row('backup made', 's', round(madeMs / 1_000)),
-      row('restored to ready', 's', round(restoredMs / 1_000)),
+      row('restored to ready', 's', round(readyMs / 1_000)),
     ];
     const note = `${records} records of 256 bytes, 256 outstanding commands, without tables`;
     return { what: 'backup', machine: describeMachine(), note, rows };
@@ -68,47 +67,39 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
-/** Measures the downtime for gathering a million records: a backup, a restore and a start. */
-export async function layoutChange(options: VersusOptions): Promise<FigureReport> {
-  const records = options.quick ? recordsWantedQuick : recordsWanted;
-  const servers = await startMetad({
-    ...options,
-    projections: false,
-    directory: options.directory,
-  });
-  try {
-    await fillItems(servers, records);
-    const place = join(options.directory, 'backup');
-    const startedAt = performance.now();
-    await createBackup(servers, place);
-    const madeMs = performance.now() - startedAt;
-    const restoredMs = await restored(servers, place, '--gather', namespace, '--drop-history');
-    const rows = Object.entries({ backup: madeMs, 'restored to ready': restoredMs }).map(
-      ([name, ms]) => ({ name, unit: 's', value: Math.round(ms / 1_000) }),
-    );
-    const note = `${records} records of 256 bytes, without tables`;
-    return { what: 'layout-change', machine: describeMachine(), note, rows };
-  } finally {
-    await servers.stop();
-  }
-}
-
-function createBackup({ natsUrl }: MetadServers, place: string): Promise<unknown> {
+export function createBackup({ natsUrl }: MetadServers, place: string): Promise<unknown> {
   const args = [programOf('cli/metactl/main.js'), 'backup', 'create', place];
   return run(process.execPath, args, { env: { ...process.env, NATS_URL: natsUrl } });
 }
 
 /**
- * Returns the milliseconds from `metad restore` until the node is ready, with all others stopped.
+ * Stops all nodes, and restores one. Returns the peak memory of `metad restore`, and the times from
+ * its start until it ends and until the node is ready.
  */
-async function restored(servers: MetadServers, place: string, ...flags: string[]): Promise<number> {
+export async function restoreAndStart(
+  servers: MetadServers,
+  place: string,
+  ...flags: string[]
+): Promise<Record<'restoreMs' | 'readyMs' | 'peakBytes', number>> {
   await Promise.all(servers.nodes.map((node) => node.stop()));
   const node = servers.another('r1');
   const startedAt = performance.now();
   const to = ['--data-dir', node.dataDirectory, '--node', node.name, '--members', node.name];
-  await run(process.execPath, [programOf('main.js'), 'restore', place, ...to, ...flags]);
+  const restoring = run(process.execPath, [
+    programOf('main.js'),
+    'restore',
+    place,
+    ...to,
+    ...flags,
+  ]);
+  const { pid = 0, stderr } = restoring.child;
+  stderr?.pipe(process.stderr);
+  let peakBytes = 0;
+  const sampler = setInterval(() => (peakBytes = Math.max(peakBytes, peakResidentBytes(pid))), 100);
+  await restoring.finally(() => clearInterval(sampler));
+  const restoreMs = performance.now() - startedAt;
   await node.start(startMsMax);
-  return performance.now() - startedAt;
+  return { restoreMs, readyMs: performance.now() - startedAt, peakBytes };
 }
 
 const mean = (values: readonly number[]): number =>
