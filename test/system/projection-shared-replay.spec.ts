@@ -3,6 +3,7 @@ import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { compileKinds, defineProjection } from '@metad/kinds/custom';
 import { ProjectionProcessor } from '@metad/projection';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
+import { KindTableSynchronizer } from '../../src/projection/kind-table-synchronizer.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { eventually, pause } from '../fixtures/eventually.js';
 import { tablesHolding } from '../fixtures/marked-value.js';
@@ -169,8 +170,8 @@ describe('jobs that start together', () => {
     await expectEqual(['resource']);
   });
 
-  it('share a replay again after a restart', async () => {
-    await begin();
+  /** Starts jobs, and stops the node during their replay. */
+  async function interrupt(start) {
     const stopped = new Promise((resolve) =>
       duringReplay(one, async () => {
         const runner = jobs();
@@ -178,8 +179,74 @@ describe('jobs that start together', () => {
         await eventually('the jobs are suspended', () => !runner.isBusy('history'));
       }),
     );
-    await rebuildAll();
+    await start();
     await stopped;
+  }
+
+  /** Starts the node again. It opens the tables of `disk` only when `meanwhile` has ended. */
+  async function restartAndOpenLate(meanwhile) {
+    const { open: openTables } = KindTableSynchronizer.prototype;
+    const ended = eventually('the database is open', () => node.projections.session).then(
+      meanwhile,
+    );
+    jest.spyOn(KindTableSynchronizer.prototype, 'open').mockImplementation(async function (kind) {
+      await Promise.allSettled([ended]);
+      return openTables.call(this, kind);
+    });
+    open({ log: node.log, schema: node.schema });
+    await ended;
+  }
+
+  describe('before the tables of an applied kind are open', () => {
+    const rebuildDisk = async () => (started.disk = await jobs().rebuild('disk', fromLog));
+    /** Gives a job of `disk` the time that it needs, by rebuilding a larger table. */
+    const rebuildHistory = async () => node.finished(await jobs().rebuild('history', fromLog));
+
+    it('a resumed rebuild is verified and compared, and can be rolled back', async () => {
+      await begin();
+      await interrupt(rebuildDisk);
+      await restartAndOpenLate(rebuildHistory);
+      const { report } = await node.finished(started.disk);
+      expect(report).toMatchObject({ ...EQUAL.report, equalsLive: true, replaced: 1 });
+      expect(await node.finished(await jobs().rollback('disk'))).toMatchObject(EQUAL);
+    });
+
+    it('a resumed verification waits', async () => {
+      await begin();
+      await node.projections.pause('disk');
+      node.work(2, 20);
+      started.disk = await jobs().verify('disk');
+      await node.stop();
+      await restartAndOpenLate(rebuildHistory);
+      await expectEqual(['disk']);
+      await node.projections.resume('disk');
+    });
+
+    it('a new job is refused with an error that can be retried', async () => {
+      await begin(10);
+      await node.stop();
+      await restartAndOpenLate(async () => {
+        await expect(jobs().verify('disk')).rejects.toMatchObject({ code: 'RESTORING' });
+        await expect(rebuildDisk()).rejects.toMatchObject({ code: 'RESTORING' });
+      });
+    });
+
+    it('a rebuild does not resume with another declaration', async () => {
+      await begin();
+      await interrupt(rebuildDisk);
+      declareDisk({ zone: { type: 'text', optional: true } });
+      await restartAndOpenLate(async () => {
+        expect(await jobs().show(started.disk.jobId)).toMatchObject({
+          state: 'failed',
+          reason: expect.stringContaining('declaration changed'),
+        });
+      });
+    });
+  });
+
+  it('share a replay again after a restart', async () => {
+    await begin();
+    await interrupt(rebuildAll);
     // The jobs resume before the checkpoints of the live tables have been loaded.
     const { start } = ProjectionProcessor.prototype;
     jest.spyOn(ProjectionProcessor.prototype, 'start').mockImplementation(function () {

@@ -101,6 +101,8 @@ export {
   dropUnknownProjections,
   areProjectionTablesWritable,
   findViewSubstitute,
+  DECLARATION_CHANGED_REASON,
+  hasOtherDeclaration,
   isViewBehind,
   openLiveProjectionVersions,
   retireForeignVersions,

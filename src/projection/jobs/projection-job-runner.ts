@@ -1,10 +1,12 @@
-import { PeriodicTask, type PartitionId } from '@metad/foundation';
+import { delay, PeriodicTask, type PartitionId } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import {
   listProjectionVersions,
   liveProjectionVersions,
   DatabaseWentBack,
+  DECLARATION_CHANGED_REASON,
   describeFailure,
+  hasOtherDeclaration,
   createProjectionVersion,
   IndexBuildFailed,
   JobGroup,
@@ -57,6 +59,9 @@ const historyMax = 200;
 const measureMs = 1_000;
 /** Interval at which a node looks for abandoned jobs and for the verifications of other nodes. */
 const refreshMs = 15_000;
+/** Maximum time for which a request waits until this node has opened a projection's live tables. */
+const openWaitMsMax = 2_000;
+const openPollIntervalMs = 100;
 const COPIED_DAMAGE =
   'the new table does not match the checkpoint of the old one; rows older than the log were copied, and may be wrong';
 const STOPPING = 'the node is stopping; the job will resume when the node restarts';
@@ -128,11 +133,19 @@ export class ProjectionJobRunner {
       // are already live, the job has therefore finished.
       const isOver = job.kind !== 'verify' && made?.state === 'live';
       if (isOver) await saveJob(this.ports.database, { ...job, state: 'done', reason: null });
-      else resumed.push(job);
+      else if (await this.isOutdated(job)) {
+        const reason = DECLARATION_CHANGED_REASON;
+        await saveJob(this.ports.database, { ...job, state: 'failed', reason });
+      } else resumed.push(job);
     }
     this.resumeInGroups(resumed);
     this.saving.start();
     this.refreshing.start();
+  }
+
+  private async isOutdated({ kind, projection, version }: Job): Promise<boolean> {
+    if (kind === 'verify' || version === null) return false;
+    return hasOtherDeclaration(this.ports.database, this.definition(projection), version);
   }
 
   /** Resumes jobs. Groups are not stored, so the jobs that could have started together form one. */
@@ -273,6 +286,7 @@ export class ProjectionJobRunner {
     group?: JobGroup,
   ): Promise<Job> {
     const make = async (definition: ProjectionDefinition): Promise<Job> => {
+      if (wanted.compareWithLive) await this.requireOpenTables(projection);
       await this.versions.dropAbandoned(projection);
       const live = this.find(projection);
       const isAlike = live?.matchesDeclaration === true && live.fault?.kind !== 'foreign';
@@ -358,6 +372,7 @@ export class ProjectionJobRunner {
   verify(projection: string, group?: JobGroup): Promise<Job> {
     const make = async (): Promise<Job> => {
       const options = { ...fromLog, activate: false };
+      await this.requireOpenTables(projection);
       const { version } = this.live(projection);
       const job = newJob(this.ports.node, 'verify', projection, version, options);
       return insertJob(this.ports.database, job);
@@ -577,6 +592,7 @@ export class ProjectionJobRunner {
   private async perform(run: RunningProjectionJob): Promise<JobOutcome | null> {
     const { job } = run;
     try {
+      await this.waitForOpenTables(job.projection, () => run.pace.turn());
       return run.run ? await this.buildWithFallback(run, run.run) : await this.check(run);
     } catch (error) {
       if (error instanceof RunSuspended || this.stopped) return null;
@@ -740,6 +756,30 @@ export class ProjectionJobRunner {
     if (found) return found;
     const known = definitions.map(({ name }) => name);
     throw new MetadError('NOT_FOUND', `no projection ${projection.slice(0, 64)}`, { known });
+  }
+
+  /**
+   * Waits until this node has opened a projection's live tables, if there are any. Those of an applied
+   * kind are opened in the background, and a job would mistake the kind for one without tables.
+   */
+  private async waitForOpenTables(projection: string, turn: () => Promise<void>): Promise<void> {
+    while (!this.find(projection)) {
+      // If the database is unreachable, the next round tries again.
+      const live = await liveProjectionVersions(this.ports.database).catch(() => null);
+      if (live?.has(projection) === false) return;
+      await turn();
+      await delay(this.ports.clock, openPollIntervalMs);
+    }
+  }
+
+  /** Like `waitForOpenTables`, but throws RESTORING after `openWaitMsMax`. */
+  private requireOpenTables(projection: string): Promise<void> {
+    const deadline = this.ports.clock.monotonic() + openWaitMsMax;
+    return this.waitForOpenTables(projection, async () => {
+      if (this.ports.clock.monotonic() < deadline) return;
+      const message = `this node has not opened the tables of ${projection} yet`;
+      throw new MetadError('RESTORING', message, { retryAfterMs: 1_000 });
+    });
   }
 
   private live(projection: string): ProjectionVersion {

@@ -33,6 +33,9 @@ import {
 
 const NOT_LIVE = Not<ProjectionVersionState>('live');
 
+export const DECLARATION_CHANGED_REASON =
+  "the projection's table declaration changed before this job finished";
+
 type CataloguedVersion = Pick<
   ProjectionVersionEntity,
   'projection' | 'version' | 'state' | 'source'
@@ -50,6 +53,19 @@ export async function listProjectionVersions(
     select: { projection: true, version: true, state: true, source: true },
     order: { projection: 'ASC', version: 'ASC' },
   });
+}
+
+/** Returns true if a version's tables exist, and were created from another declaration. */
+export async function hasOtherDeclaration(
+  session: SqlSession,
+  definition: ProjectionDefinition,
+  version: number,
+): Promise<boolean> {
+  const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
+  const stored = await catalog.findOneBy({ projection: definition.name, version });
+  if (!stored) return false;
+  const isRecreated = stored.since !== (definition.applied?.since ?? null);
+  return isRecreated || stored.shape !== serializeTableDefinitions(definition);
 }
 
 /** Returns the number of each projection's live version, by projection name. */
@@ -268,7 +284,7 @@ async function outdate(
     { projection, version: In(versions), state: In(['running', 'paused', 'ready']) },
     {
       state: 'failed',
-      reason: "the projection's table declaration changed before this job finished",
+      reason: DECLARATION_CHANGED_REASON,
       finishedAt: currentDatabaseTimeSql,
     },
   );
