@@ -93,6 +93,13 @@ describe('a rebuild on all nodes', () => {
     expect(atOnceMax).toBe(1);
   });
 
+  it('cannot join a group, whose jobs would rebuild several nodes at once', async () => {
+    const { jobs } = node('n1').projections;
+    const starting = jobs.startTogether((group) => jobs.rebuildAll('resource', fromLog, group));
+    await expect(starting).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+    expect(await jobs.list()).toEqual([]);
+  });
+
   it('waits for an unreachable node, reports it, and can be cancelled', async () => {
     away.add('n2');
     const { jobs } = node('n1').projections;

@@ -90,8 +90,6 @@ it.each([
   { current: true, name: 'history' },
   { current: true, with: ['history'] },
   { current: true, source: 'log' },
-  { with: ['history'], throttle: 1 },
-  { with: ['history'], allNodes: true },
 ])('a rebuild rejects %j', async (body) => {
   await expect(setUp(null)('n1', 'rebuild', body)).rejects.toMatchObject({
     code: 'INVALID_ARGUMENT',

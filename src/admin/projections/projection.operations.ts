@@ -104,15 +104,12 @@ export class ProjectionOperations {
     checkCurrent(body);
     if (current && source === 'log')
       throw new MetadError('INVALID_ARGUMENT', 'current cannot be combined with the source log');
-    // Jobs that run at the same time would exceed the throttle, or rebuild several nodes at once.
-    if (body.with?.length && (throttle !== null || allNodes))
-      throw new MetadError('INVALID_ARGUMENT', 'the field with excludes throttle and allNodes');
     const options: ProjectionJobOptions = { source, throttle, activate, compareWithLive: true };
     return this.startJob('rebuild', body, caller, async (jobs) => {
       const hint = findHint(body, jobs);
       const started = await this.startEach(jobs, body, (projection, group) =>
         allNodes
-          ? jobs.rebuildAll(projection, options)
+          ? jobs.rebuildAll(projection, options, group)
           : jobs.rebuild(projection, options, undefined, group),
       );
       return { ...started, ...(hint !== null && { hint }) };

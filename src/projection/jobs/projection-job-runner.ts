@@ -151,9 +151,11 @@ export class ProjectionJobRunner {
   /** Resumes jobs. Groups are not stored, so the jobs that could have started together form one. */
   private resumeInGroups(jobs: readonly Job[]): void {
     const keyOf = ({ jobId, kind, options }: Job): string =>
-      kind === 'rollback' || options.isAutomatic === true || options.throttle !== null
+      kind === 'rollback' ||
+      options.isAutomatic === true ||
+      (options.throttle !== null && options.sharesThrottle !== true)
         ? jobId
-        : `${kind} ${options.source}`;
+        : `${kind} ${options.source} ${options.throttle}`;
     for (const key of new Set(jobs.map(keyOf))) {
       const alike = jobs.filter((job) => keyOf(job) === key);
       const group = alike.length > 1 ? new JobGroup(this.ports.clock) : undefined;
@@ -290,7 +292,11 @@ export class ProjectionJobRunner {
       await this.versions.dropAbandoned(projection);
       const live = this.find(projection);
       const isAlike = live?.matchesDeclaration === true && live.fault?.kind !== 'foreign';
-      const options = { ...wanted, compareWithLive: wanted.compareWithLive && isAlike };
+      const options = {
+        ...wanted,
+        compareWithLive: wanted.compareWithLive && isAlike,
+        ...(group && wanted.throttle !== null && { sharesThrottle: true }),
+      };
       return this.withBuildLock(projection, async (session) => {
         if (expectedLive !== undefined) await assertLiveVersion(session, projection, expectedLive);
         // CREATE INDEX cannot keep to a rate limit, so a throttled job maintains its indexes instead.
@@ -305,11 +311,21 @@ export class ProjectionJobRunner {
   }
 
   /** Starts a rebuild on every node, one node at a time. Throws NOT_FOUND or RULE_VIOLATED. */
-  async rebuildAll(projection: string, options: ProjectionJobOptions): Promise<Job> {
+  async rebuildAll(
+    projection: string,
+    options: ProjectionJobOptions,
+    group?: JobGroup,
+  ): Promise<Job> {
     this.definition(projection);
     const { peers, node } = this.ports;
     const others = peers && (await findNodesWithOtherSchemas(peers, node, this.ports.sharing()));
-    if (others?.length === 0) return this.rebuild(projection, options);
+    if (others?.length === 0) return this.rebuild(projection, options, undefined, group);
+    // Roll-outs advance independently, so several of them would rebuild several nodes at once.
+    if (group)
+      throw new MetadError(
+        'INVALID_ARGUMENT',
+        'the field with excludes allNodes, unless all nodes share one schema',
+      );
     const isRolling = [...this.rollOuts.values()].some(({ job }) => job.projection === projection);
     if (!others || isRolling) {
       const why = others
@@ -515,7 +531,11 @@ export class ProjectionJobRunner {
   }
 
   private begin(job: Job, group?: JobGroup): void {
-    const throttle = new ProjectionJobThrottle(this.ports.clock, job.options.throttle);
+    const throttle = new ProjectionJobThrottle(
+      this.ports.clock,
+      job.options.throttle,
+      group?.budget,
+    );
     if (this.stopped) throttle.end(new RunSuspended(STOPPING));
     const member = group && this.join(group, job, throttle);
     const rebuilder = this.rebuildRun(job, throttle, member);

@@ -11,7 +11,7 @@ import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { ProjectionLogReader } from '../processor/entry-source.js';
 import { createDatabaseQueue } from './database-queue.js';
-import type { ProjectionJobThrottle } from './job-throttle.js';
+import { RateBudget, type ProjectionJobThrottle } from './job-throttle.js';
 import { Lockstep } from './lockstep.js';
 import { receiveRecords } from './record-pages.js';
 import type { RebuildGroup, RebuildPorts } from './rebuild-ports.js';
@@ -42,6 +42,7 @@ async function shareState(state: PartitionRecordsAtLogIndex): Promise<SharedStat
 /** What the jobs of a group share. It holds at most one read of entries and one partition's state. */
 export class JobGroup {
   readonly lockstep: Lockstep;
+  readonly budget = new RateBudget(() => Math.max(1, this.lockstep.size));
   /** The latest read. A job reads its end again if a batch was full before the last entry. */
   entries: readonly AppliedEntry[] = [];
   /** The state with which the verifications are comparing their tables. */
@@ -87,6 +88,14 @@ export class JobGroupMember implements RebuildGroup {
       follow: (partition, reader) => unshared.follow?.(partition, reader),
       release: (reader) => unshared.release?.(reader),
     } satisfies Required<RebuildSource>;
+  }
+
+  /**
+   * A rate limit may suffice for the new entries of one projection, but not for those of all. Under
+   * a limit, a rebuild therefore applies them only when it is finishing.
+   */
+  get defersBacklog(): boolean {
+    return this.throttle.rowsPerSecond !== null && !this.group.finishing.has(this);
   }
 
   databaseForBatch(database: SqlDatabase): SqlDatabase {

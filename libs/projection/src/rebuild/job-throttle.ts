@@ -15,6 +15,16 @@ class RunPaused extends Error {}
 /** A job that reaches this share of its rate limit counts as held back by the limit. */
 const limitedShare = 0.75;
 
+/** What has been written under one rate limit, which the jobs of a group share. */
+export class RateBudget {
+  /** The earliest monotonic time at which the rate limit allows more rows. */
+  notBefore = 0;
+  spentRows = 0;
+
+  /** @param countJobs Returns the number of jobs that write at the same time. */
+  constructor(readonly countJobs: () => number = () => 1) {}
+}
+
 /** Throttles, pauses and cancels a projection job. The job calls `turn` between two batches. */
 export class ProjectionJobThrottle {
   /** Number of times that the job has been paused. */
@@ -23,14 +33,23 @@ export class ProjectionJobThrottle {
   private ending: Error | null = null;
   /** The functions that wake the waiting calls of `turn`. */
   private readonly sleepers = new Set<() => void>();
-  /** The earliest monotonic time at which the rate limit allows the job to write more rows. */
-  private notBefore = 0;
 
   constructor(
     private readonly clock: Clock,
     /** Maximum rows written per second, or null for no limit. */
     readonly rowsPerSecond: number | null,
+    private readonly budget = new RateBudget(),
   ) {}
+
+  /** The number of rows that this job, and those that share its rate limit, have written. */
+  get spentRows(): number {
+    return this.budget.spentRows;
+  }
+
+  /** The job's share of one second's rows. Larger batches would make the rate uneven. */
+  get batchRowsMax(): number {
+    return Math.ceil((this.rowsPerSecond ?? Infinity) / this.budget.countJobs());
+  }
 
   get isPaused(): boolean {
     return this.paused;
@@ -61,9 +80,11 @@ export class ProjectionJobThrottle {
    * allows more rows.
    */
   spend(rows: number): void {
+    const { budget } = this;
+    budget.spentRows += rows;
     if (this.rowsPerSecond === null) return;
     const now = this.clock.monotonic();
-    this.notBefore = Math.max(now, this.notBefore) + (rows / this.rowsPerSecond) * 1_000;
+    budget.notBefore = Math.max(now, budget.notBefore) + (rows / this.rowsPerSecond) * 1_000;
   }
 
   /** Returns true if the rate limit is the reason why writing `rows` took `durationMs`. */
@@ -96,7 +117,7 @@ export class ProjectionJobThrottle {
     for (;;) {
       if (this.ending) throw this.ending;
       if (this.paused && ifPaused === 'throw') throw new RunPaused();
-      const waitMs = this.paused ? null : this.notBefore - this.clock.monotonic();
+      const waitMs = this.paused ? null : this.budget.notBefore - this.clock.monotonic();
       if (waitMs !== null && waitMs <= 0) return;
       await this.sleep(waitMs);
     }

@@ -48,6 +48,10 @@ export class Lockstep {
     this.advance();
   }
 
+  get size(): number {
+    return this.progressAt.size;
+  }
+
   has(job: ProjectionJobThrottle): boolean {
     return this.progressAt.has(job);
   }

@@ -14,6 +14,8 @@ export interface ProjectionJobOptions {
   readonly source: 'log' | 'snapshot';
   /** Maximum number of rows per second, or null for no limit. */
   readonly throttle: number | null;
+  /** True if `throttle` limits the sum of the jobs that were started together. */
+  readonly sharesThrottle?: boolean;
   /**
    * If true, queries are switched to the rebuilt tables as soon as those are complete. If false,
    * the job stops in the state `ready` until an operator activates the tables.

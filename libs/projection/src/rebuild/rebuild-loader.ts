@@ -68,11 +68,11 @@ export class RebuildLoader {
   /** Repeats passes over all partitions until `PassSeries` ends them. Throws `CannotCatchUp`. */
   async catchUp(): Promise<void> {
     const { clock } = this.ports;
-    const { throttle, writer } = this;
+    const { throttle } = this;
     const series = new PassSeries(this.options.isAutomatic === true);
     this.isApplyingLog = true;
     for (let targets = await this.targets.copy(); ;) {
-      const before = { time: clock.monotonic(), rows: writer.rows, pauses: throttle.pauses };
+      const before = { time: clock.monotonic(), rows: throttle.spentRows, pauses: throttle.pauses };
       const applied = this.targets.distanceTo(targets);
       await this.advance(targets);
       targets = await this.targets.copy();
@@ -80,7 +80,7 @@ export class RebuildLoader {
       if (throttle.pauses !== before.pauses) continue;
       const arrived = this.targets.distanceTo(targets);
       const durationMs = clock.monotonic() - before.time;
-      const isThrottled = throttle.hasLimited(writer.rows - before.rows, durationMs);
+      const isThrottled = throttle.hasLimited(throttle.spentRows - before.rows, durationMs);
       if (series.recordPass({ applied, arrived, durationMs, isThrottled })) break;
     }
     this.isApplyingLog = false;
@@ -132,7 +132,7 @@ export class RebuildLoader {
    */
   async drainBacklog(writing?: Promise<void>): Promise<void> {
     const { backlog } = this.writer;
-    if (!backlog.isLarge) return;
+    if (!backlog.isLarge || this.options.group?.defersBacklog === true) return;
     await writing;
     // A partition without a checkpoint must be loaded first.
     const loaded = backlog.startDrain().filter(([one]) => this.version.cursors.get(one)?.index);
@@ -206,7 +206,7 @@ export class RebuildLoader {
     const isRepeated = this.incompleteLoads.has(partition);
     this.incompleteLoads.add(partition);
     await loadPartitionRows(this.ports.database, this.version, partition, {
-      changesMax: this.options.changesMax ?? 2_000,
+      changesMax: Math.min(this.options.changesMax ?? 2_000, this.throttle.batchRowsMax),
       findStart: async () => {
         let start = await findStart();
         if (start === null) return null;

@@ -54,6 +54,8 @@ export interface RebuildRecordSource extends StateMachineRecordSource {
 
 /** What a rebuild needs from the `JobGroup` with which it shares its load. */
 export interface RebuildGroup {
+  /** True while the rebuild must leave new entries in its backlog. */
+  readonly defersBacklog: boolean;
   /** Returns the database to which the rebuild writes its next batch. */
   databaseForBatch(database: SqlDatabase): SqlDatabase;
   /**

@@ -278,8 +278,7 @@ export class RebuildWriter {
     phase: RebuildPhase,
     writing: Promise<void>,
   ): Promise<ProjectionBatch> {
-    // A throttled job writes at most one second's rows at a time, so that its rate is even.
-    const allowed = phase.name === 'load' ? this.throttle.rowsPerSecond : null;
+    const allowed = phase.name === 'load' ? this.throttle.batchRowsMax : null;
     const changesMax = Math.min(this.options.changesMax ?? 2_000, allowed ?? Infinity);
     const { backlog, version } = this;
     const source: EntryReader = {

@@ -38,7 +38,7 @@ export async function* startJobs(
     } catch (error) {
       const isRejected = error instanceof MetadError && error.code === 'INVALID_ARGUMENT';
       if (!isRejected || others.length === 0) return [{ name, error: error as Error }];
-      // Older releases reject the field `with`, and every release rejects it beside some options.
+      // Older releases reject the field `with`, and so does a rebuild of several schemas in turn.
       groupSize = 1;
       return start(name);
     }
