@@ -14,7 +14,7 @@ import { Cluster } from './cluster.js';
 
 const { commit } = releases.find(({ name }) => name === '0.7');
 
-describeWith(missingHistory(commit), 'the verification of a backup', () => {
+describeWith(missingHistory(commit), 'the current metactl with nodes of release 0.7', () => {
   let cluster, released;
   beforeAll(async () => {
     released = await buildRelease(commit);
@@ -33,7 +33,29 @@ describeWith(missingHistory(commit), 'the verification of a backup', () => {
     await cluster.nodes.settled();
   }
 
-  it('works at each step of an upgrade from release 0.7', async () => {
+  it('rebuilds and verifies all projections, although the nodes cannot group jobs', async () => {
+    await cluster.nodes.client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu' });
+    const { items } = await cluster.nodes.admin('n1', 'projection.list');
+    for (const line of [
+      'rebuild --all',
+      'rebuild --current --throttle 1000 --all-nodes',
+      'verify --all --node n2',
+    ]) {
+      const jobs = items
+        .filter(({ name }) => name !== 'history' || !line.includes('--current'))
+        .map(({ name }) => ({
+          projection: name,
+          state: 'done',
+          report: { verification: { equal: true } },
+        }));
+      expect(await cluster.metactl(currentBuild, `projection ${line}`)).toMatchObject({
+        ok: true,
+        jobs,
+      });
+    }
+  });
+
+  it('verifies a backup at each step of an upgrade', async () => {
     await cluster.metactl(released, 'backup create backup');
     expect(await metactl('backup verify backup')).toMatchObject({
       code: 0,
