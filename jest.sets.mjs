@@ -173,6 +173,7 @@ export const OUTSIDE_GATE = [
   'test/system/projection-changing-kinds.spec.ts',
   'test/system/projection-distant-node.spec.ts',
   'test/system/projection-kills.spec.ts',
+  'test/system/projection-shared-replay-cluster.spec.ts',
   'test/system/projection-shared-replay.spec.ts',
   'test/system/reader-failures.spec.ts',
   'test/system/reference-capacity.spec.ts',

@@ -1,11 +1,10 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { compileKinds, defineProjection } from '@metad/kinds/custom';
-import { ProjectionProcessor } from '@metad/projection';
+import { ProjectionJobThrottle, ProjectionProcessor } from '@metad/projection';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { KindTableSynchronizer } from '../../src/projection/kind-table-synchronizer.js';
-import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
-import { eventually, pause } from '../fixtures/eventually.js';
+import { eventually } from '../fixtures/eventually.js';
 import { tablesHolding } from '../fixtures/marked-value.js';
 import { assigned, placed, released } from '../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
@@ -244,9 +243,10 @@ describe('jobs that start together', () => {
     });
   });
 
-  it('share a replay again after a restart', async () => {
+  it.each([null, 3_000])('share a replay again after a restart (throttle %s)', async (throttle) => {
     await begin();
-    await interrupt(rebuildAll);
+    await interrupt(() => rebuildAll({ throttle }));
+    const spend = jest.spyOn(ProjectionJobThrottle.prototype, 'spend');
     // The jobs resume before the checkpoints of the live tables have been loaded.
     const { start } = ProjectionProcessor.prototype;
     jest.spyOn(ProjectionProcessor.prototype, 'start').mockImplementation(function () {
@@ -255,6 +255,10 @@ describe('jobs that start together', () => {
     open({ log: node.log, schema: node.schema });
     await expectEqual();
     expect(node.replayed.machines).toBe(2);
+    // The rows of all jobs count against the throttle of each.
+    const rows = spend.mock.calls.reduce((sum, [count]) => sum + count, 0);
+    const counted = [...new Set(spend.mock.contexts)].map(({ spentRows }) => spentRows);
+    expect(counted).toEqual(NAMES.map(() => rows));
   });
 
   it('start a partition again when a trim overtakes them', async () => {
@@ -313,83 +317,5 @@ describe('jobs that start together', () => {
     await jobs().resume(started.node_load.jobId);
     await expectEqual(['node_load']);
     await node.sql(`UPDATE ${node.schema}.tenant_v1 SET cell = 'cell'`);
-  });
-});
-
-describe.each([
-  ['their own tables', 2, { METAD_TABLES: 'own' }],
-  ['shared tables and a replication factor', 4, { METAD_REPLICAS: '3' }],
-])('real nodes with %s', (_, nodes, settings) => {
-  let cluster: TestCluster;
-  let written = 0;
-  const write = () => {
-    written += 1;
-    return cluster.client.command('PlaceTenant', {
-      tenantId: `t${written % 300}`,
-      cell: `c${written}`,
-    });
-  };
-
-  beforeAll(async () => {
-    const env = { ...FREQUENT_SNAPSHOTS, ...settings };
-    cluster = await TestCluster.start({ nodes, partitions: 1, database: true, env });
-  });
-  afterAll(() => cluster.close());
-
-  async function countReplays(reader: string) {
-    let count = 0;
-    for (const node of cluster.nodes) {
-      const metrics = await (await fetch(`${cluster.httpOf(node)}/metrics`)).text();
-      count += Number(
-        new RegExp(`^metad_replays_total\\{reader="${reader}".* (\\d+)$`, 'm').exec(metrics)[1],
-      );
-    }
-    return count;
-  }
-
-  it('rebuild and verify everything under writes, also if the node is killed', async () => {
-    const { replicas } = await eventually('the placement has settled', async () => {
-      const { settled, items } = await cluster.admin('n1', 'cluster.replicas');
-      return settled && items.find(({ partition }) => partition === 1);
-    });
-    const node = cluster.nodes.find((name) => !replicas.includes(name)) ?? 'n2';
-    // The log must be longer than the two reads that a node keeps of an earlier replay.
-    for (let round = 0; round < 40; round += 1)
-      await Promise.all(Array.from({ length: 60 }, write));
-    await cluster.settled();
-    await cluster.jobsEnded();
-
-    const request = { name: 'history', with: ['tenant', 'resource', 'shard', 'route'] };
-    const first = await cluster.admin(node, 'projection.rebuild', request);
-    // After the restart, no node has the older entries in memory.
-    await cluster.kill(...cluster.nodes);
-    await cluster.start(...cluster.nodes);
-    for (const { jobId } of [first, ...first.with])
-      expect(await cluster.client.waitForJob(jobId)).toMatchObject({ state: 'done' });
-    await cluster.settled();
-
-    const run = async (verb: string, flag: string, jobs: number) => {
-      const reader = verb === 'rebuild' ? 'rebuild' : 'other';
-      const before = await countReplays(reader);
-      const { out } = await cluster.metactl(['projection', verb, flag, '--node', node]);
-      expect(JSON.parse(out)).toMatchObject({
-        ok: true,
-        jobs: Array.from({ length: jobs }, () => EQUAL),
-      });
-      expect(out).not.toMatch(/"equalsLive": ?false/);
-      return (await countReplays(reader)) - before;
-    };
-    const load = { isOver: false };
-    const writing = (async () => {
-      while (!load.isOver) await write().then(() => pause(20));
-    })();
-    try {
-      expect(await run('rebuild', '--all', 7)).toBe(1);
-      expect(await run('rebuild', '--current', 6)).toBeLessThanOrEqual(2);
-      expect(await run('verify', '--all', 7)).toBeLessThanOrEqual(1);
-    } finally {
-      load.isOver = true;
-      await writing;
-    }
   });
 });
