@@ -11,7 +11,18 @@
  */
 export { LockQueues } from './lock-queue/lock-queues.js';
 export { isLockCommand } from './lock-queue/lock-request.js';
-export { unlessPaused, writesPausedError, type PausedResult } from './pause/pause-rules.js';
+export {
+  findPauseRefusal,
+  isClusterPaused,
+  requireUnpaused,
+  WRITES_PAUSED_RULE,
+} from './pause/cluster-pause.js';
+export {
+  isWritesPausedError,
+  unlessPaused,
+  writesPausedError,
+  type PausedResult,
+} from './pause/pause-rules.js';
 export { PartitionStateMachine, type PartitionProgress } from './partition-state-machine.js';
 export type { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 export {

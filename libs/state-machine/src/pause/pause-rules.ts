@@ -22,9 +22,12 @@ export const PAUSED: PausedResult = { status: 'paused' };
 export const writesPausedError = (): MetadError =>
   new MetadError(
     'OVERLOADED',
-    "an operator has paused the cluster's writes; retry after metactl cluster resume-writes",
+    "an operator has paused the cluster's writes; retry when they are resumed (metactl cluster resume-writes)",
     { limit: 'writesPaused', retryAfterMs: 1_000 },
   );
+
+export const isWritesPausedError = ({ details }: MetadError): boolean =>
+  details['limit'] === 'writesPaused';
 
 /** Returns the result of an entry, or throws if a pause has refused the entry. */
 export function unlessPaused<Result extends object>(result: Result | PausedResult): Result {

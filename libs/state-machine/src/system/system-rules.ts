@@ -30,6 +30,7 @@ import { setQuota } from './quota-rules.js';
 import { setRetention } from './retention-rules.js';
 import type { ClusterMember, SystemCommand, SystemState } from './system-state.js';
 import { featureLevelError } from '../feature-level.js';
+import { confirmPause, setPause } from '../pause/cluster-pause.js';
 
 /** Returns the system state after a command, or a rejection. Has no side effects. */
 export function decideSystemCommand(
@@ -74,6 +75,10 @@ function applyRule(state: SystemState | null, command: SystemCommand): SystemCom
       return removeBucket(state, command);
     case 'ActivateFieldKey':
       return activateFieldKey(state, command);
+    case 'SetPause':
+      return setPause(state, command);
+    case 'ConfirmPause':
+      return confirmPause(state, command);
     case 'SetReplicationFactor':
       return setReplicationFactor(state, command);
     case 'MoveReplicas':

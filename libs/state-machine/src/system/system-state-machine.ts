@@ -4,6 +4,7 @@ import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/ra
 import { decodeStateMachineEntry, type StateDigestEntryPayload } from '../command-codec.js';
 import { DigestCheckedStateMachine } from '../digest-checked-state-machine.js';
 import { FEATURE_LEVELS, assertFeatureLevelSupported, UnreadableEntry } from '../feature-level.js';
+import { findPauseRefusal } from '../pause/cluster-pause.js';
 import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemCommandResult, SystemState } from './system-state.js';
 
@@ -98,7 +99,8 @@ export class SystemStateMachine extends DigestCheckedStateMachine implements Sta
   }
 
   private decide(command: SystemCommand): SystemCommandResult {
-    const { state, refusal } = decideSystemCommand(this.current, command);
+    const { state, refusal } =
+      findPauseRefusal(this.current, command) ?? decideSystemCommand(this.current, command);
     if (refusal !== null) return refusal;
     const changed = !hasSameJsonContent(state, this.current);
     if (changed) this.become(state);

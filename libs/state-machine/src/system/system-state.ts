@@ -101,6 +101,11 @@ export interface SystemState {
   readonly retention?: RevisedRetentionPolicy;
   /** The KV buckets that the cluster writes. Absent until an operator declares one. */
   readonly buckets?: DeclaredBuckets;
+  /**
+   * Absent until an operator pauses the writes. The revision counts the pauses and resumes. The stage
+   * becomes `paused` once every partition is paused and its transactions have ended.
+   */
+  readonly pause?: { readonly revision: number; readonly stage: 'pausing' | 'paused' | 'resumed' };
   /** The id of the key with which all nodes seal secret fields. Absent until one is activated. */
   readonly activeFieldKey?: string;
   /**
@@ -229,6 +234,9 @@ export type SystemCommand =
   | { readonly type: 'RemoveBucket'; readonly name: string }
   /** Chooses the key for secret fields. The proposer has checked that every member has it. */
   | { readonly type: 'ActivateFieldKey'; readonly keyId: string }
+  | { readonly type: 'SetPause'; readonly paused: boolean }
+  /** States that all partitions have followed a `SetPause`. It is rejected if a later one has reversed that. */
+  | { readonly type: 'ConfirmPause'; readonly paused: boolean; readonly revision: number }
   /** Sets how many replicas each user partition should have. `MoveReplicas` then moves them. */
   | { readonly type: 'SetReplicationFactor'; readonly factor: ReplicationFactor }
   /** Gives partitions new targets. A move that was planned for an outdated state is skipped. */
