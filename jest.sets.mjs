@@ -166,6 +166,7 @@ export const OUTSIDE_GATE = [
   'test/system/leader-moves.spec.ts',
   'test/system/members.spec.ts',
   'test/system/operators.spec.ts',
+  'test/system/paused-writes.spec.ts',
   'test/system/pglite-cluster.spec.ts',
   'test/system/placed-history.spec.ts',
   'test/system/placed-watches.spec.ts',

@@ -88,6 +88,13 @@ groups:
         annotations:
           summary: '{{ $labels.node }} lets no record grow: its memory is nearly full'
           runbook: docs/operations/runbook.md#metadmemoryfull
+      - alert: MetadWritesPaused
+        expr: max by (cluster) (metad_paused_partitions) > 0
+        for: 15m
+        labels: { severity: page }
+        annotations:
+          summary: 'The writes of {{ $labels.cluster }} have been paused for 15 minutes'
+          runbook: docs/operations/runbook.md#metadwritespaused
       - alert: MetadCommandsFailing
         expr: >-
           sum by (cluster) (rate(metad_commands_total{outcome=~"NO_LEADER|NOT_LEADER|OVERLOADED|OUTCOME_UNKNOWN|STORAGE_FULL"}[5m]))
@@ -250,7 +257,9 @@ groups:
           summary: 'The replicas of partition {{ $labels.partition }} in {{ $labels.cluster }} have been moving for an hour'
           runbook: docs/operations/runbook.md#metadmovestuck
       - alert: MetadRecordStuck
-        expr: max by (cluster, kind) (metad_oldest_waiting_seconds) > 300
+        expr: >-
+          max by (cluster, kind) (metad_oldest_waiting_seconds) > 300
+          unless on (cluster) metad_paused_partitions > 0
         for: 10m
         labels: { severity: ticket }
         annotations:

@@ -20,8 +20,10 @@ import { LogOperations } from './log/log.operations.js';
 import { MemberAdministration } from './members/member-administration.js';
 import { MemberOperations } from './members/member.operations.js';
 import { NodeOperations } from './node.operations.js';
+import { PartitionLeaderRouter } from './partition-leader-router.js';
 import { PartitionTransfer } from './partition-transfer.js';
 import { PartitionOperations } from './partition.operations.js';
+import { PauseOperations } from './pause.operations.js';
 import { PlacementStatusService } from './placement/placement-status.service.js';
 import { PlacementOperations } from './placement/placement.operations.js';
 import { QuorumCheckService } from './placement/quorum-check.service.js';
@@ -61,6 +63,8 @@ import { SecretOperations } from './secrets/secret.operations.js';
     MemberAdministration,
     PartitionTransfer,
     SystemLeaderRouter,
+    PartitionLeaderRouter,
+    PauseOperations,
     LogOperations,
     EntryStreamOperations,
     HistoryOperations,

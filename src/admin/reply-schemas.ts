@@ -226,6 +226,8 @@ export const ADMIN_REPLY_SCHEMAS: {
   'cluster.map': anyObject,
   'cluster.raise': anyObject,
   'cluster.replicas': clusterReplicas,
+  'cluster.pause-writes': z.object({ paused: z.boolean() }),
+  'cluster.resume-writes': z.object({ paused: z.boolean() }),
   'cluster.placement': clusterReplicas,
   'node.describe': anyObject,
   'node.report': anyObject,

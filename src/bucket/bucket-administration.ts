@@ -16,6 +16,7 @@ import {
   decideSystemCommand,
   declaredBucketsOf,
   featureLevelError,
+  requireUnpaused,
   type BucketDeclaration,
   type SystemCommand,
 } from '@metad/state-machine';
@@ -81,6 +82,7 @@ export class BucketAdministration {
   async set({ takeOver, dryRun: _, ...bucket }: SetBucketBody): Promise<BucketSetReply> {
     const { name } = bucket;
     this.validate(bucket);
+    requireUnpaused(this.directory.cluster());
     const conflict = await this.findConflict(bucket);
     if (conflict !== null && !takeOver) {
       const message = `cannot write the bucket ${name}: ${conflict}; ${this.adviseTakeOver(bucket)}`;

@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { MetadError } from '@metad/contract';
+import { isWritesPausedError } from '@metad/state-machine';
 import { TRACING_TOKEN } from '../common/tokens.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
@@ -32,7 +33,7 @@ export class CommandReporter {
     const { via, provedBy } = request;
     // Every standby gets this answer every few seconds, and nothing has failed.
     if (isEndOfWait(error)) return trace?.end(null);
-    this.count(submission, error.code);
+    this.count(submission, isWritesPausedError(error) ? 'paused' : error.code);
     // A leader writes the commands that it rejects to the audit log, so the forwarding node
     // normally does not. The exception is a command from an authenticated caller. The forwarding
     // node audits that command too, because only it knows whether the caller used HTTP or NATS.

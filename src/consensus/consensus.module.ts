@@ -40,6 +40,7 @@ import { LocalReplicas } from './local-replicas.js';
 import { ArchiveBackfill } from './log/archive-backfill.js';
 import { HistorySurveyor } from './log/history-surveyor.js';
 import { LeaseExpiryProposer } from './log/lease-expiry-proposer.js';
+import { PauseProposer } from './log/pause-proposer.js';
 import { ReplicaCompleteness } from './log/replica-completeness.js';
 import { LogReplaySource } from './log/log-replay-source.js';
 import { StateMachineNotifier } from './state-machine-notifier.js';
@@ -155,6 +156,7 @@ const exported: Provider[] = [
   DecisionJournal,
   ReplicaDivergenceDetector,
   RetentionProposer,
+  PauseProposer,
   HorizonSearch,
   NodeTransactionPorts,
   HoldBroadcaster,

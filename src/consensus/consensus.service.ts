@@ -2,6 +2,8 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
   encodeJsonLogEntry,
+  WRITES_PAUSED_RULE,
+  writesPausedError,
   type LogEntryHeaderFields,
   type SystemCommand,
   type SystemCommandResult,
@@ -70,10 +72,16 @@ export class ConsensusService {
 
   /**
    * Proposes a cluster-level command, such as a membership change, to the system partition.
-   * Resolves and rejects in the same way as `propose`.
+   * Resolves and rejects in the same way as `propose`, and also rejects if a pause forbids the command.
    */
-  proposeSystem(stamp: LogEntryHeaderFields, command: SystemCommand): Promise<SystemCommandResult> {
-    return this.propose(SYSTEM_PARTITION, encodeJsonLogEntry('system', stamp, command));
+  async proposeSystem(
+    stamp: LogEntryHeaderFields,
+    command: SystemCommand,
+  ): Promise<SystemCommandResult> {
+    const entry = encodeJsonLogEntry('system', stamp, command);
+    const result = await this.propose<SystemCommandResult>(SYSTEM_PARTITION, entry);
+    if (!result.accepted && result.rule === WRITES_PAUSED_RULE) throw writesPausedError();
+    return result;
   }
 
   /**

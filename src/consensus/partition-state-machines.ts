@@ -16,6 +16,7 @@ import {
   FEATURE_LEVELS,
   PartitionStateMachine,
   SystemStateMachine,
+  isClusterPaused,
   type CommandResult,
   type DigestCheckedStateMachine,
   type DryRunResult,
@@ -179,6 +180,12 @@ export class PartitionStateMachines {
   /** Returns the user partitions that are open on this node, in ascending order. */
   localPartitions(): PartitionId[] {
     return [...this.users.keys()].sort((a, b) => a - b);
+  }
+
+  /** Returns the partitions whose writes are paused according to this node's replicas. */
+  pausedPartitions(): PartitionId[] {
+    const users = this.localPartitions().filter((partition) => this.user(partition).isPaused);
+    return isClusterPaused(this.system.state()) ? [SYSTEM_PARTITION, ...users] : users;
   }
 
   private subscriber(): StateMachineListener {

@@ -53,6 +53,10 @@ export function stateMachineMetrics(
       'Partitions led by this node whose replicas have diverged so that no majority of them has the same state.',
       () => states.undecided.size,
     ],
+    metad_paused_partitions: [
+      'Replicas on this node whose writes are paused, including that of partition 0.',
+      () => machines.pausedPartitions().length,
+    ],
     metad_backup_age_seconds: [
       'Time since the newest backup; +Inf without one.',
       () => backupAgeMs(machines) / 1_000,

@@ -64,7 +64,7 @@ export class MetricsRegistry {
     registerDefaultMetrics(this.registry);
     this.expose({
       'metad_commands_total{command,outcome}': [
-        'Commands that this node completed as leader, by outcome or error code.',
+        'Commands that this node completed as leader, by outcome or error code. Those refused during a pause count as `paused`.',
         () => this.commands.rows(),
       ],
       'metad_queries_total{query,outcome}': [

@@ -33,6 +33,7 @@ const GOLDEN_FILE_OF = {
   buckets: 'buckets',
   secretFields: 'secret-fields',
   namedReaders: 'named-readers',
+  pausedWrites: 'paused-writes',
   countedWrites: 'counted-writes',
   transcripts: 'transcript',
   backupVerifications: 'backup-verifications',

@@ -1,6 +1,11 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
-import { commitPart, TRANSACTION_LIMITS } from '@metad/state-machine';
+import {
+  commitPart,
+  TRANSACTION_LIMITS,
+  encodeJsonLogEntry,
+  LEASE_GRACE_MS,
+} from '@metad/state-machine';
 import { KindChangeJobRunner } from '../../src/consensus/kinds/kind-change-job-runner.js';
 import { LeaseExpiryProposer } from '../../src/consensus/log/lease-expiry-proposer.js';
 import { RetentionProposer } from '../../src/consensus/retention/retention-proposer.js';
@@ -184,6 +189,26 @@ describe('a lease on a key that transactions lock without a pause', () => {
     }
     expect(instance()).toBeNull();
     expect(leases.expired).toBe(1);
+    await leases.stop();
+  });
+});
+
+describe('a lease that runs out while writes are paused', () => {
+  it('fills no log, and expires a grace period after the resume', async () => {
+    log.send('RegisterInstance', { service: 'api', instanceId: 'i', address: 'a:1', ttlMs: 1_000 });
+    const setPaused = (paused) => log.commit(encodeJsonLogEntry('pause', log.stamp(8), { paused }));
+    const machines = { ...log.machines, onRemoved: () => undefined };
+    const leases = new LeaseExpiryProposer(consensus, machines, directory, clock, logger, driver);
+    leases.start();
+    setPaused(true);
+    const { length } = log.entries;
+    await clock.advance(30_000);
+    expect(log.entries).toHaveLength(length);
+    setPaused(false);
+    await clock.advance(LEASE_GRACE_MS - 200);
+    expect(log.machine.records.size).toBe(1);
+    await clock.advance(400);
+    expect(log.machine.records.size).toBe(0);
     await leases.stop();
   });
 });

@@ -37,7 +37,7 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
     'The node does not lead the partition; `leader` names the one that does. Only leader subjects return this error.',
   PARTITION_MOVED: 'The key belongs to another partition. Refresh the partition map.',
   OVERLOADED:
-    'Too many requests are in progress, a transaction keeps a key locked (`limit` is `transactionWait`), or the keys of the OpenID provider cannot be fetched (`openIdKeys`). Retry after `retryAfterMs`.',
+    'Too many requests are in progress, a transaction keeps a key locked (`limit` is `transactionWait`), [writes are paused](nodes.md#paused-writes) (`writesPaused`), or the keys of the OpenID provider cannot be fetched (`openIdKeys`). Retry after `retryAfterMs`.',
   RESTORING: 'The SQL tables cannot be read at the moment. The message names the cause.',
   STORAGE_FULL:
     'Disk space or memory is nearly exhausted, as `limit` says. Renewals and removals are still accepted.',

@@ -608,10 +608,8 @@ describe('a client that is being refused', () => {
     expect(sent()).toBe(200);
   });
 
-  it('does not hold back calls because a key is locked', async () => {
-    const { client, sent } = await refusedClient(
-      refusal('OVERLOADED', { limit: 'transactionWait' }),
-    );
+  it.each(['transactionWait', 'writesPaused'])('holds back no calls after %s', async (limit) => {
+    const { client, sent } = await refusedClient(refusal('OVERLOADED', { limit }));
     void Promise.allSettled(many(client, 200));
     await clock.advance(0);
     expect(sent()).toBe(200);

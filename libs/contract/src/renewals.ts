@@ -5,7 +5,8 @@ import { isObject } from '@metad/foundation';
  * record that expects its fence, or a batch of such claims. Clients and nodes keep a share of their
  * limits for these commands, so that other work cannot make a lease expire.
  *
- * The answer follows from the request alone, so it is known before validation and on any node.
+ * The answer follows from the request alone, so it is known before validation and on any node. A paused
+ * partition uses it when it applies the log, so a change needs a new feature level.
  */
 export function isRenewal(command: string, data: unknown, expect: unknown): boolean {
   if (command !== 'Batch') return command === 'RenewInstances' || isFencedClaim(command, expect);

@@ -12,6 +12,7 @@ import { checkBuckets } from './bucket-problems.js';
 import { checkFieldKeys } from './field-key-problems.js';
 import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
 import { findCutLinks, findDistantLeaders } from './link-problems.js';
+import { findPauseWarnings } from './pause-status.js';
 import { findReaderWarnings } from './reader-problems.js';
 import { findJobProblems, findTransactionProblems, type JobList } from './stuck-work.js';
 import { fetchTableReports, findProjectionFailures, findViewWaits } from './table-problems.js';
@@ -28,6 +29,7 @@ export const deriveFindings = ({ reports, partitions }: ClusterReports): Finding
     ...findTransactionProblems(buildOpenTransactionViews(reports, partitions)),
   ],
   warnings: [
+    ...findPauseWarnings(reports, partitions),
     ...findDistantLeaders(reports, partitions),
     ...findDamagedBackups(reports),
     ...findSampleSecrets(reports),

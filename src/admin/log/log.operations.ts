@@ -201,6 +201,8 @@ function describeCommand(data: Uint8Array): Record<string, unknown> {
     const { namespace } = JSON.parse(decoded.body) as ReadersEntryPayload;
     return { type: decoded.type, namespace };
   }
+  if (decoded.type === 'pause')
+    return { type: decoded.type, ...(JSON.parse(decoded.body) as object) };
   if (decoded.type !== 'command') return { type: decoded.type };
   const { commandId } = JSON.parse(decoded.body) as { commandId: string };
   return { type: decoded.type, commandId, command: decoded.command, namespace: decoded.namespace };

@@ -1,13 +1,10 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { RetentionEntryResult } from '@metad/state-machine';
-import { LeaderWaitQueue } from '../../command/leader-wait-queue.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
-import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
 import { RetentionProposer } from '../../consensus/retention/retention-proposer.js';
-import { mapInGroups } from '../map-in-groups.js';
+import { PartitionLeaderRouter } from '../partition-leader-router.js';
 import type { ProposeBody } from './request-schemas.js';
 
 const proposeMs = 5_000;
@@ -18,33 +15,14 @@ export class RetentionEntrySender {
   constructor(
     private readonly consensus: ConsensusService,
     private readonly proposer: RetentionProposer,
-    private readonly peers: PeerAdminClient,
-    private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly leaders: PartitionLeaderRouter,
   ) {}
 
-  /**
-   * Commits one entry in each partition. If a partition fails, the others are still attempted, and
-   * the error names the failed partitions.
-   */
-  async sendAll(requests: readonly ProposeBody[]): Promise<Map<PartitionId, RetentionEntryResult>> {
-    const results = new Map<PartitionId, RetentionEntryResult>();
-    const errors = new Map<PartitionId, MetadError>();
-    await mapInGroups(requests, async (request) => {
-      try {
-        results.set(request.partition, await this.send(request));
-      } catch (error) {
-        if (!(error instanceof MetadError)) throw error;
-        errors.set(request.partition, error);
-      }
-    });
-    const [first] = errors.values();
-    if (first === undefined) return results;
-    const partitions = [...errors.keys()].sort((a, b) => a - b);
-    const message =
-      `the operation may have taken effect in part, and can be repeated safely; ` +
-      `it is not confirmed in partition ${partitions.join(', ')}: ${first.code}, ${first.message}`;
-    const code = first.code === 'STORAGE_FULL' ? first.code : 'OUTCOME_UNKNOWN';
-    throw new MetadError(code, message, { partitions });
+  /** Commits one entry in each partition. */
+  sendAll(requests: readonly ProposeBody[]): Promise<Map<PartitionId, RetentionEntryResult>> {
+    return this.leaders.runOnLeaders(['retention', 'propose', requests], proposeMs, (request) =>
+      this.proposeAsLeader(request),
+    );
   }
 
   /** Proposes an entry on this node. Throws NOT_LEADER if another node leads the partition. */
@@ -61,20 +39,5 @@ export class RetentionEntrySender {
       case 'erase':
         return proposer.erase(partition, { scope: entry.scope, now: entry.now });
     }
-  }
-
-  private send(request: ProposeBody): Promise<RetentionEntryResult> {
-    return this.leaderWaitQueue.withRetries(() => {
-      const leader = this.consensus.leaderOf(request.partition);
-      if (leader === null || leader === this.consensus.node.self)
-        return this.proposeAsLeader(request);
-      return this.peers.ask<RetentionEntryResult>(
-        leader,
-        'retention',
-        'propose',
-        request,
-        proposeMs,
-      );
-    });
   }
 }

@@ -7,7 +7,11 @@ import {
   type RetentionReply,
   type TrimReply,
 } from '@metad/contract';
-import { retentionPolicyOf, type RetentionEntryResult } from '@metad/state-machine';
+import {
+  retentionPolicyOf,
+  requireUnpaused,
+  type RetentionEntryResult,
+} from '@metad/state-machine';
 import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { RetentionProposer } from '../../consensus/retention/retention-proposer.js';
@@ -80,6 +84,7 @@ export class RetentionOperations {
   async trim(body: TrimBody): Promise<TrimReply> {
     await this.leader.caughtUp();
     this.proposer.requireFeatureLevel('trimming history');
+    if (!body.dryRun) requireUnpaused(this.directory.cluster());
     return this.trims.trim(body);
   }
 
@@ -87,6 +92,7 @@ export class RetentionOperations {
   async erase(body: EraseBody): Promise<EraseReply> {
     await this.leader.caughtUp();
     this.proposer.requireFeatureLevel('erasure');
+    if (!body.dryRun) requireUnpaused(this.directory.cluster());
     return this.erasures.erase(body);
   }
 

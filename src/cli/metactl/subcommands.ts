@@ -168,7 +168,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'cluster',
-    'show the status, or set the feature level or replication factor',
+    'show the status, pause writes, or set the level or replication factor',
     [
       ['status', 'show nodes, partition leaders and problems', from(cluster, 'showClusterStatus')],
       [
@@ -180,6 +180,16 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         'replicas [factor]',
         'show which nodes hold each partition, or set the replication factor to all, 3 or 5',
         from(() => import('./cluster/replicas.js'), 'showOrSetReplicationFactor'),
+      ],
+      [
+        'pause-writes',
+        'refuse all writes except lease renewals, and wait for open transactions',
+        from(() => import('./cluster/pause.js'), 'pauseWrites'),
+      ],
+      [
+        'resume-writes',
+        'accept writes again',
+        from(() => import('./cluster/pause.js'), 'resumeWrites'),
       ],
     ],
   ],

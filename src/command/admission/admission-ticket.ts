@@ -1,5 +1,6 @@
 import type { MetadError } from '@metad/contract';
 import { evaluatesExpressions } from '@metad/kinds/rules';
+import { isWritesPausedError } from '@metad/state-machine';
 import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
 import type { RateLimiter } from '../../limits/rate-limiter.js';
 import type { RoutedCommand } from '../command-router.js';
@@ -77,8 +78,9 @@ export class AdmissionTicket {
   }
 
   /** Must be called before `release` if the command has failed. */
-  recordFailure({ code, details }: MetadError): void {
-    if (code !== 'OVERLOADED') return;
+  recordFailure(error: MetadError): void {
+    const { code, details } = error;
+    if (code !== 'OVERLOADED' || isWritesPausedError(error)) return;
     const { slots } = this.share;
     const { namespace, routed, isAnsweredByLeader } = this.submission;
     const { limit = 'inFlightMax' } = details as { readonly limit?: string };

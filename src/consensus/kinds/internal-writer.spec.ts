@@ -184,6 +184,48 @@ describe.each([
   });
 });
 
+describe('while writes are paused', () => {
+  function setPaused(paused) {
+    cluster.pause = { stage: paused ? 'paused' : 'resumed' };
+    log.commit(encodeJsonLogEntry('pause', log.stamp(8), { paused }));
+    return log.entries.length;
+  }
+
+  it.each([
+    ['rename', renamed],
+    ['unique constraint', unique],
+  ])('a pending %s logs nothing, says why, and continues later', async (_what, options) => {
+    await apply(options);
+    const length = setPaused(true);
+    await clock.advance(40_000);
+    expect([log.entries.length, progress().paused]).toEqual([
+      length,
+      expect.stringContaining('paused'),
+    ]);
+    setPaused(false);
+    await clock.advance(3_000);
+    expect([kind().next, kind().written]).toEqual([undefined, { ...note, ...options }]);
+  });
+
+  it('only an unchanged kind can be applied', async () => {
+    setPaused(true);
+    expect(await apply({})).toBe(log.machine.kinds.generation);
+    await expect(apply(unique)).rejects.toMatchObject({ details: { limit: 'writesPaused' } });
+  });
+
+  it('a cascade waits', async () => {
+    log.send('DeleteShelf', { shelf: 's' });
+    const ports = { clock, driver: writer, newCommandId: () => log.freshId() };
+    const sweeper = new CascadeSweeper(ports, 1, log.machine);
+    const length = setPaused(true);
+    for await (const _slice of sweeper.sweep());
+    expect(log.entries).toHaveLength(length);
+    setPaused(false);
+    for await (const _slice of sweeper.sweep());
+    expect(log.machine.records.size).toBe(0);
+  });
+});
+
 describe('a change of a kind', () => {
   it('drops a field while memory is short', async () => {
     rooms.n2.memoryBytes = 0;

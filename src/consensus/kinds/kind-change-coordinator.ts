@@ -11,6 +11,8 @@ import {
   decideKindCommand,
   declaredBucketsOf,
   kindChangeStepOf,
+  isClusterPaused,
+  requireUnpaused,
   type KindDeclarationCommand,
 } from '@metad/state-machine';
 import {
@@ -104,6 +106,7 @@ export class KindChangeCoordinator implements BackgroundTask {
       const { featureLevel } = this.directory.cluster();
       const after = decideKindCommand(now, command, featureLevel);
       if (after.generation === now.generation) return now.generation;
+      requireUnpaused(this.directory.cluster());
       const { revision, items: buckets } = declaredBucketsOf(this.directory.cluster());
       if (command.type !== 'SettleKind') {
         requireBucketsToFit(buckets, now, after);
@@ -144,7 +147,10 @@ export class KindChangeCoordinator implements BackgroundTask {
   progressOf(kind: string, generation: number): KindChangeProgress | null {
     const pending = this.kinds.now.find(kind);
     if (pending?.next === undefined || pending.generation !== generation) return null;
-    return this.consensus.serves(SYSTEM_PARTITION) ? this.tallyOf(pending).progress : null;
+    if (!this.consensus.serves(SYSTEM_PARTITION)) return null;
+    const { progress } = this.tallyOf(pending);
+    if (!isClusterPaused(this.directory.cluster())) return progress;
+    return { ...progress, paused: "an operator has paused the cluster's writes" };
   }
 
   private async round(): Promise<void> {
@@ -152,6 +158,7 @@ export class KindChangeCoordinator implements BackgroundTask {
       ? this.kinds.now.applied.filter(({ next }) => next !== undefined)
       : [];
     if (changing.length === 0) this.tallies.clear();
+    else if (isClusterPaused(this.directory.cluster())) return;
     await Promise.all(changing.map((pending) => this.poll(pending)));
     for (const pending of changing) await this.settle(pending);
   }
@@ -177,6 +184,7 @@ export class KindChangeCoordinator implements BackgroundTask {
     if (excess === null && !tally.isDecided) return;
     const rejection = tally.rejection ?? excess;
     if (rejection === null && (await this.awaitsTables(pending))) return;
+    if (isClusterPaused(this.directory.cluster())) return;
     const { warnings } = tally;
     if (rejection === null && warnings.length > 0) {
       this.warnings.set(kind, warnings);

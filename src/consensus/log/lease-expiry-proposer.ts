@@ -8,6 +8,7 @@ import {
   encodeJsonLogEntry,
   lockKeyOfRecord,
   TransactionDriver,
+  LEASE_GRACE_MS,
   type LeaseExpiryEntryPayload,
   type LogEntryHeaderFields,
   type PartitionStateMachine,
@@ -61,6 +62,11 @@ export class LeaseExpiryProposer implements BackgroundTask {
    */
   private readonly catchingUp = new Map<PartitionId, number>();
   private peerReturns = 0;
+  /**
+   * The time before which each partition that was paused expires nothing. A holder that keeps its record
+   * alive by writing it again was refused during the pause, and needs time for a retry.
+   */
+  private readonly heldUntil = new Map<PartitionId, number>();
   /** The due records that wait for a transaction, by namespace and partition key. */
   private readonly locked = new Map<string, Map<string, ExpiringRecord>>();
 
@@ -132,8 +138,10 @@ export class LeaseExpiryProposer implements BackgroundTask {
       void this.propose(partition, stamp, { term, records: [], inherited });
       return;
     }
+    if (machine.isPaused) this.heldUntil.set(partition, stamp.monotonic + LEASE_GRACE_MS);
+    const isHeld = stamp.monotonic < (this.heldUntil.get(partition) ?? -Infinity);
     const due = machine
-      .takeDueExpiries(term, stamp.monotonic, expiriesPerEntryMax)
+      .takeDueExpiries(term, stamp.monotonic, isHeld ? 0 : expiriesPerEntryMax)
       .filter((record) => !this.deferIfLocked(partition, term, record));
     const isCheckpointDue =
       stamp.level >= LEVEL_OF.continuousLeases &&
@@ -229,6 +237,7 @@ const toExpiringRecord = ({ kind, namespace, key, version }: StoredRecord): Expi
 });
 
 function checkpointIntervalMs(machine: PartitionStateMachine): number {
+  if (machine.isPaused) return checkpointMsMax;
   const remainingMs = (machine.records.leases.nextCheckAt ?? Infinity) - machine.age();
   return Math.min(checkpointMsMax, Math.max(checkpointMsMin, remainingMs * checkpointFraction));
 }

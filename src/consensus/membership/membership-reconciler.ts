@@ -8,6 +8,8 @@ import {
 } from '@metad/foundation';
 import {
   holdsPlacedReplicas,
+  findPauseRefusal,
+  writesPausedError,
   type SystemCommand,
   type SystemCommandResult,
   type SystemState,
@@ -163,6 +165,8 @@ export class MembershipReconciler implements BackgroundTask {
    */
   async propose(command: SystemCommand): Promise<SystemCommandResult> {
     const { consensus, machines, clock } = this;
+    // The log of partition 0 is never trimmed, so retries must not reach it.
+    if (findPauseRefusal(machines.system.state(), command) !== null) throw writesPausedError();
     const stamp = createLogEntryHeaderFields(clock, machines.system.state()?.featureLevel ?? 1);
     return consensus.proposeSystem(stamp, command);
   }

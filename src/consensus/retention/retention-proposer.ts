@@ -7,6 +7,8 @@ import {
   lockKeyOfRecord,
   retentionPolicyOf,
   TransactionDriver,
+  unlessPaused,
+  type PausedResult,
   type EraseResult,
   type EraseEntryPayload,
   type LogEntryHeaderFields,
@@ -73,8 +75,11 @@ export class RetentionProposer implements BackgroundTask {
     return this.retain(partition, { policy: retentionPolicyOf(this.directory.cluster()) });
   }
 
-  retain(partition: PartitionId, payload: RetainEntryPayload): Promise<RetentionEntryResult> {
-    return this.consensus.propose(partition, encodeJsonLogEntry('retain', this.stamp(), payload));
+  async retain(partition: PartitionId, payload: RetainEntryPayload): Promise<RetentionEntryResult> {
+    const entry = encodeJsonLogEntry('retain', this.stamp(), payload);
+    return unlessPaused(
+      await this.consensus.propose<RetentionEntryResult | PausedResult>(partition, entry),
+    );
   }
 
   /** Waits for the open parts in the scope, because they can hold the values. */
@@ -85,11 +90,10 @@ export class RetentionProposer implements BackgroundTask {
     return this.transactionDriver.proposeInTurn<RetentionEntryResult>(partition, {
       namespace,
       keys: key === null ? [] : [key],
-      propose: () =>
-        this.consensus.propose<EraseResult>(
-          partition,
-          encodeJsonLogEntry('erase', this.stamp(), payload),
-        ),
+      propose: async () => {
+        const entry = encodeJsonLogEntry('erase', this.stamp(), payload);
+        return unlessPaused<EraseResult>(await this.consensus.propose(partition, entry));
+      },
     });
   }
 

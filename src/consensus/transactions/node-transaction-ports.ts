@@ -3,13 +3,14 @@ import { LEVEL_OF } from '@metad/contract';
 import { invariant, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import { type PartitionRouting } from '@metad/kinds/rules';
 import { setImmediateScheduler } from '@metad/raft';
-import type {
-  ApplyResult,
-  DryRunResult,
-  LogEntryHeaderFields,
-  PartitionStateMachine,
-  PrepareEntryPayload,
-  TransactionPorts,
+import {
+  writesPausedError,
+  type ApplyResult,
+  type DryRunResult,
+  type LogEntryHeaderFields,
+  type PartitionStateMachine,
+  type PrepareEntryPayload,
+  type TransactionPorts,
 } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
@@ -18,6 +19,7 @@ import { KindsPropagator } from '../kinds/kinds-propagator.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { requireLocalMachine } from '../placement/local-machine.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 import { RemotePartLeaders } from './remote-part-leaders.js';
 import { SlicedTaskRunner } from './sliced-task-runner.js';
 
@@ -106,5 +108,20 @@ export class NodeTransactionPorts implements TransactionPorts {
 
   readIndex(partition: PartitionId): Promise<LogIndex> {
     return this.consensusService.readIndex(partition, readTimeoutMs);
+  }
+
+  async readDuringPause(read: () => Promise<ApplyResult>): Promise<ApplyResult> {
+    const revision = await this.revisionOfCompletePause();
+    const result = await read();
+    if (revision !== (await this.revisionOfCompletePause())) throw writesPausedError();
+    return result;
+  }
+
+  /** Throws while a pause begins or ends, because some partitions may then accept writes. */
+  private async revisionOfCompletePause(): Promise<number> {
+    await this.consensusService.linearize(SYSTEM_PARTITION, readTimeoutMs);
+    const { pause } = this.partitionDirectory.cluster();
+    if (pause?.stage !== 'paused') throw writesPausedError();
+    return pause.revision;
   }
 }

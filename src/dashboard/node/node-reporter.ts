@@ -109,6 +109,8 @@ export class NodeReporter {
         backupVerifications: this.backupVerifications.list(),
         fieldKeysInUse: this.sealedValues.keysInUse(),
         sampleSecrets: this.sampleSecrets.settings(),
+        pausedPartitions: this.machines.pausedPartitions(),
+        isPauseComplete: system?.pause?.stage === 'paused',
         lateReaders: this.readers.describeLed().filter(isLateReader).length,
       },
       ...this.replicas(),

@@ -26,6 +26,8 @@ const figures: NodeReport['facts'] = {
   memoryBytes: 0,
   disk: null,
   backedUpUntil: null,
+  pausedPartitions: [],
+  isPauseComplete: false,
   backupVerifications: [],
   fieldKeysInUse: [],
   sampleSecrets: [],

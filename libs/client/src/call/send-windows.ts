@@ -16,14 +16,18 @@ const keptMs = 10_000;
 /** The weight of the latest attempt in the moving average of the attempts' durations. */
 const latestWeight = 1 / 16;
 
-/** The limits on waiting for locked keys and for locks. Calls on other keys succeed meanwhile. */
-const LOCK_LIMITS: ReadonlySet<unknown> = new Set(['transactionWait', 'lockWaitersMax']);
+/** The limits against which sending less does not help: waits for locked keys and for locks, and a pause. */
+const LIMITS_WITHOUT_EXCESS: ReadonlySet<unknown> = new Set([
+  'transactionWait',
+  'lockWaitersMax',
+  'writesPaused',
+]);
 
 /** Returns true if a node refused a request because it gets too many. */
 export const isRefusalOfExcess = ({ code, details }: MetadError): boolean =>
   (code === 'OVERLOADED' || code === 'RATE_LIMITED') &&
   'limit' in details &&
-  !LOCK_LIMITS.has(details['limit']);
+  !LIMITS_WITHOUT_EXCESS.has(details['limit']);
 
 /** Limits the attempts in flight. Further attempts wait in order. */
 export class SendWindow {

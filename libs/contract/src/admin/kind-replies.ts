@@ -19,7 +19,7 @@ export interface KindChangeProgress {
   readonly total: number;
   /** The partitions that have not finished the step. */
   readonly awaitedPartitions: readonly number[];
-  /** Present while the step waits for memory or disk space. It names the node that lacks them. */
+  /** Says why the step waits, if a node lacks memory or disk space or if writes are paused. */
   readonly paused?: string;
 }
 

@@ -134,6 +134,8 @@ export interface AdminOperations {
     { readonly factor?: 'all' | 3 | 5; readonly dryRun?: boolean },
     ClusterReplicasReply
   >;
+  'cluster.pause-writes': Operation<NoArguments, { readonly paused: boolean }>;
+  'cluster.resume-writes': Operation<NoArguments, { readonly paused: boolean }>;
   'cluster.placement': Operation<NoArguments, ClusterReplicasReply>;
   'node.describe': Operation<NoArguments>;
   'node.report': Operation<Fields>;

@@ -72,6 +72,10 @@ const figures = z.object({
   sampleSecrets: names.default([]),
   /** The named readers of the led partitions that stay behind or missing. Older releases send none. */
   lateReaders: count.default(0),
+  /** The node's replicas whose writes are paused, including partition 0. Older releases send none. */
+  pausedPartitions: z.array(count).default([]),
+  /** True if partition 0 says that all partitions are paused and have ended their transactions. */
+  isPauseComplete: z.boolean().default(false),
   /** The number of nodes that have the least replicated log entry, or null if it is unknown. */
   history: z.object({ copies: count, wanted: count }).nullable().default(null),
   /** The size and growth of the node's files and of the SQL history. Older releases send none. */

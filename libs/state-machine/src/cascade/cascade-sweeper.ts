@@ -83,6 +83,7 @@ export class CascadeSweeper {
       const tasks: Task[] = [];
       let reads = 0;
       yield;
+      if (this.machine.isPaused) return;
       for (const task of this.takeTurns()) {
         if (task !== null) tasks.push(task);
         if (++reads < readsPerSliceMax && tasks.length < this.commandsPerSlice) continue;

@@ -82,7 +82,7 @@ export class KindChangeJob {
   /** Performs the next slice. If it throws, the job can never finish and must be replaced. */
   async advance(): Promise<KindChangeJobState> {
     const { machine, kind, generation } = this.target;
-    if (machine.kinds.generation < generation) return 'waiting';
+    if (machine.isPaused || machine.kinds.generation < generation) return 'waiting';
     if (machine.kinds.find(kind)?.generation !== generation) await this.close();
     const { value } = await this.slices.next();
     return value ?? (this.isFinished ? 'finished' : 'obsolete');

@@ -10,6 +10,7 @@ import {
   withFirstReleasePartitionFields,
 } from '../../../compat/cli/status-fields.js';
 import { findDamagedBackups } from '../../../admin/health/cluster-findings.js';
+import { findPauseStatus, findPauseWarnings } from '../../../admin/health/pause-status.js';
 import { EXIT_CODES } from '../../errors.js';
 import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { formatDuration } from '../../../common/format-duration.js';
@@ -108,12 +109,14 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
   const openTransactions = buildOpenTransactionViews(reports, groups);
   const gathered = reports.find(({ facts }) => facts.gathered !== null)?.facts.gathered;
   if (printer.format !== 'table') {
+    const pause = findPauseStatus(reports, groups);
     printer.value({
       nodes: all,
       partitions: rows,
       backedUpUntil: backup || null,
       historyCopies,
       ...(gathered && { gathered }),
+      ...(pause && { pause }),
       ...(openTransactions.length > 0 && { openTransactions }),
       ...(placement !== null && { placement }),
     });
@@ -136,7 +139,8 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
       if (openTransactions.length > transactionRowsMax) printer.text('more transactions are open');
     }
   }
-  for (const warning of findDamagedBackups(reports)) printer.note(`warning: ${warning}`);
+  for (const warning of [...findPauseWarnings(reports, groups), ...findDamagedBackups(reports)])
+    printer.note(`warning: ${warning}`);
   const leaderless = groups.filter(({ leader }) => leader === null);
   if (away.length > 0) printer.note(`not reachable: ${away.join(', ')}`);
   if (leaderless.length > 0) {

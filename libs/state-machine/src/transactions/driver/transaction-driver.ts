@@ -1,5 +1,6 @@
+import { isRenewal } from '@metad/contract';
 import { asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
-import type { ValidatedPart } from '@metad/kinds/rules';
+import { hasSteps, isReadOnlyStep, type ValidatedPart } from '@metad/kinds/rules';
 import { encodeCommandLogEntry } from '../../command-codec.js';
 import type { ApplyResult, DryRunResult } from '../../outcome.js';
 import { writesPausedError } from '../../pause/pause-rules.js';
@@ -72,6 +73,8 @@ export class TransactionDriver {
   ): Promise<ApplyResult> {
     const joined = this.running.join(driven);
     if (joined !== null) return joined;
+    if (this.ports.machine(driven.partition).isPaused && !this.passesPause(driven))
+      return this.answerDuringPause(driven);
     if (driven.parts !== undefined) {
       return this.running.track(driven, this.executeParts(driven, driven.parts));
     }
@@ -124,6 +127,26 @@ export class TransactionDriver {
   /** Stops calling other leaders. The next leader's sweep finishes what remains open. */
   stop(): void {
     this.leaderCaller.stop();
+  }
+
+  /** Predicts the decision of the state machine, so that the retries of refused commands fill no log. */
+  private passesPause(driven: DrivenCommand): boolean {
+    if (this.isRemembered(driven)) return true;
+    const { data, expect } = driven.request;
+    return isRenewal(driven.command, data, expect) && this.predict(driven).changes.length === 0;
+  }
+
+  /** Refuses a command unless it only reads. While no record changes, reading needs no locks and no entry. */
+  private answerDuringPause(driven: DrivenCommand): Promise<ApplyResult> {
+    const { ports } = this;
+    const { partition, command, request } = driven;
+    const isReadOnly =
+      hasSteps(ports.machine(partition).kinds.registry, command) &&
+      (request.data['commands'] as ValidatedPart['commands']).every((step) =>
+        isReadOnlyStep(step.command),
+      );
+    if (!isReadOnly || ports.readDuringPause === undefined) throw writesPausedError();
+    return ports.readDuringPause(() => this.dryRun(driven));
   }
 
   /** Continues a command that its claims or references have made a transaction. */

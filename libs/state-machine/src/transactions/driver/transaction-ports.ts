@@ -57,6 +57,8 @@ export interface TransactionPorts {
   linearize(partition: PartitionId): Promise<unknown>;
   /** Runs a dry run when the node has time for it. By default, it runs at once. */
   inTimeSlice?(dryRun: () => DryRunResult): Promise<DryRunResult>;
+  /** Runs `read`, and throws unless the whole cluster was paused from its start to its end. */
+  readDuringPause?(read: () => Promise<ApplyResult>): Promise<ApplyResult>;
   /** Returns an index that covers every committed entry of any partition. */
   readIndex(partition: PartitionId): Promise<LogIndex>;
   /**

@@ -1,0 +1,107 @@
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { LEVEL_OF, MetadError, type AdminReply } from '@metad/contract';
+import { asPartitionId } from '@metad/foundation';
+import { PauseProposer } from '../consensus/log/pause-proposer.js';
+import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { EMPTY_BODY_SCHEMA, MutatingAdminOperation, PeerOperation } from './admin-operation.js';
+import { PartitionLeaderRouter } from './partition-leader-router.js';
+import { partitionNumberSchema } from './schemas.js';
+import { SystemLeaderRouter } from './system-leader-router.js';
+
+const changeMs = 5_000;
+/** Time limit for a leader to log its entry and to wait for its open parts. */
+const applyMs = 10_000;
+
+const changeBody = z.discriminatedUnion('type', [
+  z.strictObject({ type: z.literal('SetPause'), paused: z.boolean() }),
+  z.strictObject({
+    type: z.literal('ConfirmPause'),
+    paused: z.boolean(),
+    revision: z.int().min(0),
+  }),
+]);
+type ChangeBody = z.infer<typeof changeBody>;
+const applyBody = z.strictObject({
+  partition: partitionNumberSchema.min(1).transform(asPartitionId),
+});
+
+/** Pauses and resumes the cluster's writes. See `pause-rules.ts` and `cluster-pause.ts`. */
+@Injectable()
+export class PauseOperations {
+  constructor(
+    private readonly directory: PartitionDirectory,
+    private readonly membership: MembershipReconciler,
+    private readonly systemLeader: SystemLeaderRouter,
+    private readonly partitionLeaders: PartitionLeaderRouter,
+    private readonly proposer: PauseProposer,
+  ) {}
+
+  @MutatingAdminOperation('cluster.pause-writes', EMPTY_BODY_SCHEMA)
+  async pause(): Promise<AdminReply<'cluster.pause-writes'>> {
+    await this.systemLeader.caughtUp();
+    this.proposer.requireFeatureLevel();
+    const { revision } = await this.changeOnLeader({ type: 'SetPause', paused: true });
+    // After the first pass, every transaction is decided. But one may have prepared a part in a
+    // partition that had already answered, so a second pass waits for those parts.
+    await this.applyEverywhere();
+    await this.applyEverywhere();
+    await this.confirm(true, revision);
+    return { paused: true };
+  }
+
+  @MutatingAdminOperation('cluster.resume-writes', EMPTY_BODY_SCHEMA)
+  async resume(): Promise<AdminReply<'cluster.resume-writes'>> {
+    await this.systemLeader.caughtUp();
+    if (this.directory.cluster().featureLevel < LEVEL_OF.pausedWrites) return { paused: false };
+    const { revision } = await this.changeOnLeader({ type: 'SetPause', paused: false });
+    await this.applyEverywhere();
+    await this.confirm(false, revision);
+    return { paused: false };
+  }
+
+  /** Commits a command of partition 0, which this node must lead. */
+  @PeerOperation('pause.change', changeBody)
+  change(command: ChangeBody): Promise<{ revision: number }> {
+    return this.systemLeader.runIfLeader(async () => {
+      this.proposer.requireFeatureLevel();
+      const result = await this.membership.propose(command);
+      if (result.accepted) return { revision: this.directory.cluster().pause?.revision ?? 0 };
+      throw new MetadError('RULE_VIOLATED', result.message, { rule: result.rule });
+    });
+  }
+
+  /** Pauses or resumes a partition that this node leads, as partition 0 says. */
+  @PeerOperation('pause.apply', applyBody)
+  async apply({ partition }: z.infer<typeof applyBody>): Promise<object> {
+    await this.proposer.propose(partition);
+    await this.proposer.awaitOpenParts(partition);
+    return {};
+  }
+
+  private async confirm(paused: boolean, revision: number): Promise<void> {
+    try {
+      await this.changeOnLeader({ type: 'ConfirmPause', paused, revision });
+    } catch (error) {
+      if (!(error instanceof MetadError) || error.code === 'RULE_VIOLATED') throw error;
+      // The original code could tell the caller that the operation had no effect.
+      const message = `the operation is not confirmed in partition 0, and can be repeated safely: ${error.message}`;
+      throw new MetadError('OUTCOME_UNKNOWN', message, { partitions: [0] });
+    }
+  }
+
+  private changeOnLeader(command: ChangeBody): Promise<{ revision: number }> {
+    return this.systemLeader.runOnLeader(['pause', 'change', command], changeMs, () =>
+      this.change(command),
+    );
+  }
+
+  private async applyEverywhere(): Promise<void> {
+    const partitions = this.directory.map().partitions();
+    const bodies = partitions.map((partition) => ({ partition }));
+    await this.partitionLeaders.runOnLeaders(['pause', 'apply', bodies], applyMs, (body) =>
+      this.apply(body),
+    );
+  }
+}
