@@ -89,6 +89,23 @@ describe('LocalEntrySource', () => {
     expect(await readAll(source, 500, 64)).toEqual(upTo(501, 1_000));
   });
 
+  it('restores a snapshot once for its records and the entries after it', async () => {
+    const { replayed, source } = sourceOver(1_000, 50);
+    replayed.snapshotsAt.push(400);
+    const state = await source.atSnapshot(one);
+    expect(await readAll(source, 400, 64)).toEqual(upTo(401, 1_000));
+    expect(replayed.machines).toBe(1);
+    expect(() => state.recordsOf(null)).toThrow('must be at index 400');
+  });
+
+  it('frees a restored snapshot that is closed', async () => {
+    const { replayed, source } = sourceOver(1_000, 50);
+    replayed.snapshotsAt.push(400);
+    (await source.atSnapshot(one)).close();
+    expect(await readAll(source, 400, 64)).toEqual(upTo(401, 1_000));
+    expect(replayed.machines).toBe(2);
+  });
+
   it('throws if the entries after a cursor have been compacted', async () => {
     const { replayed, source } = sourceOver(1_000, 50);
     replayed.first = 350;

@@ -31,6 +31,9 @@ const ENTRY_BYTES = 1_024;
 /** The types of reader that need only events, and can therefore skip entries without events. */
 const EVENT_READER_TYPES: ReadonlySet<LogReaderType> = new Set(['watch', 'catchup', 'application']);
 
+/** The owner of the replay that `atSnapshot` has cached, until a reader continues that replay. */
+const SNAPSHOT_READER: LogReader = { readerType: 'rebuild' };
+
 /**
  * Supplies this node's applied log entries to readers such as projections and watches. State
  * machines add each entry to a ring buffer as they apply it, and readers read from that buffer. A
@@ -221,7 +224,10 @@ export class LocalEntrySource implements AppliedLogEntrySource {
       partition,
       asLogIndex(this.horizon(partition).index),
     );
-    return replay.index === 0 ? null : replay.state();
+    if (replay.index === 0) return null;
+    // A rebuild reads the following entries next, which would restore the same snapshot again.
+    this.replayer.adopt(replay, SNAPSHOT_READER);
+    return { ...replay.state(), close: () => this.replayer.dropReplaysOfOwner(SNAPSHOT_READER) };
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
-import { asLogIndex, asLogTime, asRaftTerm } from '@metad/foundation';
+import { asLogIndex, asLogTime, asRaftTerm, invariant } from '@metad/foundation';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import { replayLog, ReplayGap, type Entry } from '@metad/raft';
 import { PositionCompacted } from './event-source.js';
@@ -16,6 +16,8 @@ export interface ReplayedPartitionRecords {
   readonly records: Iterable<StoredRecord>;
   /** Returns a new iterator over the records of one kind, or of all kinds if `kind` is null. */
   readonly recordsOf?: (kind: string | null) => Iterable<StoredRecord>;
+  /** Frees the replay, if it is cached for a read of the next entries. */
+  close?(): void;
 }
 
 /**
@@ -95,13 +97,17 @@ export class PartitionLogReplay {
   }
 
   /**
-   * Returns the partition's state at the replay's current log index. The records are valid only
-   * until the replay advances.
+   * Returns the partition's state at the replay's current log index. Its iterators stay valid when
+   * the replay advances, but `recordsOf` can then create no more.
    */
   state(): ReplayedPartitionRecords {
     const { term, time } = this.last;
-    const recordsOf = (kind: string | null) => this.machine.records(kind);
-    return { index: this.index, term, time, records: recordsOf(null), recordsOf };
+    const { index } = this;
+    const recordsOf = (kind: string | null): Iterable<StoredRecord> => {
+      invariant(this.index === index, `the replay must be at index ${index}, not ${this.index}`);
+      return this.machine.records(kind);
+    };
+    return { index, term, time, records: recordsOf(null), recordsOf };
   }
 
   /**

@@ -31,8 +31,8 @@ export interface LogReplayStateMachine extends Pick<
   'apply' | 'restore' | 'appliedIndex'
 > {
   /**
-   * Returns the state machine's current records in any order. The result is valid only until the
-   * next log entry is applied. If `kind` is given, the records of other kinds may be omitted.
+   * Returns the state machine's current records in any order. Later log entries do not affect
+   * the result. If `kind` is given, the records of other kinds may be omitted.
    */
   records(kind?: string | null): Iterable<StoredRecord>;
   /** Returns the timestamp of the last applied entry that has one. */

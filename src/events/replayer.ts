@@ -73,6 +73,12 @@ export class Replayer {
     return entries;
   }
 
+  /** Caches a replay that was started elsewhere, unless the entries after it need no replay. */
+  adopt(replay: PartitionLogReplay, owner: LogReader): void {
+    const { partition, index: from } = replay;
+    if (!this.isHeld(partition, from)) this.keep({ partition, from, entries: [], replay, owner });
+  }
+
   dropReplaysOfPartition(partition: PartitionId): void {
     this.kept = this.kept.filter((one) => one.partition !== partition);
   }

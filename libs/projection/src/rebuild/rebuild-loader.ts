@@ -8,7 +8,7 @@ import { pollIntervalMs, type RebuildTargets, type Targets } from './rebuild-tar
 import { NodeBehindError, overtakenMax, type RebuildWriter } from './rebuild-writer.js';
 import { receiveRecords } from './record-pages.js';
 import { loadPartitionRows, type RebuildStart } from './snapshot-load.js';
-import type { PartitionRecordsAtLogIndex } from './verification.js';
+import { selectRecords, type PartitionRecordsAtLogIndex } from './verification.js';
 
 /**
  * Number of times that the horizon may overtake a rebuild in one partition before the rebuild starts
@@ -211,8 +211,10 @@ export class RebuildLoader {
         let start = await findStart();
         if (start === null) return null;
         this.writer.backlog.keepAfter(partition, start.index);
-        if (isRepeated && !('rows' in start))
-          start = { ...start, records: await receiveRecords(start.records) };
+        if (!('rows' in start)) {
+          const records = selectRecords(start, this.version);
+          start = { ...start, records: isRepeated ? await receiveRecords(records) : records };
+        }
         await this.writer.loadUpcomingErasures(partition, start.index);
         return start;
       },

@@ -37,11 +37,20 @@ export interface PartitionRecordsAtLogIndex {
    * between records.
    */
   readonly records: RecordStream;
-  /** Returns a new iterator over the records of one kind, or of all. Only a local replay has it. */
+  /**
+   * Returns a new iterator over the records of one kind, or of all. Only a local replay has this
+   * function. Call it at once, because a read of the next entries may advance that replay.
+   */
   readonly recordsOf?: (kind: string | null) => Iterable<StoredRecord>;
   /** Frees the records at the node that sends them. Call this method if they will not be read. */
   close?(): void;
 }
+
+/** Returns the records of a state, if possible without decoding those that a projection ignores. */
+export const selectRecords = (
+  { records, recordsOf }: PartitionRecordsAtLogIndex,
+  { definition }: ProjectionVersion,
+): RecordStream => recordsOf?.(definition.handler.kind ?? null) ?? records;
 
 /** Supplies the state machine's records, with which verification compares the tables. */
 export interface StateMachineRecordSource extends RetainedLogEntryReader {
@@ -285,8 +294,8 @@ async function machineDigest(
 ): Promise<RowDigest> {
   const held = known.get(partition);
   if (held?.index === index) return held.digest;
-  const { records } = await ports.source.recordsAt(partition, index);
-  return digestRecords(ports, version, records);
+  const state = await ports.source.recordsAt(partition, index);
+  return digestRecords(ports, version, selectRecords(state, version));
 }
 
 /** Computes the digest of the rows that the given records produce. */
