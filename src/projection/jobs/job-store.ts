@@ -128,6 +128,11 @@ const progressOf = ({ done, total, rate, remainingMs, reason }: Job) => ({
   updatedAt: currentDatabaseTimeSql,
 });
 
+export async function loadJob(database: SqlDatabase, jobId: string): Promise<Job | null> {
+  const jobs = await typeOrmRepositoryForSession(database, ProjectionJobEntity);
+  return jobs.findOneBy({ jobId });
+}
+
 /** Returns the most recent jobs, newest first. */
 export async function loadJobs(database: SqlDatabase, limit: number): Promise<readonly Job[]> {
   const jobs = await typeOrmRepositoryForSession(database, ProjectionJobEntity);

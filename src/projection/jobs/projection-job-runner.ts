@@ -33,6 +33,7 @@ import {
   endAbandonedJob,
   insertJob,
   isJobUnfinished,
+  loadJob,
   loadJobs,
   loadUnfinishedJobs,
   newJob,
@@ -194,7 +195,7 @@ export class ProjectionJobRunner {
     const run = this.runs.get(jobId);
     run?.measure();
     const atWork = run?.job ?? this.rollOuts.get(jobId)?.job;
-    const job = atWork ?? (await this.list()).find((found) => found.jobId === jobId);
+    const job = atWork ?? (await loadJob(this.ports.database, jobId));
     if (!job) throw new MetadError('NOT_FOUND', `no job ${jobId.slice(0, 64)} on this node`);
     return job;
   }
@@ -205,7 +206,7 @@ export class ProjectionJobRunner {
    */
   async elsewhere(jobId: string): Promise<{ ask(verb: string): Promise<object> } | null> {
     const { node, peers } = this.ports;
-    const job = (await this.list()).find((found) => found.jobId === jobId);
+    const job = await loadJob(this.ports.database, jobId);
     if (!job || !peers || job.node === node || !isJobUnfinished(job)) return null;
     return { ask: (verb) => peers.ask(job.node, 'job', verb, { jobId }) };
   }

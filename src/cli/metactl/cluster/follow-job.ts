@@ -10,7 +10,8 @@ export type JobRow = OutputTableRow &
   Pick<DetailedJobReply, 'state' | 'reason'> &
   Partial<Pick<DetailedJobReply, 'done' | 'total' | 'remainingMs' | 'report'>>;
 
-const pollMs = 200;
+/** Within these limits, the interval between polls is a share of the time that the job has taken. */
+const POLL = { share: 0.03, msMin: 25, msMax: 200 };
 /**
  * How long to wait for an unreachable node before giving up. A node resumes its jobs after a
  * restart.
@@ -34,7 +35,8 @@ export async function showJobProgressUntilDone(
   title: string,
 ): Promise<JobRow> {
   const progress = new ProgressBar(title, 'entries');
-  let heardAt = performance.now();
+  const startedAt = performance.now();
+  let heardAt = startedAt;
   try {
     for (;;) {
       const facts: JobRow | null = await session
@@ -50,7 +52,8 @@ export async function showJobProgressUntilDone(
           `stopped waiting for job ${jobId}: node ${node} has not responded for ${absenceMsMax / 1_000} s`,
         );
       }
-      await sleep(pollMs);
+      const pollMs = (performance.now() - startedAt) * POLL.share;
+      await sleep(Math.min(Math.max(pollMs, POLL.msMin), POLL.msMax));
     }
   } finally {
     progress.end();
