@@ -5,9 +5,17 @@ import {
   openLiveProjectionVersions,
   getProjectionDefinition,
   ProjectionVersion,
+  upsertStatement,
   type ProjectionDefinition,
 } from '@metad/projection';
 import { activateProjectionVersion } from '../../libs/projection/src/rebuild/version-catalog.js';
+import {
+  canonicalRowText,
+  parseRowText,
+  rowTextSql,
+} from '../../libs/projection/src/table/row-text.js';
+import { createTableStatements } from '../../libs/projection/src/table/table-definition.js';
+import { encodeCopyRow } from '../../libs/projection/src/table/table-shape.js';
 import { createKindProjectionClass } from '../../libs/kinds/src/projections/projection.js';
 import { openTestReadModel } from '../fixtures/projection/read-model.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -122,5 +130,54 @@ describe('the tables of a kind', () => {
       { version: 1, state: 'previous' },
       { version: 2, state: 'live' },
     ]);
+  });
+});
+
+describe('the text of a stored row', () => {
+  const texts = ['', '\\N', 'a\tb\r\n\\t\\', '": é😀'];
+  const values = {
+    json: ['null', '{"aa":[1e+21,1e-7],"b":{}}', JSON.stringify(texts)],
+    text: texts,
+    integer: [0, -(2 ** 31)],
+    bigint: [Number.MAX_SAFE_INTEGER, -1],
+    textArray: ['[]', JSON.stringify(texts)],
+    boolean: [true, false],
+    timestamp: [0, -1, 253_402_300_799_999],
+    sum: ['-123456789012345678901234567890'],
+    number: [0.1 + 0.2, 1e-7, 1e20, 1e21],
+  };
+
+  it('equals the written row for every type, with more columns than a function has arguments', async () => {
+    const types = Array(12).fill(Object.keys(values)).flat();
+    const all = ['integer', ...types].map((type, at) => ({
+      name: `c${at}`,
+      type,
+      optional: at > 0,
+    }));
+    const shape = {
+      name: 'wide',
+      about: 'Wide rows',
+      keyColumns: 1,
+      writes: 'upsert',
+      filters: [],
+      columns: all,
+    };
+    const written = [0, 1, 2, 3, 4].map((at) => [
+      at,
+      ...types.map((type) => values[type][at] ?? null),
+    ]);
+    const { database } = model;
+    for (const text of (await createTableStatements(shape, 1)).table) await database.run({ text });
+    await database.run(
+      upsertStatement(
+        { name: 'wide_v1', shape },
+        written.map((row) => ({ partition: 1, row })),
+      ),
+    );
+    const { rows } = await database.run({
+      text: `SELECT ${rowTextSql(all)} AS text FROM wide_v1 ORDER BY c0`,
+    });
+    expect(rows.map(({ text }) => parseRowText(all, text))).toEqual(written);
+    expect(rows.map(({ text }) => canonicalRowText(all, text))).toEqual(written.map(encodeCopyRow));
   });
 });

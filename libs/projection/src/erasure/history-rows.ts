@@ -2,9 +2,9 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import { cellOf } from '../rebuild/row-scan.js';
 import type { RowDigest } from '../table/row-digest.js';
-import { quoteIdentifier, selectColumnValueSql } from '../table/statements.js';
+import { canonicalRowText, rowTextSql } from '../table/row-text.js';
+import { quoteIdentifier } from '../table/statements.js';
 import type { ProjectionTableDefinition } from '../table/table-shape.js';
 
 /** The record or namespace that an `erase` entry names. */
@@ -77,15 +77,13 @@ export async function deleteHistoryRows(
     });
     const tids = rows.slice(0, budget).flatMap(({ tid, isErased }) => (isErased ? [tid] : []));
     if (tids.length > 0) {
-      const deleted = await session.run({
+      const deleted = await session.run<{ readonly text: string }>({
         text: `DELETE FROM ${name} WHERE ctid = ANY($1::tid[])
-          RETURNING ${columns.map(selectColumnValueSql).join(', ')}`,
+          RETURNING ${rowTextSql(columns)} AS text`,
         values: [tids],
       });
-      for (const found of deleted.rows) {
-        const row = columns.map((column) => cellOf(column, found[column.name]));
-        digest.subtract(table.seed, row);
-      }
+      for (const { text } of deleted.rows)
+        digest.subtractText(table.seed, canonicalRowText(columns, text));
     }
     const next = rows[budget];
     if (next) return next;

@@ -3,6 +3,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import { findErasedRows } from '../erasure/erased-rows.js';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
+import { parseRowText } from '../table/row-text.js';
 import {
   rowKeyOf,
   encodeCopyRow,
@@ -60,7 +61,8 @@ export async function compareHistoryTableWithLog(
         after,
         to: last.index,
       })) {
-        for (const { row } of rows) {
+        for (const { text } of rows) {
+          const row = parseRowText(table.shape.columns, text);
           const key = rowKeyOf(table.shape, row);
           const expected = missing.get(key);
           missing.delete(key);

@@ -5,6 +5,7 @@ import type { ProjectionVersion, VersionedTable } from '../processor/projection-
 import type { TimeSlicer } from '../processor/time-slicer.js';
 import { rowHash } from '../table/row-digest.js';
 import { RowSumAccumulator } from '../table/row-sum-accumulator.js';
+import { parseRowText } from '../table/row-text.js';
 import { rowKeyOf, type Row, type ProjectionTableDefinition } from '../table/table-shape.js';
 import { recordPages, type RecordStream } from './record-pages.js';
 import { scanTableRows } from './row-scan.js';
@@ -94,7 +95,8 @@ export async function findRowDifferences(
   const changed = new Map<string, Row>();
   for (const [table, missing] of hashes) {
     for await (const rows of scanTableRows(session, table, partition)) {
-      for (const { row } of rows) {
+      for (const { text } of rows) {
+        const row = parseRowText(table.shape.columns, text);
         const key = rowKeyOf(table.shape, row);
         const hash = missing.get(key);
         missing.delete(key);

@@ -1,16 +1,18 @@
-import { canonicalJson, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
+import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
 import type { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
-import { quoteIdentifier, selectColumnValueSql } from '../table/statements.js';
-import type { ColumnValue, Column, Row } from '../table/table-shape.js';
+import { canonicalRowText, parseRowText, rowTextSql } from '../table/row-text.js';
+import { quoteIdentifier } from '../table/statements.js';
+import type { Row } from '../table/table-shape.js';
 
 const FETCH_ROWS = 2_000;
 
 interface ScannedRow {
   readonly partition: PartitionId;
-  readonly row: Row;
+  /** The value of `rowTextSql`. */
+  readonly text: string;
 }
 
 /**
@@ -23,9 +25,8 @@ interface LogSpan {
 }
 
 /**
- * Reads a projection table in chunks, and converts each row back to the in-memory form that the
- * projection produced. In a REPEATABLE READ transaction, the rows are consistent with the
- * checkpoints read in that transaction. If `partition` is null, all partitions are read.
+ * Reads a projection table in chunks. In a REPEATABLE READ transaction, the rows are consistent with
+ * the checkpoints read in that transaction. If `partition` is null, all partitions are read.
  */
 export async function* scanTableRows(
   session: SqlSession,
@@ -40,10 +41,10 @@ export async function* scanTableRows(
   const cursor = quoteIdentifier(`scan ${table.name}`);
   await session.run({
     text: `DECLARE ${cursor} NO SCROLL CURSOR FOR
-      SELECT ${columns.map(selectColumnValueSql).join(', ')}, partition AS "metad partition"
+      SELECT ${rowTextSql(columns)} AS text, partition
       FROM ${quoteIdentifier(table.name)} ${where}`,
   });
-  const fetch = () => session.run({ text: `FETCH ${FETCH_ROWS} FROM ${cursor}` });
+  const fetch = () => session.run<ScannedRow>({ text: `FETCH ${FETCH_ROWS} FROM ${cursor}` });
   for (let next = fetch(); ;) {
     const { rows } = await next;
     if (rows.length === 0) break;
@@ -51,10 +52,7 @@ export async function* scanTableRows(
     // next iteration throws the error.
     next = fetch();
     next.catch(() => undefined);
-    yield rows.map((found) => ({
-      partition: asPartitionId(Number(found['metad partition'])),
-      row: columns.map((column) => cellOf(column, found[column.name])),
-    }));
+    yield rows;
   }
   await session.run({ text: `CLOSE ${cursor}` });
 }
@@ -74,38 +72,16 @@ export async function* readAppendedRows(
   const key = columns.slice(0, keyColumns).map((column) => `t.${quoteIdentifier(column.name)}`);
   const afterKey = `AND (${key.join(', ')}) > (${key.map((_, at) => `$${at + 3}`).join(', ')})`;
   for (let last: Row | undefined; ;) {
-    const found = await database.run({
-      text: `SELECT ${columns.map(selectColumnValueSql).join(', ')} FROM ${quoteIdentifier(name)} t
+    const found = await database.run<{ readonly text: string }>({
+      text: `SELECT ${rowTextSql(columns)} AS text FROM ${quoteIdentifier(name)} t
         WHERE partition = $1 AND ${key[0]} <= $2 ${last ? afterKey : ''}
         ORDER BY ${key.join(', ')} LIMIT ${FETCH_ROWS}`,
       values: [partition, to, ...(last?.slice(0, keyColumns) ?? [])],
     });
-    const rows = found.rows.map((row) => columns.map((column) => cellOf(column, row[column.name])));
+    const rows = found.rows.map(({ text }) => parseRowText(columns, text));
     if (rows.length === 0) return;
     yield rows;
     last = rows.at(-1);
-  }
-}
-
-/**
- * Converts a column value returned by PostgreSQL back to the JavaScript value that the projection
- * wrote, such as a number for a `bigint` string.
- */
-export function cellOf(column: Column, found: unknown): ColumnValue {
-  if (found === null || found === undefined) return null;
-  switch (column.type) {
-    case 'bigint':
-    case 'timestamp':
-      return Number(found);
-    case 'json':
-    case 'textArray':
-      return canonicalJson(JSON.parse(found as string));
-    case 'text':
-    case 'integer':
-    case 'number':
-    case 'boolean':
-    case 'sum':
-      return found as ColumnValue;
   }
 }
 
@@ -117,11 +93,13 @@ export async function digestStoredRows(
 ): Promise<ReadonlyMap<PartitionId, RowDigest>> {
   const digests = new Map<PartitionId, RowDigest>();
   for (const table of tables) {
+    const { columns, writes } = table.shape;
     for await (const rows of scanTableRows(session, table, null)) {
-      for (const { partition, row } of rows) {
+      for (const { partition, text } of rows) {
         let digest = digests.get(partition);
         if (!digest) digests.set(partition, (digest = new RowDigest()));
-        digest.include(table, row);
+        if (writes === 'sum') digest.include(table, parseRowText(columns, text));
+        else digest.addText(table.seed, canonicalRowText(columns, text));
         if (slices.isOver) await slices.next();
       }
     }

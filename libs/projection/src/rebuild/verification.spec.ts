@@ -37,7 +37,7 @@ function tableOf(stored: readonly string[]): SqlDatabase {
   let unread: readonly object[] = [];
   const answer = (text: string): readonly object[] => {
     if (text.includes('FROM projection_checkpoint')) return [checkpoint];
-    if (text.includes('DECLARE')) unread = stored.map((id) => ({ id, 'metad partition': 1 }));
+    if (text.includes('DECLARE')) unread = stored.map((id) => ({ text: id, partition: 1 }));
     if (!text.startsWith('FETCH')) return [];
     const rows = unread.slice(0, 2_000);
     unread = unread.slice(2_000);

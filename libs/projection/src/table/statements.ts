@@ -51,29 +51,6 @@ function stored(column: Column): string {
   }
 }
 
-/**
- * Returns the SELECT expression that reads a column in the form in which the projection wrote it,
- * so that verification can hash the value.
- */
-export function selectColumnValueSql(column: Column): string {
-  const name = quoteIdentifier(column.name);
-  switch (column.type) {
-    case 'timestamp':
-      return `round(extract(epoch FROM ${name}) * 1000)::text AS ${name}`;
-    case 'textArray':
-      return `to_json(${name})::text AS ${name}`;
-    case 'json':
-    case 'bigint':
-    case 'sum':
-      return `${name}::text AS ${name}`;
-    case 'text':
-    case 'integer':
-    case 'number':
-    case 'boolean':
-      return name;
-  }
-}
-
 export const quoteIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 const listed = (columns: readonly Column[]): string =>

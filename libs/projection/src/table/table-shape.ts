@@ -176,11 +176,11 @@ function cellText(cell: ColumnValue): string {
 }
 
 /** Splits a line in COPY's text format into its column values, each a string or null. */
-export function parseCopyRow(text: string): (string | null)[] {
-  const unescape = (cell: string): string =>
-    cell.replace(/\\./g, (found) => UNESCAPED[found] ?? found);
-  return text.split('\t').map((cell) => (cell === '\\N' ? null : unescape(cell)));
-}
+export const parseCopyRow = (text: string): (string | null)[] =>
+  text.split('\t').map(parseCopyCell);
+
+export const parseCopyCell = (cell: string): string | null =>
+  cell === '\\N' ? null : cell.replace(/\\./g, (found) => UNESCAPED[found] ?? found);
 
 const SPECIAL = /[\\\n\r\t]/;
 const EVERY_SPECIAL = /[\\\n\r\t]/g;

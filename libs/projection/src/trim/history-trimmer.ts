@@ -22,7 +22,7 @@ import {
   type StartRowLookup,
 } from './base-rows.js';
 import { replaceWithStartRows, type RowReplacement } from './replace-rows.js';
-import { parseRowText } from './row-text.js';
+import { parseRowText } from '../table/row-text.js';
 
 export interface HistoryTrimmerDependencies {
   readonly database: SqlDatabase;

@@ -5,7 +5,7 @@ import type { TimeSlicer } from '../processor/time-slicer.js';
 import type { RowDigest } from '../table/row-digest.js';
 import { copyRowsStatement, quoteIdentifier } from '../table/statements.js';
 import type { RecordIdentity, StartRowLookup } from './base-rows.js';
-import { canonicalRowText, rowTextSql } from './row-text.js';
+import { canonicalRowText, rowTextSql } from '../table/row-text.js';
 
 /**
  * Limit on the stored size of the JSON documents that one transaction reads. PostgreSQL stores
@@ -67,7 +67,11 @@ export async function replaceWithStartRows(
   const addresses: string[] = [];
   let lines = '';
   for (const [at, found] of selected.slice(0, count).entries()) {
-    const row = canonicalRowText(shape.columns, found.text);
+    // COPY stores a JSON document unchanged, so parsing is needed only on PGlite, where documents
+    // get a space after each colon.
+    const row = found.text.includes('": ')
+      ? canonicalRowText(shape.columns, found.text)
+      : found.text;
     const isLast = selected[at + 1]?.place !== found.place;
     const record = records[found.place - 1] as RecordIdentity;
     const start = isLast ? replacement.startRow(record, row) : null;
