@@ -45,7 +45,8 @@ function streamed(image: PartitionRecordsAtLogIndex): PartitionRecordsAtLogIndex
       close();
     }
   }
-  return { ...image, records: records(), close };
+  const { index, term, time } = image;
+  return { index, term, time, records: records(), close };
 }
 
 function withoutReplicas({ source }: ProjectedNode): Partial<ProjectionEngineDependencies> {
