@@ -736,6 +736,33 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'rebuild',
+    title: 'Rebuilding and verifying tables',
+    method:
+      "The log has the README's kinds, with 300 cells, 30,000 placements and 60,000 moves. Three idle nodes " +
+      'share the tables. A time runs from the start of `metactl projection` to its exit. Each job ran ' +
+      'once (`--rounds 1`). A copy is `CREATE TABLE AS`, followed by the same indexes.',
+    figures: [
+      ['writing the log', 'Writing the log and the tables', 's'],
+      ['rebuild --all', '`rebuild --all`', 's'],
+      ['rebuild history', '`rebuild history`', 's'],
+      ['rebuild placement', '`rebuild placement`', 's'],
+      ['rebuild --current', '`rebuild --current`', 's'],
+      ['rebuild placement --current', '`rebuild placement --current`', 's'],
+      ['verify --all', '`verify --all`', 's'],
+      ['verify --current', '`verify --current`', 's'],
+      ['copy placement', "PostgreSQL's copy of `placement`", 's'],
+      ['copy history', "PostgreSQL's copy of `history`", 's'],
+      ['rebuild --all / rebuild history', '`rebuild --all` / `rebuild history`', ''],
+      [
+        'rebuild placement --current / copy placement',
+        '`rebuild placement --current` / the copy',
+        '',
+      ],
+      ['rebuild history / copy history', '`rebuild history` / the copy', ''],
+    ],
+  },
+  {
     what: 'retention',
     title: 'Disk use with a retention policy',
     method:
