@@ -297,6 +297,12 @@ export function readEntryNeeds(data: Uint8Array): readonly EntryReference[] {
   return (JSON.parse(bytes.toString('utf8', HEADER_BYTES)) as Payloads[typeof type]).needs;
 }
 
+/** Reads the command of a `system` entry of any feature level. Returns null for other entries. */
+export function readSystemCommand(data: Uint8Array): Payloads['system'] | null {
+  if (readEntryType(data) !== 'system') return null;
+  return JSON.parse(Buffer.from(data).toString('utf8', HEADER_BYTES)) as Payloads['system'];
+}
+
 /** Decodes a log entry. Throws `UnreadableEntry` if this binary is too old to read it. */
 export function decodeStateMachineEntry(
   data: Uint8Array,

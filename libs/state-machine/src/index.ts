@@ -31,6 +31,7 @@ export {
   encodeJsonLogEntry,
   decodeStateMachineEntry,
   readEntryTime,
+  readSystemCommand,
   readEntryType,
 } from './command-codec.js';
 export { encodeKindsEntries } from './kinds-fragments.js';

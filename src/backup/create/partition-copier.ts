@@ -10,6 +10,8 @@ import { readEntryTime } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
 import { BackupFault, type BackedUpPartition, type EarlierRange } from '../manifest.js';
 import { findBackedUpLogRange } from '../read/history.js';
+import { findLayoutChangeTime } from '../read/layout-change-time.js';
+import { entriesUpTo } from '../read/stores.js';
 import type { BackupExpiry } from './backup-expiry.js';
 import { backupSnapshotPath, type BackupFolder } from './backup-folder.js';
 import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
@@ -111,8 +113,8 @@ function rethrowUnlessDeleted(fault: unknown): void {
 /**
  * Copies a partition's new entries and snapshots from the cluster into the backup directory.
  *
- * Copying decodes only an entry's type, timestamp and needs, and the clock and needs in a
- * snapshot's header. Later formats must keep these in place.
+ * Copying decodes only an entry's type, timestamp and needs, a change of the layout, and the clock
+ * and needs in a snapshot's header. Later formats must keep these in place.
  */
 export class PartitionCopier {
   private readonly entryWindow: TransferWindow;
@@ -427,7 +429,16 @@ export class PartitionCopier {
   ): Promise<number | null> {
     if (after === 0 || partition === 0) {
       if (previous?.after === after) return Date.parse(previous.from);
-      return after === last ? null : this.firstStamp(partition, asLogIndex(after + 1), last);
+      if (after === last) return null;
+      const first = asLogIndex(after + 1);
+      // The other logs have only the latest layout, even if their entries have earlier times.
+      const changedAt =
+        partition === 0
+          ? await findLayoutChangeTime(
+              entriesUpTo(this.folder.archive.read(partition, first), last),
+            )
+          : null;
+      return changedAt ?? this.firstStamp(partition, first, last);
     }
     // A leader's clock may have been behind when the snapshot's last entry was written. The time
     // range must not grow backward for that reason.

@@ -1,5 +1,5 @@
 import type { Entry } from '@metad/raft';
-import { decodeStateMachineEntry, type SystemCommand } from '@metad/state-machine';
+import { readEntryTime, readSystemCommand } from '@metad/state-machine';
 
 /** Returns the time of the last change of the layout in entries of partition 0, or null if none. */
 export async function findLayoutChangeTime(
@@ -8,11 +8,9 @@ export async function findLayoutChangeTime(
   let found: number | null = null;
   for await (const run of runs) {
     for (const { kind, data } of run) {
-      if (kind !== 'command') continue;
-      const { type, time, body } = decodeStateMachineEntry(data, false);
-      const command = type === 'system' ? (JSON.parse(body) as SystemCommand) : null;
+      const command = kind === 'command' ? readSystemCommand(data) : null;
       if (command?.type === 'BeginIncarnation' && command.layout)
-        found = command.layoutEnd?.at ?? time;
+        found = command.layoutEnd?.at ?? readEntryTime(data);
     }
   }
   return found;

@@ -21,6 +21,7 @@ import { makeBackup } from '../create/make-backup.js';
 import {
   BackupFault,
   MANIFEST_FILE_NAME,
+  restorableTimeRange,
   verifyAndParseManifest,
   serializeManifestWithChecksum,
 } from '../manifest.js';
@@ -66,6 +67,62 @@ async function restored(options: RestoreOptions) {
   const result = await restoreDataDirectoryFromBackup(options);
   return { result, ...(await loadRestoredNode(options.directory, options.clock)) };
 }
+
+describe('a backup from after a change of the layout', () => {
+  /** The user partition has entries from before the change, as it does with a kept history. */
+  async function changedTwice() {
+    const cluster = new InMemoryBackupSource(8);
+    let at;
+    for (const [from, incarnation] of [
+      ['i1', 'i2'],
+      ['i2', 'i3'],
+    ]) {
+      cluster.write(5);
+      // The clock of a former leader was ahead of that of the restore.
+      at = cluster.log.now + 500;
+      cluster.writeSystem({
+        type: 'BeginIncarnation',
+        from,
+        incarnation,
+        clusterId: 'c1',
+        featureLevel: 8,
+        disks: { n1: incarnation },
+        expected: [],
+        layout: { partitions: 1 },
+        layoutEnd: { at },
+      });
+    }
+    cluster.write(5);
+    const options = await backedUp(cluster);
+    const manifest = await makeBackup({
+      directory: options.backup,
+      source: cluster,
+      clock: cluster.clock,
+    });
+    return { at, options, manifest };
+  }
+
+  it('begins its range at the last change, also after another run', async () => {
+    const { at, options, manifest } = await changedTwice();
+    expect(restorableTimeRange(manifest).from).toBe(formatIsoTime(at));
+    await expect(restored({ ...options, moment: at - 1 })).rejects.toThrow(
+      'outside the time range',
+    );
+    expect((await restored({ ...options, moment: at })).result.records).toBe(10);
+  });
+
+  it('restores no earlier time, even if the manifest of an older release lists it', async () => {
+    const { at, options, manifest } = await changedTwice();
+    manifest.partitions[0].from = manifest.partitions[1].from;
+    writeFileSync(
+      join(options.backup, MANIFEST_FILE_NAME),
+      serializeManifestWithChecksum(manifest),
+    );
+    await expect(restored({ ...options, moment: at - 2_000 })).rejects.toThrow(
+      `the layout was changed at ${formatIsoTime(at)}`,
+    );
+  });
+});
 
 describe('a restored partition', () => {
   it("matches the model's state before the first entry after the restore time", async () => {
