@@ -109,6 +109,8 @@ export const OUTSIDE_GATE = [
   'test/system/installed-root.spec.ts',
   'test/system/installed.spec.ts',
   'test/system/production.spec.ts',
+  // These restore a cluster many times.
+  'test/system/layout-history/',
   // These need programs that the gate does not install.
   'test/system/backup-s3.spec.ts',
   'test/system/browser/',

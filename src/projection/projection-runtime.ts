@@ -126,7 +126,7 @@ export class ProjectionRuntime {
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
       brings: opened.map(({ name }) => name),
     });
-    const { incarnation, former = [] } = history;
+    const { incarnation, former = [], formerLayouts = [] } = history;
     await retireForeignVersions(database, incarnation);
     const supervisor = new ProjectionSupervisor(ports, incarnation, database, membership);
     const shared = {
@@ -135,6 +135,8 @@ export class ProjectionRuntime {
       clock,
       database,
       incarnation,
+      former,
+      formerLayouts,
       node: ports.node,
       leaderOf,
       ...(ports.hints && { hints: ports.hints }),
@@ -190,7 +192,6 @@ export class ProjectionRuntime {
     };
     const jobs = new ProjectionJobRunner({
       ...built,
-      former,
       ...(peers && { peers }),
       ...(publicName && { publicName }),
       ...(mayDeferIndexes && { mayDeferIndexes }),

@@ -226,8 +226,10 @@ export class ErasureCleaner {
     return kind === null || held === undefined || held === kind;
   }
 
-  private async findCopies(): Promise<readonly UnversionedCopy[]> {
-    const retained = await findRetainedHistory(this.ports.database, this.ports.incarnation);
+  private async findCopies(
+    incarnation = this.ports.incarnation,
+  ): Promise<readonly UnversionedCopy[]> {
+    const retained = await findRetainedHistory(this.ports.database, incarnation);
     return [...retained, ...(await this.ports.findOtherCopies())];
   }
 
@@ -244,24 +246,36 @@ export class ErasureCleaner {
     const { database, incarnation } = this.ports;
     const { rows } = await database.run<LogRow & { readonly incarnation: string }>({
       text: `SELECT incarnation, partition, index::float8, kind, namespace, record_key AS key
-        FROM erasure__log WHERE namespace IS NOT NULL AND partition = ANY($1::integer[])
+        FROM erasure__log WHERE namespace IS NOT NULL AND (partition = ANY($1::integer[]) OR incarnation <> $2)
         ORDER BY index LIMIT ${erasuresPerRoundMax}`,
-      values: [partitions],
+      values: [partitions, incarnation],
     });
     for (const row of rows) {
       if (row.incarnation === incarnation) await this.complete(toErasure(row));
+      else await this.completeFormer(row.incarnation, toErasure(row));
     }
-    if (rows.some((row) => row.incarnation !== incarnation)) {
-      const text = 'DELETE FROM erasure__log WHERE incarnation <> $1';
-      await database.run({ text, values: [incarnation] });
-    }
+  }
+
+  private readonly turn = (): void => {
+    if (this.isStopped) throw new RunSuspended('the node is stopping');
+  };
+
+  /** Completes an erasure that a restore has interrupted. The logs of a new layout do not repeat it. */
+  private async completeFormer(incarnation: string, erasure: Erasure): Promise<void> {
+    const { database } = this.ports;
+    for (const copy of await this.findCopies(incarnation))
+      await eraseFromCopy(database, copy, erasure, this.turn);
+    await eraseFromJobResults(database, erasure);
+    await database.run({
+      text: `DELETE FROM erasure__log
+        WHERE incarnation = $1 AND (namespace IS NULL OR partition = $2 AND index = $3)`,
+      values: [incarnation, erasure.partition, erasure.index],
+    });
   }
 
   private async complete(erasure: Erasure): Promise<void> {
     const { database, incarnation } = this.ports;
-    const turn = (): void => {
-      if (this.isStopped) throw new RunSuspended('the node is stopping');
-    };
+    const { turn } = this;
     // A rebuild ends by copying rows of replaced tables, which may include rows not yet erased.
     const isRebuilding = (await findRunningBuild(database, 'history')) !== null;
     const id = `${erasure.partition}.${erasure.index}`;

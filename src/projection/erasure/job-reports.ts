@@ -4,11 +4,14 @@ import type { Erasure, SqlSession } from '@metad/projection';
 /** Matches the messages of a failed handler and of a rejected row, which can quote any value. */
 const RECORD_FAILURE = 'projection \\S+ (failed on|cannot write) ';
 const REMOVED_REASON = 'the job failed on a record; an erasure has removed the details';
+const HAS_FORMER_DIFFERENCES = `report #> '{verification,differences}' <> '[]'
+  AND finished_at < (SELECT since FROM schema_owner)`;
 
 /**
  * Removes the parts of job results that can quote an erased record: the reason of a job that failed
  * on the record, and the keys of differing rows. The key of a custom projection can be any value of
- * a record, so all keys of the erasure's partition are removed. The verdicts and counts remain.
+ * a record, so all keys of the erasure's partition are removed, and all keys from before a restore,
+ * which may have changed the layout. The verdicts and counts remain.
  */
 export async function eraseFromJobResults(
   session: SqlSession,
@@ -33,6 +36,10 @@ export async function eraseFromJobResults(
       WHERE report #> '{verification,differences}' @> jsonb_build_array($1::jsonb)`,
     values: [JSON.stringify({ partition })],
   });
+  await session.run({
+    text: `UPDATE projection_job SET report = jsonb_set(report, '{verification,differences}', '[]')
+      WHERE ${HAS_FORMER_DIFFERENCES}`,
+  });
 }
 
 /** Returns true if a job result has a part that `eraseFromJobResults` could remove. */
@@ -42,7 +49,8 @@ export async function mayJobResultsQuoteRecords(
 ): Promise<boolean> {
   const { rows } = await session.run({
     text: `SELECT FROM projection_job WHERE reason ~ $1 OR report ->> 'nodes' ~ $1
-      OR report #> '{verification,differences}' @> jsonb_build_array($2::jsonb) LIMIT 1`,
+      OR report #> '{verification,differences}' @> jsonb_build_array($2::jsonb)
+      OR ${HAS_FORMER_DIFFERENCES} LIMIT 1`,
     values: [RECORD_FAILURE, JSON.stringify({ partition })],
   });
   return rows.length > 0;

@@ -8,12 +8,17 @@ import {
   type Erasure,
   type ProjectionJobThrottle,
   type ProjectionVersion,
-  type SqlDatabase,
   type VerificationReport,
 } from '@metad/projection';
 import { hashErasureScope, type RememberedErasure } from '@metad/state-machine';
+import {
+  findLayoutWithMissedErasure,
+  hasFormerLayout,
+  readTableOrigin,
+  type TableOrigin,
+} from '../history/former-layouts.js';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
-import { RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
+import { endRetainedHistory, RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
 import { listVersionsBehind } from './stored-versions.js';
 import { findHistoryTables, findRetainedHistory, pageRangesOf } from './unversioned-copies.js';
 
@@ -28,32 +33,38 @@ interface SoughtErasure extends RememberedErasure {
   readonly through: number;
 }
 
+interface SearchedTable {
+  readonly table: string;
+  /** The SQL expression for the incarnation that wrote a row. */
+  readonly writer: string;
+}
+
+type MissedErasurePorts = Omit<ProjectionJobDependencies, 'definitions' | 'sharing'>;
+
 /**
  * Carries out the erasures that a stopped history table has missed, before a rebuild takes over or
  * retains its rows. `ErasureCleaner` completes these erasures in the other tables.
  */
 export async function applyMissedErasures(
-  ports: Omit<ProjectionJobDependencies, 'former' | 'definitions' | 'sharing'>,
+  ports: MissedErasurePorts,
   throttle: ProjectionJobThrottle,
 ): Promise<void> {
   const { database, incarnation, processor, source } = ports;
   const live = processor.versions.find(({ name }) => name === 'history');
   if (!live?.fault || !ports.erasures) return;
-  const { rows: checkpoints } = await database.run<{ partition: number; index: number }>({
-    text: `SELECT partition, index::float8 FROM projection_checkpoint
-      WHERE projection = 'history' AND version = $1`,
-    values: [live.version],
-  });
+  const origin = await readTableOrigin(database, live.version);
+  await endUnerasableRows(ports, origin);
+  const indexes = hasFormerLayout(ports, origin.incarnation) ? null : origin.indexes;
   const sought: SoughtErasure[] = [];
   for (const partition of ports.partitions()) {
-    const reached = checkpoints.find((one) => one.partition === partition)?.index ?? 0;
+    const reached = indexes?.get(partition) ?? 0;
     const { items, forgottenThrough } = await ports.erasures(partition);
     // A table that has passed an erasure may hold a record that was created again. Its earlier rows
     // are still searched, because a checkpoint from before a restore may belong to a discarded log.
     for (const { hash, index } of items) {
       sought.push({ partition, hash, index, through: reached < index ? Infinity : index });
     }
-    const isBehind = reached > 0 && reached < forgottenThrough;
+    const isBehind = (reached > 0 || indexes === null) && reached < forgottenThrough;
     if (isBehind && reached < (await source.lowestCursor(partition))) {
       ports.onTrouble(
         `the history table predates erasures that partition ${partition} no longer remembers, so the rebuild does not take over its rows; they may move to ${RETAINED_HISTORY_TABLE}, so drop that table afterwards or repeat the erasures`,
@@ -61,9 +72,8 @@ export async function applyMissedErasures(
       );
     }
   }
-  const retained = await findRetainedHistory(database, incarnation);
-  const tables = [...(await findHistoryTables(database)), ...retained].map(({ table }) => table);
-  for (const erasure of await findMissedErasures(database, tables, sought, throttle)) {
+  const tables = await findSearchedTables(ports);
+  for (const erasure of await findMissedErasures(ports, tables, sought, throttle)) {
     await throttle.turn();
     await logErasure(database, incarnation, erasure);
     const behind = await listVersionsBehind(database, incarnation, erasure);
@@ -75,12 +85,36 @@ export async function applyMissedErasures(
   }
 }
 
+/** Deletes the retained rows that a missed erasure of a former layout may cover. */
+async function endUnerasableRows(ports: MissedErasurePorts, origin: TableOrigin): Promise<void> {
+  const layout = findLayoutWithMissedErasure(ports, origin);
+  const count = layout ? await endRetainedHistory(ports.database, layout) : 0;
+  if (count === 0) return;
+  ports.onTrouble(
+    `${count} rows of ${RETAINED_HISTORY_TABLE} were deleted, because the database has missed an erasure from before the layout was changed`,
+    null,
+  );
+}
+
+async function findSearchedTables(ports: MissedErasurePorts): Promise<readonly SearchedTable[]> {
+  const versions = await findHistoryTables(ports.database);
+  const retained = await findRetainedHistory(ports.database, ports.incarnation);
+  return [
+    ...versions.map(({ table, version }) => ({
+      table,
+      writer: `(SELECT incarnation FROM projection_checkpoint
+        WHERE projection = 'history' AND version = ${version} AND partition = 1)`,
+    })),
+    ...retained.map(({ table }) => ({ table, writer: 'incarnation' })),
+  ];
+}
+
 /**
  * Completes the verification of a history table, whose digest cannot show that an erasure was
  * missed. The report names no rows, because it is stored and their keys were erased too.
  */
 export async function verifyErasures(
-  ports: Pick<ProjectionJobDependencies, 'database' | 'erasures'>,
+  ports: MissedErasurePorts,
   version: ProjectionVersion,
   report: VerificationReport,
   throttle: ProjectionJobThrottle,
@@ -97,8 +131,8 @@ export async function verifyErasures(
         sought.push({ partition, hash, index, through: index });
     }
   }
-  const tables = [quoteIdentifier(table.name)];
-  const missed = await findMissedErasures(ports.database, tables, sought, throttle);
+  const tables = [{ table: quoteIdentifier(table.name), writer: `''` }];
+  const missed = await findMissedErasures(ports, tables, sought, throttle);
   if (missed.length === 0) return report;
   const partitions = report.partitions.map((finding) => ({
     ...finding,
@@ -109,36 +143,41 @@ export async function verifyErasures(
 
 /** Returns those of the erasures that have left rows in the given tables, with their targets. */
 async function findMissedErasures(
-  database: SqlDatabase,
-  tables: readonly string[],
+  ports: MissedErasurePorts,
+  tables: readonly SearchedTable[],
   sought: readonly SoughtErasure[],
   throttle: ProjectionJobThrottle,
 ): Promise<readonly Erasure[]> {
   if (sought.length === 0) return [];
+  const { database } = ports;
+  // A row of a former layout precedes the erasures of every partition.
+  const formerWriters = ports.former.filter((one) => hasFormerLayout(ports, one));
   const byTarget = new Map(sought.map((one) => [`${one.partition} ${one.hash}`, one]));
-  const hashes = [...new Set(sought.map(({ hash }) => hash))];
+  const byHash = new Map(sought.map((one) => [one.hash, one]));
   const missed = new Map<SoughtErasure, Erasure>();
-  for (const table of tables) {
+  for (const { table, writer } of tables) {
     for await (const range of pageRangesOf(database, table)) {
       await throttle.turn();
       // PostgreSQL computes `hashErasureScope`, so that a large table does not occupy this node.
       const { rows } = await database.run<
-        Required<ErasureScope> & { partition: PartitionId; first: number }
+        Required<ErasureScope> & { partition: PartitionId; first: number; former: boolean }
       >({
         text: `WITH scopes AS MATERIALIZED (
-            SELECT partition, namespace, scope.kind, scope.key, min(valid_from_index)::float8 AS first
+            SELECT partition, namespace, scope.kind, scope.key, min(valid_from_index)::float8 AS first,
+              bool_or(${writer} = ANY($4::text[])) AS former
             FROM ${table} h, LATERAL (VALUES (h.kind, h.record_id), ('', '')) scope (kind, key)
             WHERE h.ctid >= $1::tid AND h.ctid < $2::tid GROUP BY 1, 2, 3, 4)
           SELECT * FROM scopes
           WHERE left(encode(sha256(convert_to(concat_ws(' ', namespace, kind, key), 'UTF8')), 'hex'), 24)
             = ANY($3::text[])`,
-        values: [...range, hashes],
+        values: [...range, [...byHash.keys()], formerWriters],
       });
-      for (const { partition, first, ...scope } of rows) {
-        const erasure = byTarget.get(`${partition} ${hashErasureScope(scope)}`);
-        if (erasure === undefined || first > erasure.through) continue;
+      for (const { partition, first, former, ...scope } of rows) {
+        const hash = hashErasureScope(scope);
+        const erasure = former ? byHash.get(hash) : byTarget.get(`${partition} ${hash}`);
+        if (erasure === undefined || (!former && first > erasure.through)) continue;
         const target = scope.kind === '' ? { namespace: scope.namespace } : scope;
-        missed.set(erasure, { partition, index: erasure.index, target });
+        missed.set(erasure, { partition: erasure.partition, index: erasure.index, target });
       }
     }
   }

@@ -84,11 +84,16 @@ export async function* pageRangesOf(
 /** Describes all versions of the history table, for searches only: a deletion must move a digest. */
 export async function findHistoryTables(
   database: SqlDatabase,
-): Promise<readonly UnversionedCopy[]> {
-  const { rows } = await database.run<{ readonly name: string }>({
-    text: `SELECT attrelid::regclass::text AS name FROM projection_version JOIN pg_attribute
+): Promise<readonly (UnversionedCopy & { readonly version: number })[]> {
+  const { rows } = await database.run<{ readonly name: string; readonly version: number }>({
+    text: `SELECT attrelid::regclass::text AS name, version FROM projection_version JOIN pg_attribute
       ON attrelid = to_regclass('history_v' || version) AND attname = 'record_id'
       WHERE projection = 'history'`,
   });
-  return rows.map(({ name }) => ({ table: name, kind: 'kind', key: 'record_id' }));
+  return rows.map(({ name, version }) => ({
+    table: name,
+    version,
+    kind: 'kind',
+    key: 'record_id',
+  }));
 }

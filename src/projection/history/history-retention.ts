@@ -13,13 +13,17 @@ import { PositionCompacted } from '../../events/event-source.js';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
 import type { ProjectionJobRunner } from '../jobs/projection-job-runner.js';
 import { trimRetainedHistory } from '../jobs/retained-history.js';
+import type { Lineage } from './former-layouts.js';
 import { HistoryVacuum } from './history-vacuum.js';
 import { publishSnapshotHorizon } from './snapshot-horizon.js';
 
-interface HistoryRetentionDependencies extends Pick<
-  ProjectionJobDependencies,
-  'database' | 'processor' | 'source' | 'clock' | 'incarnation' | 'partitions' | 'onTrouble'
-> {
+interface HistoryRetentionDependencies
+  extends
+    Lineage,
+    Pick<
+      ProjectionJobDependencies,
+      'database' | 'processor' | 'source' | 'clock' | 'partitions' | 'onTrouble'
+    > {
   readonly jobs: ProjectionJobRunner;
   /** Returns true if this node writes the partition's rows. */
   writes(partition: PartitionId): boolean;

@@ -17,7 +17,7 @@ import { HISTORY_START_EVENT_TYPE, toRecordMetadataColumn } from '@metad/kinds/q
  * The SQL expression that converts the time of a change to a timestamp. It has an expression index,
  * which PostgreSQL uses only if a query contains exactly this expression.
  */
-const CHANGED_AT = 'to_timestamp(valid_from / 1000.0::float8)';
+export const CHANGED_AT = 'to_timestamp(valid_from / 1000.0::float8)';
 
 /**
  * The part of the SELECT list that the SQL views `history` and `change` have in common. It converts

@@ -12,6 +12,7 @@ import {
   type ProjectionTableDefinition,
   type Row,
 } from '@metad/projection';
+import { hasFormerLayout, readTableOrigin } from '../history/former-layouts.js';
 import { publishSnapshotHorizon } from '../history/snapshot-horizon.js';
 import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
@@ -24,7 +25,8 @@ import type { ProjectionJobDependencies } from './jobs-ports.js';
  * restore wrote. The live table, which the previous incarnation built, may then be the only copy of
  * the earlier history. Its rows before the snapshot's index are taken over if they lead to exactly
  * the records of the snapshot. Rows from that index on belong to the history that was lost. No
- * rows are taken over from a table that may have missed an erasure whose target is forgotten.
+ * rows are taken over from a table that may have missed an erasure whose target is forgotten, or from
+ * a table of another layout, whose rows have other indexes.
  */
 export async function findInheritedHistory(
   ports: ProjectionJobDependencies,
@@ -35,17 +37,14 @@ export async function findInheritedHistory(
   const live = processor.versions.find(({ name }) => name === 'history');
   const [table] = live?.tables ?? [];
   if (!live || !table) return null;
-  const { rows: checkpoints } = await database.run<{ incarnation: string; index: number }>({
-    text: `SELECT incarnation, index::float8 FROM projection_checkpoint
-      WHERE projection = 'history' AND version = $1 AND partition = $2`,
-    values: [live.version, partition],
-  });
-  const builder = checkpoints[0]?.incarnation;
-  if (builder === undefined || builder === ports.incarnation) return null;
+  const { incarnation: builder, indexes } = await readTableOrigin(database, live.version);
+  const checkpoint = indexes.get(partition);
+  if (checkpoint === undefined || builder === ports.incarnation || hasFormerLayout(ports, builder))
+    return null;
   const forgottenThrough = (await ports.erasures?.(partition))?.forgottenThrough ?? 0;
   const snapshot = await source.atSnapshot(partition);
   if (snapshot === null) return null;
-  if ((checkpoints[0]?.index ?? 0) < Math.min(forgottenThrough, snapshot.index)) {
+  if (checkpoint < Math.min(forgottenThrough, snapshot.index)) {
     snapshot.close?.();
     return null;
   }
@@ -66,6 +65,7 @@ export async function findInheritedHistory(
   const { index, term, time } = snapshot;
   await publishSnapshotHorizon(ports, live, partition);
   const horizon = await readTableHorizon(database, live, partition);
+  if (horizon !== null && horizon.index >= index) return null;
   return { index, term, time, table: table.shape, rows: rows(), horizon };
 }
 
@@ -111,8 +111,8 @@ export async function keepLiveHistory(
 const identityOf = ({ kind, namespace, key }: Pick<StoredRecord, 'kind' | 'namespace' | 'key'>) =>
   `${kind}\u0000${namespace}\u0000${key}`;
 
-const stateOf = (record: Readonly<Record<'version' | 'createdAt', unknown>>): string =>
-  `${String(record.version)} ${String(record.createdAt)}`;
+const stateOf = (record: Readonly<Record<'version' | 'createdAt' | 'index', unknown>>): string =>
+  `${String(record.version)} ${String(record.createdAt)} ${String(record.index)}`;
 
 /** Returns the state of each record that exists after the given history rows. */
 async function lastStates(
@@ -133,7 +133,14 @@ async function lastStates(
       });
       if (cell('record') === null) states.delete(identity);
       else
-        states.set(identity, stateOf({ version: cell('version'), createdAt: cell('created_at') }));
+        states.set(
+          identity,
+          stateOf({
+            version: cell('version'),
+            createdAt: cell('created_at'),
+            index: cell('valid_from_index'),
+          }),
+        );
     }
   }
   return states;

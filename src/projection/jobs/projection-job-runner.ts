@@ -45,7 +45,6 @@ import {
 } from './job-store.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 import { countLostHistoryRows } from './lost-history.js';
-import { RETAINED_HISTORY_TABLE } from './retained-history.js';
 import { loadVerificationStatuses, type VerificationStatus } from './verification-status.js';
 import {
   RollingRebuild,
@@ -744,11 +743,7 @@ export class ProjectionJobRunner {
     throttle: ProjectionJobThrottle,
   ): Promise<string | null> {
     const kept = options.compareWithLive ? replaced : null;
-    const retained = await this.versions.dropPrevious(projection, kept, () => throttle.turn());
-    if (retained === 0) return null;
-    const message = `${retained} history rows that the new table lacks were moved to the table ${RETAINED_HISTORY_TABLE}`;
-    this.ports.onTrouble(message, null);
-    return message;
+    return this.versions.dropPrevious(projection, kept, () => throttle.turn());
   }
 
   /** Saves the progress of all running jobs. If the database is unreachable, it is saved later. */

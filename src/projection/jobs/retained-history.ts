@@ -1,4 +1,4 @@
-import { asPartitionId, type PartitionId } from '@metad/foundation';
+import type { PartitionId } from '@metad/foundation';
 import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
 import {
   quoteIdentifier,
@@ -6,6 +6,15 @@ import {
   type SqlDatabase,
   type SqlSession,
 } from '@metad/projection';
+import type { FormerLayout } from '@metad/state-machine';
+import {
+  findLayoutWithMissedErasure,
+  hasFormerLayout,
+  readTableOrigin,
+  restoredIndex,
+  type Lineage,
+} from '../history/former-layouts.js';
+import { CHANGED_AT } from '../history/history.projection.js';
 
 /**
  * The table that receives the history rows which would otherwise be dropped with a replaced table.
@@ -20,23 +29,59 @@ const rowsPerDelete = 10_000;
 
 const KEY = 'incarnation, partition, valid_from_index, step, kind, namespace, record_id, type';
 
-interface RetainedHistoryDependencies {
+/** The columns that identify a change in every layout, together with its type. */
+const CHANGE = 'valid_from, version, kind, namespace, record_id';
+
+export interface RetainedHistoryDependencies extends Lineage {
   readonly database: SqlDatabase;
   readonly source: Pick<RebuildRecordSource, 'horizon' | 'refresh'>;
-  readonly incarnation: string;
   partitions(): readonly PartitionId[];
 }
 
-/** The history of higher partitions has ended with the restore that removed them. */
-const lastPartitionOf = (ports: RetainedHistoryDependencies): number =>
-  ports.partitions().at(-1) ?? Infinity;
+/** The log from which rows came. */
+interface RowOrigin {
+  readonly incarnation: string;
+  readonly partition: PartitionId;
+}
 
-/**
- * Returns the SQL condition for rows that the horizon has passed, given SQL expressions for its
- * parts. Another incarnation has its own log indexes, so its rows are compared by time.
- */
-const isBehindHorizon = (isOwnLog: string, index: string, at: string): string =>
-  `CASE WHEN ${isOwnLog} THEN valid_from_index <= ${index} ELSE valid_from <= ${at} END`;
+/** Selects the rows of one origin up to a log index, and also those up to a time. */
+interface Cutoff {
+  readonly index: number;
+  readonly at: number;
+}
+
+const NO_CUTOFF: Cutoff = { index: 0, at: 0 };
+
+/** Returns the partitions to which the records of an origin may belong now. */
+function partitionsOf(
+  ports: RetainedHistoryDependencies,
+  { incarnation, partition }: RowOrigin,
+): readonly PartitionId[] {
+  const all = ports.partitions();
+  return all.includes(partition) && !hasFormerLayout(ports, incarnation) ? [partition] : all;
+}
+
+/** Returns the cutoff for the rows up to the point to which a former layout was restored. */
+const cutoffAtEndOf = (layout: FormerLayout, { incarnation, partition }: RowOrigin): Cutoff =>
+  incarnation === layout.incarnation
+    ? { index: layout.lastIndexes[partition] ?? 0, at: 0 }
+    : { index: 0, at: layout.restoredUntil };
+
+/** Returns the cutoff for the rows that a horizon has passed. Other logs are compared by time. */
+function cutoffAtHorizon(ports: RetainedHistoryDependencies, origin: RowOrigin): Cutoff {
+  const { index, at } = latestOf(
+    partitionsOf(ports, origin).map((one) => ports.source.horizon(one)),
+  );
+  if (origin.incarnation === ports.incarnation) return { index, at: 0 };
+  // `--drop-history` sets the horizon to the time of the restore, but gives up only the history in the backup.
+  const dropped = ports.formerLayouts.findLast(({ keepsHistory }) => !keepsHistory);
+  return dropped && at <= dropped.at ? cutoffAtEndOf(dropped, origin) : { index: 0, at };
+}
+
+const latestOf = (cutoffs: readonly Cutoff[]): Cutoff => ({
+  index: Math.max(0, ...cutoffs.map(({ index }) => index)),
+  at: Math.max(0, ...cutoffs.map(({ at }) => at)),
+});
 
 const historyTableName = (version: number): string => quoteIdentifier(`history_v${version}`);
 
@@ -44,77 +89,115 @@ const historyTableName = (version: number): string => quoteIdentifier(`history_v
  * Copies the rows of a replaced history table that the live table lacks into
  * `RETAINED_HISTORY_TABLE`, and returns the number of rows added. The replaced table can then be
  * dropped without losing the last copy of a change. Such rows predate the archive, or were written
- * after the time to which the cluster was restored. The copy can be interrupted and repeated.
- *
- * Rows are compared by version and time as well as by key, because a restored cluster assigns the
- * same log indexes to other changes. A start row, which holds a record's state in a snapshot, is
- * also covered by the change that produced this state. Rows up to the horizon are not copied.
+ * after the time to which the cluster was restored. Rows up to the horizon are not copied. The copy
+ * can be interrupted and repeated.
  */
 export async function retainHistoryRows(
   ports: RetainedHistoryDependencies,
   versions: { readonly replaced: number; readonly live: number },
   turn: () => Promise<void>,
 ): Promise<number> {
-  const { database, source, incarnation } = ports;
+  const { database, source } = ports;
   const [replaced, live] = [historyTableName(versions.replaced), historyTableName(versions.live)];
   if (!(await exists(database, replaced))) return 0;
-  const inRange = (table: string): string =>
-    `${table}.partition = $1 AND ${table}.valid_from_index BETWEEN $2 AND $3`;
-  const builder = `(SELECT coalesce(min(incarnation), '') FROM projection_checkpoint
-    WHERE projection = 'history' AND version = $5)`;
-  const lacking = `SELECT a.* FROM ${replaced} a WHERE ${inRange('a')}
-    AND NOT ${isBehindHorizon(`${builder} = $6`, '$7', '$8')}
-    AND NOT EXISTS (SELECT FROM ${live} b WHERE ${inRange('b')}
-      AND (b.valid_from_index, b.kind, b.namespace, b.record_id, b.version)
-        = (a.valid_from_index, a.kind, a.namespace, a.record_id, a.version)
-      AND (a.type = $4 OR (b.step, b.type, b.valid_from) = (a.step, a.type, a.valid_from)))`;
+  const table = await readTableOrigin(database, versions.replaced);
+  const { incarnation } = table;
+  const erasing = findLayoutWithMissedErasure(ports, table);
+  const lacking = selectLackingRows(replaced, live);
   let count = 0;
-  for await (const range of indexRangesOf(database, replaced)) {
+  for await (const [partition, first, last] of indexRangesOf(database, replaced)) {
     await turn();
-    const partition = asPartitionId(range[0]);
-    if (partition > lastPartitionOf(ports)) break;
-    await source.refresh?.([partition]);
-    const { index, at } = source.horizon(partition);
-    const values = [...range, HISTORY_START_EVENT_TYPE, versions.replaced, incarnation, index, at];
+    const origin = { incarnation, partition };
+    await source.refresh?.(partitionsOf(ports, origin));
+    const { index, at } = latestOf([
+      cutoffAtHorizon(ports, origin),
+      { index: restoredIndex(ports, incarnation, partition), at: 0 },
+      erasing ? cutoffAtEndOf(erasing, origin) : NO_CUTOFF,
+    ]);
+    const values = [partition, Math.max(first, index + 1), last, at, HISTORY_START_EVENT_TYPE];
     const copy = async (session: SqlSession): Promise<number> => {
       if ((await session.run({ text: `${lacking} LIMIT 1`, values })).rows.length === 0) return 0;
       if (!(await exists(session, RETAINED_HISTORY_TABLE))) await createTable(session, live);
       const columns = await sharedColumns(session, replaced, RETAINED_HISTORY_TABLE);
       const text = `INSERT INTO ${RETAINED_HISTORY_TABLE} (incarnation, ${columns})
-        SELECT ${builder}, ${columns} FROM (${lacking}) lacking ON CONFLICT DO NOTHING`;
-      return (await session.run({ text, values })).count;
+        SELECT $6, ${columns} FROM ${replaced} WHERE ctid = ANY(ARRAY(${lacking})) ON CONFLICT DO NOTHING`;
+      return (await session.run({ text, values: [...values, incarnation] })).count;
     };
     count += await database.transaction(copy, { durable: true });
   }
   return count;
 }
 
-/** Deletes a partition's rows of `RETAINED_HISTORY_TABLE` that the horizon has passed, and those of removed partitions. */
+/**
+ * Returns the query for the tuple ids of the rows that the live table lacks, among those of partition
+ * $1 with an index from $2 to $3 and a time after $4.
+ *
+ * Rows are looked up by time, because a restored cluster assigns the same positions to other changes,
+ * and another layout has the same changes at other positions. They are matched by sorting, because a
+ * join can take quadratic time. `OFFSET 0` keeps the planner from turning the lookups into a join. A
+ * start row (type $5), which holds a record's state in a snapshot, is also covered by the change that
+ * produced this state.
+ */
+function selectLackingRows(replaced: string, live: string): string {
+  return `WITH examined AS MATERIALIZED (
+      SELECT ctid AS tid, type, ${CHANGE} FROM ${replaced}
+      WHERE partition = $1 AND valid_from_index BETWEEN $2 AND $3 AND valid_from > $4),
+    simultaneous AS (
+      SELECT NULL::tid, b.* FROM (SELECT DISTINCT ${CHANGED_AT} AS at FROM examined) times,
+        LATERAL (SELECT type, ${CHANGE} FROM ${live} WHERE ${CHANGED_AT} = times.at OFFSET 0) b),
+    compared AS (
+      SELECT tid, type, array_agg(type) FILTER (WHERE tid IS NULL) OVER (PARTITION BY ${CHANGE}) AS live_types
+      FROM (TABLE examined UNION ALL TABLE simultaneous) candidates)
+    SELECT tid FROM compared WHERE live_types IS NULL OR type <> $5 AND type <> ALL(live_types)`;
+}
+
+/** Deletes the rows of `RETAINED_HISTORY_TABLE` that the horizon of a partition has passed. */
 export async function trimRetainedHistory(
   ports: RetainedHistoryDependencies,
   partition: PartitionId,
 ): Promise<void> {
-  const { database, source, incarnation } = ports;
-  if (!(await exists(database, RETAINED_HISTORY_TABLE))) return;
-  const { index, at } = source.horizon(partition);
-  const text = `DELETE FROM ${RETAINED_HISTORY_TABLE} WHERE ctid = ANY(ARRAY(
-    SELECT ctid FROM ${RETAINED_HISTORY_TABLE}
-    WHERE partition = $1 AND ${isBehindHorizon('incarnation = $2', '$3', '$4')}
-      OR partition > $5 LIMIT ${rowsPerDelete}))`;
-  const values = [partition, incarnation, index, at, lastPartitionOf(ports)];
-  let deleted: number;
-  do deleted = (await database.run({ text, values })).count;
-  while (deleted === rowsPerDelete);
+  await deleteRetainedRows(ports.database, (origin) =>
+    partitionsOf(ports, origin).includes(partition) ? cutoffAtHorizon(ports, origin) : null,
+  );
 }
 
-type IndexRange = readonly [partition: number, first: number, last: number];
+/** Deletes the retained rows up to the restore point of a former layout, and returns their number. */
+export const endRetainedHistory = (database: SqlDatabase, layout: FormerLayout): Promise<number> =>
+  deleteRetainedRows(database, (origin) => cutoffAtEndOf(layout, origin));
+
+async function deleteRetainedRows(
+  database: SqlDatabase,
+  cutoffOf: (origin: RowOrigin) => Cutoff | null,
+): Promise<number> {
+  if (!(await exists(database, RETAINED_HISTORY_TABLE))) return 0;
+  const { rows: origins } = await database.run<RowOrigin>({
+    text: `SELECT DISTINCT incarnation, partition FROM ${RETAINED_HISTORY_TABLE}`,
+  });
+  const text = `DELETE FROM ${RETAINED_HISTORY_TABLE} WHERE ctid = ANY(ARRAY(
+    SELECT ctid FROM ${RETAINED_HISTORY_TABLE} WHERE incarnation = $1 AND partition = $2
+      AND (valid_from_index <= $3 OR valid_from <= $4) LIMIT ${rowsPerDelete}))`;
+  let count = 0;
+  for (const origin of origins) {
+    const cutoff = cutoffOf(origin);
+    if (cutoff === null) continue;
+    const values = [origin.incarnation, origin.partition, cutoff.index, cutoff.at];
+    for (let deleted = rowsPerDelete; deleted === rowsPerDelete; count += deleted)
+      deleted = (await database.run({ text, values })).count;
+  }
+  return count;
+}
+
+type IndexRange = readonly [partition: PartitionId, first: number, last: number];
 
 /** Yields ranges of log indexes that together cover all rows of a history table, in key order. */
 async function* indexRangesOf(database: SqlDatabase, table: string): AsyncGenerator<IndexRange> {
   const text = `SELECT partition, valid_from_index::float8 AS first FROM ${table}
     WHERE (partition, valid_from_index) > ($1, $2) ORDER BY partition, valid_from_index LIMIT 1`;
   for (let values = [-1, 0]; ;) {
-    const { rows } = await database.run<{ partition: number; first: number }>({ text, values });
+    const { rows } = await database.run<{ partition: PartitionId; first: number }>({
+      text,
+      values,
+    });
     if (rows[0] === undefined) return;
     const { partition, first } = rows[0];
     const last = first + indexesPerStatement - 1;

@@ -3,13 +3,15 @@ import {
   listProjectionVersions,
   dropProjectionVersion,
   typeOrmRepositoryForSession,
-  type RebuildRecordSource,
-  type SqlDatabase,
   type SqlSession,
   ProjectionVersionEntity,
 } from '@metad/projection';
 import { latestRebuildJobId, projectionVersionsWithOpenJobs, type Job } from './job-store.js';
-import { retainHistoryRows } from './retained-history.js';
+import {
+  RETAINED_HISTORY_TABLE,
+  retainHistoryRows,
+  type RetainedHistoryDependencies,
+} from './retained-history.js';
 
 type RetiredVersion = Pick<ProjectionVersionEntity, 'projection' | 'version' | 'state'>;
 type JobVersion = Pick<Job, 'kind' | 'projection' | 'version'>;
@@ -17,11 +19,7 @@ type JobVersion = Pick<Job, 'kind' | 'projection' | 'version'>;
 /** Drops projection versions that are no longer needed. Each version is a full copy of the rows. */
 export class VersionCleaner {
   constructor(
-    private readonly ports: {
-      readonly database: SqlDatabase;
-      readonly source: Pick<RebuildRecordSource, 'horizon' | 'refresh'>;
-      readonly incarnation: string;
-      partitions(): readonly PartitionId[];
+    private readonly ports: RetainedHistoryDependencies & {
       onTrouble(reason: string, error: unknown): void;
     },
   ) {}
@@ -94,13 +92,13 @@ export class VersionCleaner {
   /**
    * Drops a projection's table versions that are in the state `previous` or `outdated`, except
    * version number `kept`. A history table is dropped only after the rows that the live table lacks
-   * have been copied; see `retainHistoryRows`. Returns the number of those rows.
+   * have been copied; see `retainHistoryRows`. Logs and returns a message if there were any.
    */
   async dropPrevious(
     projection: string,
     kept: number | null,
     turn: () => Promise<void>,
-  ): Promise<number> {
+  ): Promise<string | null> {
     const { database } = this.ports;
     const all = await listProjectionVersions(database);
     const versions = all.filter((one) => one.projection === projection);
@@ -119,7 +117,10 @@ export class VersionCleaner {
       }
       await this.tryDrop({ kind: 'rebuild', projection, version });
     }
-    return retained;
+    if (retained === 0) return null;
+    const message = `${retained} history rows that the new table lacks were moved to the table ${RETAINED_HISTORY_TABLE}`;
+    this.ports.onTrouble(message, null);
+    return message;
   }
 
   private durably(work: (session: SqlSession) => Promise<void>): Promise<void> {

@@ -5,6 +5,7 @@ import {
   typeOrmRepositoryForSession,
   type SqlDatabase,
 } from '@metad/projection';
+import type { FormerLayout } from '@metad/state-machine';
 import { supersedes } from '@metad/raft';
 import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
@@ -29,6 +30,7 @@ export interface ClusterLogIdentity {
    * automatically.
    */
   readonly former?: readonly string[];
+  readonly formerLayouts?: readonly FormerLayout[];
 }
 
 /**

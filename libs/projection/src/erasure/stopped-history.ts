@@ -18,6 +18,23 @@ interface StoredHistoryTable {
 export async function eraseFromStoppedHistory(
   database: SqlDatabase,
   incarnation: string,
+  table: StoredHistoryTable,
+  erasure: Erasure,
+  turn: () => void,
+): Promise<void> {
+  // Another incarnation may have had another layout, and so the target in any partition.
+  const { rows } = await database.run<Pick<Erasure, 'partition'>>({
+    text: `SELECT partition FROM projection_checkpoint
+      WHERE projection = $1 AND version = $2 AND (partition = $3 OR incarnation <> $4)`,
+    values: [table.projection, table.version, erasure.partition, incarnation],
+  });
+  for (const { partition } of rows)
+    await eraseFromPartition(database, incarnation, table, { ...erasure, partition }, turn);
+}
+
+async function eraseFromPartition(
+  database: SqlDatabase,
+  incarnation: string,
   { projection, version, shape }: StoredHistoryTable,
   erasure: Erasure,
   turn: () => void,
