@@ -45,6 +45,14 @@ describe('--settings', () => {
     expect(parseMigrateArgs(['old', settings(N1).join('=')], shell)).toMatchObject(target);
   });
 
+  it('keeps the history only with flags that lose no change', () => {
+    const parse = (...flags) =>
+      parseRestoreArgs(['b', ...settings(N1), '--partitions', '2', '--keep-history', ...flags], {});
+    expect(parse().layoutChange).toEqual({ partitions: 2, keepsHistory: true });
+    for (const flag of ['--drop-history', '--at', '--keep-partial-transactions'])
+      expect(() => parse(flag)).toThrow(`omit ${flag}`);
+  });
+
   it('follows METAD_CONFIG_FILE, and yields to flags', () => {
     const file = write('n1.yml', 'METAD_MEMBERS: n1,n2\nMETAD_DATA_DIR: data');
     const flags = [...settings(`METAD_CONFIG_FILE=${file}`), '--node', 'n2', '--data-dir', 'd'];

@@ -1151,7 +1151,7 @@ ${limitTable(metactlRows())}
   node holds every partition, so more nodes add storage and write throughput only with a
   [replication factor](operations/members.md#set-a-replication-factor). A restore needs one machine that can hold
   all records.
-- Only [a restore](operations/layout.md#change-the-layout) changes the number of partitions or the gathered namespaces, and it ends the history.
+- Only [a restore](operations/layout.md#change-the-layout) changes the number of partitions or the gathered namespaces, and writes pause meanwhile.
 - While transactions span partitions, [one node writes all rows](reference/sql.md#whole-reads) of the shared tables.
 - Give all nodes [the same amount of memory](reference/nodes.md#memory).
 - A restart loads all records and replays the log entries after the last snapshots, so its duration
