@@ -126,7 +126,7 @@ export class ProjectionRuntime {
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
       brings: opened.map(({ name }) => name),
     });
-    const { incarnation, former = [], formerLayouts = [] } = history;
+    const { incarnation, former = [], formerLayouts = [], forks = [] } = history;
     await retireForeignVersions(database, incarnation);
     const supervisor = new ProjectionSupervisor(ports, incarnation, database, membership);
     const shared = {
@@ -137,6 +137,7 @@ export class ProjectionRuntime {
       incarnation,
       former,
       formerLayouts,
+      forks,
       node: ports.node,
       leaderOf,
       ...(ports.hints && { hints: ports.hints }),

@@ -467,6 +467,7 @@ export class ProjectionService {
     const erasures = new ErasureCleaner({
       database: open.database,
       incarnation: history.incarnation,
+      forks: history.forks,
       clock: ports.clock,
       writtenPartitions: () => ports.partitions().filter((one) => running.membership.writes(one)),
       definitions: () => projected().definitions,

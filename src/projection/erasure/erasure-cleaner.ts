@@ -23,12 +23,13 @@ import {
   findHistoryTables,
   findRetainedHistory,
   hasRowsBefore,
+  incarnationsSharing,
+  type ForkedIncarnation,
   type UnversionedCopy,
 } from './unversioned-copies.js';
 
-interface ErasureCleanerPorts {
+interface ErasureCleanerPorts extends ForkedIncarnation {
   readonly database: SqlDatabase;
-  readonly incarnation: string;
   readonly clock: Clock;
   /** Returns the partitions whose rows this node writes. */
   writtenPartitions(): readonly PartitionId[];
@@ -227,9 +228,9 @@ export class ErasureCleaner {
   }
 
   private async findCopies(
-    incarnation = this.ports.incarnation,
+    own: ForkedIncarnation = this.ports,
   ): Promise<readonly UnversionedCopy[]> {
-    const retained = await findRetainedHistory(this.ports.database, incarnation);
+    const retained = await findRetainedHistory(this.ports.database, own);
     return [...retained, ...(await this.ports.findOtherCopies())];
   }
 
@@ -263,7 +264,7 @@ export class ErasureCleaner {
   /** Completes an erasure that a restore has interrupted. The logs of a new layout do not repeat it. */
   private async completeFormer(incarnation: string, erasure: Erasure): Promise<void> {
     const { database } = this.ports;
-    for (const copy of await this.findCopies(incarnation))
+    for (const copy of await this.findCopies({ incarnation }))
       await eraseFromCopy(database, copy, erasure, this.turn);
     await eraseFromJobResults(database, erasure);
     await database.run({
@@ -287,7 +288,8 @@ export class ErasureCleaner {
     for (const { projection, version, history: shape, job } of behind) {
       if (shape === null || job?.state === 'running') continue;
       const table = { projection, version, shape };
-      await eraseFromStoppedHistory(database, incarnation, table, erasure, turn);
+      const sharing = incarnationsSharing(this.ports, erasure);
+      await eraseFromStoppedHistory(database, sharing, table, erasure, turn);
     }
     for (const copy of await this.findCopies()) await eraseFromCopy(database, copy, erasure, turn);
     if (isRebuilding) {

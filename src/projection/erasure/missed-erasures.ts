@@ -20,7 +20,12 @@ import {
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
 import { endRetainedHistory, RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
 import { listVersionsBehind } from './stored-versions.js';
-import { findHistoryTables, findRetainedHistory, pageRangesOf } from './unversioned-copies.js';
+import {
+  findHistoryTables,
+  findRetainedHistory,
+  incarnationsSharing,
+  pageRangesOf,
+} from './unversioned-copies.js';
 
 /*
  * The database may be a copy from before an erasure whose log entry no longer exists. These
@@ -80,7 +85,8 @@ export async function applyMissedErasures(
     for (const { projection, version, history: shape, job } of behind) {
       if (shape === null || job !== null) continue;
       const table = { projection, version, shape };
-      await eraseFromStoppedHistory(database, incarnation, table, erasure, () => undefined);
+      const sharing = incarnationsSharing(ports, erasure);
+      await eraseFromStoppedHistory(database, sharing, table, erasure, () => undefined);
     }
   }
 }
@@ -98,7 +104,7 @@ async function endUnerasableRows(ports: MissedErasurePorts, origin: TableOrigin)
 
 async function findSearchedTables(ports: MissedErasurePorts): Promise<readonly SearchedTable[]> {
   const versions = await findHistoryTables(ports.database);
-  const retained = await findRetainedHistory(ports.database, ports.incarnation);
+  const retained = await findRetainedHistory(ports.database, ports);
   return [
     ...versions.map(({ table, version }) => ({
       table,

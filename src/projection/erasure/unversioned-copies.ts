@@ -1,4 +1,6 @@
+import pg from 'pg';
 import type { Erasure, SqlDatabase } from '@metad/projection';
+import type { SystemState } from '@metad/state-machine';
 import { RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
 
 /** A table that holds copies of records, and that has neither a checkpoint nor a digest. */
@@ -16,21 +18,40 @@ export interface UnversionedCopy {
 /** Number of 8 KiB pages that one statement examines, so that it ends within its timeout. */
 const pagesPerStatement = 2_000;
 
+/** An incarnation, with the points at which restores left the logs of its ancestors. */
+export interface ForkedIncarnation {
+  readonly incarnation: string;
+  readonly forks?: SystemState['forks'];
+}
+
+/**
+ * Returns the incarnations whose logs contain an entry. Their rows with a higher index follow the
+ * entry. The rows of any other incarnation count as earlier.
+ */
+export function incarnationsSharing(
+  { incarnation, forks = [] }: ForkedIncarnation,
+  { partition, index }: Pick<Erasure, 'partition' | 'index'>,
+): string[] {
+  const last = forks.findLastIndex(({ lastIndexes }) => (lastIndexes[partition] ?? 0) < index);
+  return [...forks.slice(last + 1).map((fork) => fork.incarnation), incarnation];
+}
+
 /** Describes the table of retained history rows. Returns an empty list if there is no such table. */
 export async function findRetainedHistory(
   database: SqlDatabase,
-  incarnation: string,
+  own: ForkedIncarnation,
 ): Promise<readonly UnversionedCopy[]> {
-  const { rows } = await database.run<{ readonly literal: string }>({
-    text: 'SELECT quote_literal($2::text) AS literal WHERE to_regclass($1) IS NOT NULL',
-    values: [RETAINED_HISTORY_TABLE, incarnation],
+  const { rows } = await database.run({
+    text: 'SELECT WHERE to_regclass($1) IS NOT NULL',
+    values: [RETAINED_HISTORY_TABLE],
   });
-  return rows.map(({ literal }) => ({
+  return rows.map(() => ({
     table: RETAINED_HISTORY_TABLE,
     kind: 'kind',
     key: 'record_id',
-    precedes: ({ partition, index }) =>
-      `(incarnation <> ${literal} OR (partition = ${partition} AND valid_from_index <= ${index}))`,
+    precedes: (entry) =>
+      `(incarnation NOT IN (${incarnationsSharing(own, entry).map(pg.escapeLiteral).join(', ')})
+        OR (partition = ${entry.partition} AND valid_from_index <= ${entry.index}))`,
   }));
 }
 

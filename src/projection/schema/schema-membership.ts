@@ -5,7 +5,7 @@ import {
   typeOrmRepositoryForSession,
   type SqlDatabase,
 } from '@metad/projection';
-import type { FormerLayout } from '@metad/state-machine';
+import type { FormerLayout, SystemState } from '@metad/state-machine';
 import { supersedes } from '@metad/raft';
 import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
@@ -31,6 +31,7 @@ export interface ClusterLogIdentity {
    */
   readonly former?: readonly string[];
   readonly formerLayouts?: readonly FormerLayout[];
+  readonly forks?: SystemState['forks'];
 }
 
 /**

@@ -44,7 +44,8 @@ afterEach(() => node.dispose());
 
 async function restore(formerLayouts, options = {}) {
   const { log = logOf([null]), former = ['old'], erasures = NO_ERASURES, prepare } = options;
-  const history = () => ({ clusterId: 'test', incarnation: 'new', former, formerLayouts });
+  const { forks } = options;
+  const history = () => ({ clusterId: 'test', incarnation: 'new', former, formerLayouts, forks });
   const override = () => ({ history, erasures: async () => erasures });
   const { schema } = node;
   node = new ProjectedNode({
@@ -177,4 +178,19 @@ describe('an erasure in another partition', () => {
       expect(node.troubles.join().includes('has missed an erasure')).toBe(index === 3);
     },
   );
+});
+
+describe('an erasure in the restored log', () => {
+  it.each([
+    ['precedes the backup spares', 1, ['old first2', ...LATER]],
+    ['follows the restore deletes', 0, ['old first2', 'old later1']],
+  ])('that %s the rows after the backup', async (_, lastIndex, rows) => {
+    const log = logOf(['first1'], []);
+    log.erase(2, target);
+    await restore([], { log, forks: [{ incarnation: 'old', lastIndexes: [1, 1, lastIndex] }] });
+    await eventually('the erasure is complete', async () => {
+      return (await node.sql('SELECT FROM erasure__log WHERE namespace IS NULL')).length === 1;
+    });
+    expect(await retained()).toEqual(rows);
+  });
 });

@@ -13,11 +13,12 @@ interface StoredHistoryTable {
 /**
  * Erases rows from a history table that does not follow the log, such as a paused or a replaced
  * one. Each transaction also moves the digest, so the table can still be verified and resumed.
+ * `incarnations` are those whose logs contain the `erase` entry.
  * `turn` is called before each transaction, and throws to interrupt the erasure.
  */
 export async function eraseFromStoppedHistory(
   database: SqlDatabase,
-  incarnation: string,
+  incarnations: readonly string[],
   table: StoredHistoryTable,
   erasure: Erasure,
   turn: () => void,
@@ -25,16 +26,16 @@ export async function eraseFromStoppedHistory(
   // Another incarnation may have had another layout, and so the target in any partition.
   const { rows } = await database.run<Pick<Erasure, 'partition'>>({
     text: `SELECT partition FROM projection_checkpoint
-      WHERE projection = $1 AND version = $2 AND (partition = $3 OR incarnation <> $4)`,
-    values: [table.projection, table.version, erasure.partition, incarnation],
+      WHERE projection = $1 AND version = $2 AND (partition = $3 OR incarnation <> ALL($4::text[]))`,
+    values: [table.projection, table.version, erasure.partition, incarnations],
   });
   for (const { partition } of rows)
-    await eraseFromPartition(database, incarnation, table, { ...erasure, partition }, turn);
+    await eraseFromPartition(database, incarnations, table, { ...erasure, partition }, turn);
 }
 
 async function eraseFromPartition(
   database: SqlDatabase,
-  incarnation: string,
+  incarnations: readonly string[],
   { projection, version, shape }: StoredHistoryTable,
   erasure: Erasure,
   turn: () => void,
@@ -51,8 +52,10 @@ async function eraseFromPartition(
     const [stored] = rows;
     if (stored === undefined) return null;
     const digest = RowDigest.parse(stored.digest, stored.count);
-    // Rows from before a restore have the indexes of another log, and all precede the erasure.
-    const index = stored.incarnation === incarnation ? erasure.index : Number.MAX_SAFE_INTEGER;
+    // The rows of another log have other indexes, and all precede the erasure.
+    const index = incarnations.includes(stored.incarnation)
+      ? erasure.index
+      : Number.MAX_SAFE_INTEGER;
     const covered = { ...erasure, index };
     const next = await deleteHistoryRows(session, table, covered, digest ?? new RowDigest(), from);
     if (digest !== null && digest.rows !== stored.count) {
