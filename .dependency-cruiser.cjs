@@ -71,6 +71,13 @@ module.exports = {
       to: { path: '^tools/' },
     },
     {
+      name: 'the-server-never-imports-metactl',
+      comment: 'The package @metad/server lacks these folders.',
+      severity: 'error',
+      from: { path: '^(src/cli/([^/]+$|init/)|tools/dev-cluster/)', pathNot: '\\.spec\\.ts$' },
+      to: { path: '^src/cli/(metactl|mirror|undo)/' },
+    },
+    {
       name: 'cli-never-imports-the-dashboard',
       comment: 'What the CLI and the dashboard share belongs in libs/contract.',
       severity: 'error',

@@ -14,7 +14,7 @@ import {
 import { checkMigrationTarget } from '../compat/migrate/target.js';
 import { UnknownFlagError } from '../config/command-line.js';
 import { readNonEmptyEnvVariable } from '../config/configuration.js';
-import { ProgressBar } from './metactl/output/progress-bar.js';
+import { ProgressBar } from './progress-bar.js';
 import { readTargetNode } from './target-node.js';
 
 /** Options of `metad migrate`, parsed from its arguments and environment. */

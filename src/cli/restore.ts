@@ -11,7 +11,7 @@ import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
 import { UnknownFlagError } from '../config/command-line.js';
 import { readNonEmptyEnvVariable, NEW_CLUSTER_PARTITIONS_MAX } from '../config/configuration.js';
 import { systemClock } from '@metad/client';
-import { ProgressBar } from './metactl/output/progress-bar.js';
+import { ProgressBar } from './progress-bar.js';
 import type { LayoutChange } from '../backup/restore/layout/change-layout.js';
 import { readKeyFile } from '../secrets/key-file.js';
 import { readTargetNode } from './target-node.js';

@@ -20,7 +20,7 @@ import {
 } from '../action.js';
 import { booleanFlag, type FlagDefinition } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import type { OutputTableRow } from '../output/table.js';
 import { MetactlSession } from '../session/metactl-session.js';
 import { resolveBackupLocation } from './backup-location.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadError, type DetailedJobReply } from '@metad/contract';
 import { CliTimeoutError } from '../../errors.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import type { OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 

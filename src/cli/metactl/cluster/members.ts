@@ -3,7 +3,7 @@ import type { MemberStatus } from '@metad/contract';
 import { CliRejectedError, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import {
   fieldColumn,
   fieldColumns,

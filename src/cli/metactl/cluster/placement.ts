@@ -10,7 +10,7 @@ import {
 } from '@metad/contract/status';
 import { isTransientError } from '../../errors.js';
 import type { Printer } from '../output/printer.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import { fieldColumns, type OutputTableColumn } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 

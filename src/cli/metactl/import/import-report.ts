@@ -1,7 +1,7 @@
 import { appendFileSync } from 'node:fs';
 import { EXIT_CODES, UsageError } from '../../errors.js';
 import type { Printer } from '../output/printer.js';
-import { formatRate } from '../output/progress-bar.js';
+import { formatRate } from '../../progress-bar.js';
 import type { ImportLine } from './import-line.js';
 import type { ImportCounts, ImportState } from './import-state.js';
 import type { LineRejection } from './importer.js';

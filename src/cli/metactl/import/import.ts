@@ -15,7 +15,7 @@ import {
   type FlagValues,
 } from '../flags.js';
 import { parseKeyValueArguments } from '../input/assignments.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import { HISTORY_FLAGS, historyMetadataOf, requireValidMeta } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { concurrencyMax, concurrencyMin } from './concurrency-window.js';

@@ -28,7 +28,7 @@ import {
 } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 const FLAGS = {

@@ -1,7 +1,7 @@
 import type { KindStatus } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import type { RawKindDeclaration } from '@metad/kinds/rules';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 /** A declaration as it was submitted and as it was parsed. */

@@ -4,7 +4,7 @@ import { isBeingDeleted, keyFieldsOf, recordKeyOf, toNestedRecord } from '@metad
 import { UsageError } from '../../errors.js';
 import type { ImportRecord } from '../import/import-line.js';
 import { guessImportFormat, openImportSource } from '../import/import-source.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import { fetchQueryPages } from '../records/query-request.js';
 import { resolveListQuery } from '../records/shape.js';
 import type { MetactlSession } from '../session/metactl-session.js';

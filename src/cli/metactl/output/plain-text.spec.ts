@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { parse } from 'yaml';
 import { formatCliError } from './error-text.js';
 import { Printer, type OutputFormat } from './printer.js';
-import { ProgressBar } from './progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import { formatRecordSummary } from './record-text.js';
 import { fieldColumn, fieldColumns, renderTable } from './table.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { formatDuration } from '../../../common/format-duration.js';
-import { formatRateAndEta } from './progress-bar.js';
+import { formatRateAndEta } from '../../progress-bar.js';
 import { formatTableCell, fieldColumn, renderTable, markColumnToTruncateFirst } from './table.js';
 
 const rows = [

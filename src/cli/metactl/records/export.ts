@@ -12,7 +12,7 @@ import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, enumFlag, stringFlag, type FlagValues } from '../flags.js';
 import { commandsToRecreateRecord } from '../import/record-commands.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import {
   isPermissionDeniedError,
   stripPluralSuffix,

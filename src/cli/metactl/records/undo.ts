@@ -24,7 +24,7 @@ import { NAMESPACE_OR_ALL_FLAG, subcommandWithRequestTimeout } from '../action.j
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
 import { parsePastTime } from '../input/past-time.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import {
   fieldColumn,
   fieldColumns,

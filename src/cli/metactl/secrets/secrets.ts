@@ -2,7 +2,7 @@ import type { MemberKeys } from '@metad/contract';
 import { CheckFailedError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { integerFlag } from '../flags.js';
-import { ProgressBar } from '../output/progress-bar.js';
+import { ProgressBar } from '../../progress-bar.js';
 import { fieldColumns } from '../output/table.js';
 import { findMissingKeys, formatValueCount } from '../../../admin/health/field-key-problems.js';
 import { countValues } from './key-usage.js';

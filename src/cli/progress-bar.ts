@@ -1,4 +1,4 @@
-import { formatDuration } from '../../../common/format-duration.js';
+import { formatDuration } from '../common/format-duration.js';
 import { escapeControlCharacters } from '@metad/foundation';
 
 const barCells = 24;
