@@ -96,7 +96,7 @@ describe('a gathered namespace', () => {
     expect((await cluster.metactl(['quota', 'list'])).out).toMatch(/^prod +3 +97% +42 +43 /m);
     await expect(putSite('full')).rejects.toMatchObject({
       code: 'QUOTA_EXCEEDED',
-      message: expect.stringMatching(/raise the quota.*metad restore --gather/),
+      message: expect.stringMatching(/raise the quota.*metad restore --gather .* --keep-history/),
     });
     await cluster.metactl(['quota', 'set', 'prod', '--reset']);
   });

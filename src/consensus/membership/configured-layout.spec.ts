@@ -11,8 +11,8 @@ function warningsOf(partitions, gatheredNamespaces, began) {
 
 it('warns once of each setting that disagrees with the stored layout, and names the remedy', () => {
   expect(warningsOf(30, '*', { partitions: 4 })).toEqual([
-    expect.stringMatching(/METAD_PARTITIONS is 30, .* 4; .*restore --partitions 30 --drop-history/),
-    expect.stringMatching(/NAMESPACES is '\*', .* 'none'; .*restore --gather '\*' --drop-history/),
+    expect.stringMatching(/METAD_PARTITIONS is 30, .* 4; .*restore --partitions 30 --keep-history/),
+    expect.stringMatching(/NAMESPACES is '\*', .* 'none'; .*restore --gather '\*' --keep-history/),
   ]);
 });
 

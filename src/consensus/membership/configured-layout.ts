@@ -44,7 +44,7 @@ export class LayoutWarner implements OnModuleInit {
     if (wanted === actual) return;
     this.logger.warn(
       `${variable} is ${wanted}, but the cluster keeps its value ${actual}; correct the setting, ` +
-        `or change the layout with metad restore ${flag} ${wanted} --drop-history`,
+        `or change the layout with metad restore ${flag} ${wanted} --keep-history`,
     );
   }
 }

@@ -8,7 +8,7 @@ import type { NamespaceQuota } from './namespace-quota.js';
 export const recordsPerPartitionMax = 4_000_000;
 const retryAfterMs = 5_000;
 const SPREAD =
-  '; the namespace is gathered in one partition, and metad restore --gather can spread it over all';
+  '; the namespace is gathered in one partition, and metad restore --gather <other namespaces>|none --keep-history can spread it over all';
 
 /**
  * Throws QUOTA_EXCEEDED, naming the limit, if a command would exceed its namespace's record quota.

@@ -89,7 +89,7 @@ export class ManagedFieldRules {
     const shortage = checkCapacity(this.store.consumed, kind, before, after);
     if (shortage !== null) return shortageRejection(shortage, level);
     return (
-      (before === null ? this.checkCreation(kind, after, isGathered) : null) ??
+      (before === null ? this.checkCreation(kind, after, isGathered, level) : null) ??
       this.checkTargets(before, after, level)
     );
   }
@@ -117,9 +117,10 @@ export class ManagedFieldRules {
     kind: KindDefinition,
     { namespace, value }: StoredRecord,
     isGathered: boolean,
+    level: number,
   ): Rejection | null {
     if (!isGathered && needsGatheredNamespace(kind)) {
-      const message = describeSpreadNamespace(kind, namespace);
+      const message = describeSpreadNamespace(kind, namespace, level);
       return rejection('RULE_VIOLATED', 'namespace-gathered', message);
     }
     const { parent } = kind.declaration;

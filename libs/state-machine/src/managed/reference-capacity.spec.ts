@@ -164,14 +164,22 @@ describe('a record that uses room in the target of a reference', () => {
     }
   });
 
-  it('cannot be created in a spread namespace, even beside its target', () => {
-    const { log, put } = setUp();
-    log.isGathered = false;
-    expect(put('x', { cell: 'a', brokers: 1 }).outcome.rejection).toMatchObject({
-      rule: 'namespace-gathered',
-      message: expect.stringMatching(/METAD_GATHERED_NAMESPACES.*metad restore --gather/),
-    });
-  });
+  it.each([
+    [7, ''],
+    [8, ' <namespaces> --keep-history; start a local cluster with --gather --change-layout'],
+  ])(
+    'cannot be created in a spread namespace, even beside its target, at level %d',
+    (level, flags) => {
+      const { log, put } = setUp();
+      [log.level, log.isGathered] = [level, false];
+      expect(put('x', { cell: 'a', brokers: 1 }).outcome.rejection).toMatchObject({
+        rule: 'namespace-gathered',
+        message:
+          'the kind cluster consumes capacity through a reference, which needs a gathered namespace, but prod is spread; ' +
+          `set METAD_GATHERED_NAMESPACES for a new cluster, or change the layout with metad restore --gather${flags}`,
+      });
+    },
+  );
 });
 
 describe('a count', () => {

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { whyGathered, type KindDefinition } from '@metad/kinds/rules';
 
 type Declared = Pick<KindDefinition, 'declaration' | 'next'>;
@@ -8,6 +9,14 @@ const reasonOf = ({ declaration, next }: Declared): string | null =>
 /** Returns true if the writes of a kind's current or pending declaration read their targets. */
 export const needsGatheredNamespace = (kind: Declared): boolean => reasonOf(kind) !== null;
 
-export const describeSpreadNamespace = (kind: Declared, namespace: string): string =>
+/** A rejection is replicated state, so it passes its entry's `level` and keeps the text of that level. */
+export const describeSpreadNamespace = (
+  kind: Declared,
+  namespace: string,
+  level = Infinity,
+): string =>
   `the kind ${kind.declaration.kind} ${reasonOf(kind)}, which needs a gathered namespace, but ${namespace} is spread; ` +
-  'set METAD_GATHERED_NAMESPACES for a new cluster, or change the layout with metad restore --gather';
+  'set METAD_GATHERED_NAMESPACES for a new cluster, or change the layout with metad restore --gather' +
+  (level < LEVEL_OF.transcripts
+    ? ''
+    : ' <namespaces> --keep-history; start a local cluster with --gather --change-layout');
