@@ -165,6 +165,7 @@ export const OUTSIDE_GATE = [
   'test/system/coordination.spec.ts',
   'test/system/going-away.spec.ts',
   'test/system/largest-cluster.spec.ts',
+  'test/system/launcher-layout.spec.ts',
   'test/system/leader-moves.spec.ts',
   'test/system/members.spec.ts',
   'test/system/operators.spec.ts',

@@ -12,6 +12,11 @@ export interface LaunchOptions {
   readonly partitions: number;
   /** True to gather all namespaces of a new cluster. */
   readonly gather: boolean;
+  /** True to give an existing cluster the layout that the other options ask for. */
+  readonly changesLayout: boolean;
+  /** Without these flags, a change of the layout keeps the cluster's own numbers. */
+  readonly hasNodesFlag: boolean;
+  readonly hasPartitionsFlag: boolean;
   /** The replication factor of a new cluster. */
   readonly replicas: (typeof REPLICATION_FACTORS)[number];
   readonly dataDir: string;
@@ -40,6 +45,8 @@ Runs a cluster on this machine for development, with one process per node.
   --nodes <n>        number of nodes, named n1, n2, … (default 3, at most 15)
   --partitions <n>   user partitions of a new cluster (default 8, at most ${NEW_CLUSTER_PARTITIONS_MAX})
   --gather           keep each namespace of a new cluster in one partition
+  --change-layout    apply --gather and --partitions to an existing cluster too,
+                     which keeps its records and their history
   --replicas <n>     nodes that hold each partition of a new cluster: 3, 5 or
                      all (default)
   --data <folder>    folder for all data and logs (default ./data)
@@ -82,6 +89,9 @@ export function parseLaunchOptions(
     nodes: number('nodes', '3', 1, nodesMax),
     partitions: number('partitions', env['METAD_PARTITIONS'] || '8', 1, PARTITIONS_MAX),
     gather: values.gather === true,
+    changesLayout: values['change-layout'] === true,
+    hasNodesFlag: values.nodes !== undefined,
+    hasPartitionsFlag: values.partitions !== undefined,
     replicas: oneOf(
       '--replicas',
       values.replicas ?? (env['METAD_REPLICAS'] || 'all'),
@@ -107,6 +117,7 @@ function parse(args: readonly string[]) {
         nodes: { type: 'string' },
         partitions: { type: 'string' },
         gather: { type: 'boolean' },
+        'change-layout': { type: 'boolean' },
         replicas: { type: 'string' },
         data: { type: 'string' },
         program: { type: 'string' },

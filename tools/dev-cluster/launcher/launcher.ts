@@ -4,10 +4,14 @@ import { NEW_CLUSTER_PARTITIONS_MAX } from '../../../src/config/configuration.js
 import { maskedUrl } from '../../../src/config/masked-url.js';
 import { brokerAddressFromEnv } from '../../../src/cli/broker-address.js';
 import { ServiceRequester } from '../../../src/cli/service-requester.js';
+import { ClusterAdmin } from './cluster-admin.js';
 import { LocalCluster } from './local-cluster.js';
 import { lockDataFolder } from './data-folder.js';
 import { startBrokerAndDatabase, type BrokerAndDatabase } from './infrastructure.js';
 import { UsageError, type LaunchOptions } from './launch-options.js';
+import type { LayoutChanger } from './layout/layout-changer.js';
+import { LayoutFolders } from './layout/layout-folders.js';
+import { describeLayout, findLayoutHint, wantedLayout } from './layout/wanted-layout.js';
 import { waitForAllLeaders } from './leaders.js';
 import { waitForListQueries } from './lists.js';
 import { displayPath, executableCommand, type Terminal } from './terminal.js';
@@ -18,6 +22,11 @@ import { displayPath, executableCommand, type Terminal } from './terminal.js';
  * queries work; and then prints the ready line. It stops the components in reverse order.
  */
 const leadersMsMax = 120_000;
+
+/** The warning of a node's `LayoutWarner`, which the launcher replaces with its own hint. */
+const LAYOUT_WARNING = /correct the setting, or change the layout/;
+/** The warnings that follow every restore, and end without the user's help. */
+const RESTORE_WARNINGS = /^waiting to join the cluster|the rows come from a different log/;
 
 const metactl = executableCommand('metactl');
 
@@ -35,11 +44,19 @@ export type StartApplication = (
   dataDir: string,
 ) => Promise<RunningApplication>;
 
+const nodeNames = (count: number): string[] =>
+  Array.from({ length: count }, (_, at) => `n${at + 1}`);
+
 export class Launcher {
   private application: Promise<RunningApplication> | undefined;
-  private readonly cluster: LocalCluster;
+  private cluster: LocalCluster;
+  private partitions = 0;
+  private readonly folders: LayoutFolders;
   private bringingUp: Promise<BrokerAndDatabase> | null = null;
+  private requester: ServiceRequester | undefined;
+  private layoutChange: Promise<void> | undefined;
   private release: () => Promise<void> = async () => undefined;
+  private readonly stopping = new AbortController();
   private stopped: Promise<void> | null = null;
 
   constructor(
@@ -48,38 +65,44 @@ export class Launcher {
     private readonly terminal: Terminal,
     private readonly startApplication?: StartApplication,
   ) {
-    this.cluster = new LocalCluster(options, {
-      onLine: (node, line) => terminal.line(node, line),
-      onNotice: (text) => terminal.notice(text),
-    });
+    this.cluster = this.createCluster([]);
+    this.folders = new LayoutFolders(options.dataDir);
   }
 
   /**
    * Starts the cluster and resolves after printing the ready line. The caller must call `stop` even
-   * if this fails.
+   * if this fails. It rejects if `stop` interrupts it.
    */
   async start(): Promise<void> {
-    this.release = await lockDataFolder(this.options.dataDir);
-    const isNew = !readdirSync(this.options.dataDir).includes('n1');
-    if (isNew && this.options.partitions > NEW_CLUSTER_PARTITIONS_MAX) {
+    const { options, env, folders } = this;
+    const { signal } = this.stopping;
+    this.release = await lockDataFolder(options.dataDir);
+    if (folders.isExchanging)
+      this.terminal.notice('completing an interrupted change of the layout');
+    await folders.completeExchange();
+    const isNew = !readdirSync(options.dataDir).includes('n1');
+    if (isNew && options.partitions > NEW_CLUSTER_PARTITIONS_MAX) {
       throw new UsageError(
-        `--partitions must be at most ${NEW_CLUSTER_PARTITIONS_MAX} for a new cluster, not ${this.options.partitions}`,
+        `--partitions must be at most ${NEW_CLUSTER_PARTITIONS_MAX} for a new cluster, not ${options.partitions}`,
       );
     }
-    this.bringingUp = startBrokerAndDatabase(this.options, this.env, (text) =>
-      this.terminal.notice(text),
-    );
+    const members = options.changesLayout ? folders.readMembers() : null;
+    signal.throwIfAborted();
+    this.bringingUp = startBrokerAndDatabase(options, env, (text) => this.terminal.notice(text));
     const infrastructure = await this.bringingUp;
-    if (this.cluster.isStopping) return;
-    this.terminal.notice(`starting ${this.options.nodes} nodes …`);
-    const program = this.options.program ?? this.env['METAD_NODE_PROGRAM'] ?? nodeProgram;
-    await this.cluster.start(program, infrastructure, this.env);
-    const expected = isNew ? this.options.partitions : null;
-    const partitions = await this.untilReady(infrastructure, expected);
-    if (this.cluster.isStopping) return;
-    this.application = this.startApplication?.(infrastructure, this.options.dataDir);
+    const admin = await (members === null
+      ? this.startNodes(nodeNames(options.nodes), infrastructure, isNew ? options.partitions : null)
+      : this.startInWantedLayout(members, infrastructure));
+    // An application's guard may deny this request, which only the hint needs.
+    const layout = isNew ? null : await admin.readLayout().catch(() => null);
+    await this.requester?.close();
+    const hint = layout && findLayoutHint(layout, options, env);
+    if (hint !== null) this.terminal.notice(hint);
+    signal.throwIfAborted();
+    this.application = this.startApplication?.(infrastructure, options.dataDir);
     const application = await this.application;
-    if (!this.cluster.isStopping) this.announce(partitions, infrastructure, application);
+    signal.throwIfAborted();
+    this.announce(this.partitions, infrastructure, application);
   }
 
   /** Drains and stops everything that was started. Idempotent. */
@@ -91,48 +114,111 @@ export class Launcher {
   /** Kills the nodes without draining them, so that `stop` resolves quickly. */
   kill(): void {
     this.cluster.kill();
+    void this.requester?.close();
   }
 
   private async stopAll(): Promise<void> {
+    this.stopping.abort();
+    // An interrupted change needs the nodes to resume the writes.
+    if (this.layoutChange) await this.layoutChange.catch(() => undefined);
     if (this.application) await (await this.application.catch(() => null))?.stop();
     await this.cluster.stop();
+    await this.requester?.close();
     // If the broker or database is still starting, wait for it so that it can be stopped.
     const infrastructure = await this.bringingUp?.catch(() => null);
     await infrastructure?.stop();
     await this.release();
   }
 
-  /**
-   * Waits until all partitions have leaders and, if there is a database, list queries work. Returns
-   * the number of partitions.
-   */
-  private async untilReady(
-    { natsUrl, databaseUrl }: BrokerAndDatabase,
-    expected: number | null,
-  ): Promise<number> {
-    const prefix = this.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
-    const requester = await ServiceRequester.open(
-      brokerAddressFromEnv(natsUrl, this.env),
-      'metad-launcher',
+  private createCluster(names: readonly string[]): LocalCluster {
+    return new LocalCluster(names, this.options, {
+      onLine: (node, line) => {
+        if (this.options.verbose || !this.isMisleading(line.message))
+          this.terminal.line(node, line);
+      },
+      onNotice: (text) => this.terminal.notice(text),
+    });
+  }
+
+  private isMisleading(message: string): boolean {
+    if (LAYOUT_WARNING.test(message)) return true;
+    return (
+      this.layoutChange !== undefined && RESTORE_WARNINGS.test(message) && this.folders.isExchanging
     );
-    try {
-      const partitions = await waitForAllLeaders(requester, this.cluster.names, {
-        prefix,
-        expected,
-        timeoutMs: leadersMsMax,
-        isStopping: () => this.cluster.isStopping,
-      });
-      if (databaseUrl !== '') {
-        await waitForListQueries(requester, this.cluster, {
-          prefix,
-          requiresToken: Boolean(this.env['METAD_HTTP_TOKENS_FILE']),
-          onNotice: (text) => this.terminal.notice(text),
-        });
-      }
-      return partitions;
-    } finally {
-      await requester.close();
+  }
+
+  /** Starts the present `members`, and replaces their cluster if its layout differs. */
+  private async startInWantedLayout(
+    members: readonly string[],
+    infrastructure: BrokerAndDatabase,
+  ): Promise<ClusterAdmin> {
+    const { options, terminal } = this;
+    const names = nodeNames(options.hasNodesFlag ? options.nodes : members.length);
+    const admin = await this.startNodes(
+      this.folders.isExchanging ? names : members,
+      infrastructure,
+    );
+    const current = await admin.readLayout();
+    const wanted = wantedLayout(current, options, this.env);
+    const [from, to] = [current, wanted].map(describeLayout);
+    if (from === to) {
+      const count = admin.cluster.names.length;
+      const kept = count === names.length ? '' : `, so it also keeps its ${count} nodes`;
+      terminal.notice(`the cluster already has ${to}${kept}`);
+      return admin;
     }
+    terminal.notice(`changing the layout from ${from} to ${to}`);
+    this.layoutChange = (await this.loadLayoutChanger(admin)).change(wanted, names);
+    await this.layoutChange;
+    if (infrastructure.databaseUrl !== '')
+      terminal.notice('the tables will be rebuilt from the new logs');
+    return this.startNodes(names, infrastructure, wanted.partitions);
+  }
+
+  /**
+   * Starts the nodes, and waits until all partitions have leaders, no change of the layout is
+   * unfinished and, if there is a database, list queries work.
+   */
+  private async startNodes(
+    names: readonly string[],
+    infrastructure: BrokerAndDatabase,
+    expectedPartitions: number | null = null,
+  ): Promise<ClusterAdmin> {
+    const { env, folders } = this;
+    const { signal } = this.stopping;
+    signal.throwIfAborted();
+    const startedAt = Date.now();
+    this.terminal.notice(`starting ${names.length} nodes …`);
+    this.cluster = this.createCluster(names);
+    const program = this.options.program ?? env['METAD_NODE_PROGRAM'] ?? nodeProgram;
+    await this.cluster.start(program, infrastructure, env);
+    const prefix = env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
+    const broker = brokerAddressFromEnv(infrastructure.natsUrl, env);
+    this.requester ??= await ServiceRequester.open(broker, 'metad-launcher');
+    this.partitions = await waitForAllLeaders(this.requester, names, {
+      prefix,
+      expected: expectedPartitions,
+      timeoutMs: leadersMsMax,
+      isStopping: () => signal.aborted,
+    });
+    const admin = new ClusterAdmin(this.requester, prefix, this.cluster);
+    if (folders.isPreparing) await (await this.loadLayoutChanger(admin)).cancel();
+    if (infrastructure.databaseUrl !== '') {
+      await waitForListQueries(this.requester, this.cluster, {
+        prefix,
+        requiresToken: Boolean(env['METAD_HTTP_TOKENS_FILE']),
+        onNotice: (text) => this.terminal.notice(text),
+      });
+    }
+    if (folders.isExchanging) await (await this.loadLayoutChanger(admin)).finish(startedAt);
+    return admin;
+  }
+
+  /** The changer imports the state machine, which an ordinary start need not load. */
+  private async loadLayoutChanger(admin: ClusterAdmin): Promise<LayoutChanger> {
+    const { LayoutChanger } = await import('./layout/layout-changer.js');
+    const { signal } = this.stopping;
+    return new LayoutChanger(admin, this.folders, signal, (text) => this.terminal.notice(text));
   }
 
   private announce(

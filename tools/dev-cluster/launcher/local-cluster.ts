@@ -29,7 +29,6 @@ interface ClusterEvents {
  * them together.
  */
 export class LocalCluster {
-  readonly names: readonly string[];
   /** The path of the key file for secret fields. It is empty if the nodes have none. */
   fieldKeysFile = '';
   private readonly nodes = new Map<string, NodeProcess>();
@@ -40,10 +39,14 @@ export class LocalCluster {
   private readonly stopping = new AbortController();
 
   constructor(
+    readonly names: readonly string[],
     private readonly options: LaunchOptions,
     private readonly events: ClusterEvents,
-  ) {
-    this.names = Array.from({ length: options.nodes }, (_, at) => `n${at + 1}`);
+  ) {}
+
+  /** The program and settings with which `start` launched the first node. */
+  get firstNode(): NodeLaunchConfig {
+    return this.plans.get(this.names[0] as string) as NodeLaunchConfig;
   }
 
   get isStopping(): boolean {

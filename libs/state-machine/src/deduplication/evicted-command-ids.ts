@@ -24,7 +24,7 @@ const RANGES_MAX = 8;
  */
 const RANGE_GAP_MS = 60_000;
 /** Release 0.1 assumed that a client's clock is at most this far ahead of the log time. */
-const CLIENT_CLOCK_AHEAD_MS_MAX = 5_000;
+export const CLIENT_CLOCK_AHEAD_MS_MAX = 5_000;
 
 /** Time ranges as a flat list of start and end timestamps, in ascending order. */
 type TimeRanges = number[];
