@@ -15,6 +15,7 @@ import {
   findLayoutWithMissedErasure,
   hasFormerLayout,
   readTableOrigin,
+  type Lineage,
   type TableOrigin,
 } from '../history/former-layouts.js';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
@@ -44,6 +45,7 @@ interface SearchedTable {
   readonly writer: string;
 }
 
+type SearchPorts = Lineage & Pick<ProjectionJobDependencies, 'database' | 'erasures'>;
 type MissedErasurePorts = Omit<ProjectionJobDependencies, 'definitions' | 'sharing'>;
 
 /**
@@ -120,7 +122,7 @@ async function findSearchedTables(ports: MissedErasurePorts): Promise<readonly S
  * missed. The report names no rows, because it is stored and their keys were erased too.
  */
 export async function verifyErasures(
-  ports: MissedErasurePorts,
+  ports: SearchPorts,
   version: ProjectionVersion,
   report: VerificationReport,
   throttle: ProjectionJobThrottle,
@@ -149,7 +151,7 @@ export async function verifyErasures(
 
 /** Returns those of the erasures that have left rows in the given tables, with their targets. */
 async function findMissedErasures(
-  ports: MissedErasurePorts,
+  ports: SearchPorts,
   tables: readonly SearchedTable[],
   sought: readonly SoughtErasure[],
   throttle: ProjectionJobThrottle,

@@ -10,6 +10,7 @@ import {
   type VerificationReport,
 } from '@metad/projection';
 import { verifyErasures } from '../erasure/missed-erasures.js';
+import type { Lineage } from '../history/former-layouts.js';
 import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 
@@ -29,10 +30,11 @@ const longest = 6;
  * `DatabaseWentBack` if the database has lost rows that were written.
  */
 export async function verifyLiveProjectionTables(
-  ports: Pick<
-    ProjectionJobDependencies,
-    'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present' | 'erasures'
-  >,
+  ports: Lineage &
+    Pick<
+      ProjectionJobDependencies,
+      'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present' | 'erasures'
+    >,
   live: () => ProjectionVersion,
   throttle: ProjectionJobThrottle,
   member?: JobGroupMember,
