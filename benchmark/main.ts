@@ -209,7 +209,7 @@ async function runAndReport(
   argument = '',
 ): Promise<void> {
   const report = await measure(options, argument);
-  if (report && !options.quick) saveReport(report);
+  if (report && !options.quick) await saveReport(report);
   if (report && 'sides' in report) printReport(report);
   else if (report) printFigures(report);
 }

@@ -1,4 +1,4 @@
-import { execFileSync, fork } from 'node:child_process';
+import { fork } from 'node:child_process';
 import { on, once } from 'node:events';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { ensureFolder } from '../load/system-under-test.js';
 import { buildsToCompare } from '../measures/baseline/builds.js';
 import type { VersusOptions } from '../measures/versus.js';
 import { namespace, placementKind } from '../peers/metad/records.js';
-import { assertInstalled, CannotStart } from '../peers/packages.js';
+import { assertCurrentEtcd, CannotStart } from '../peers/packages.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import type { ReaderPlan } from './reader-process.js';
@@ -63,14 +63,8 @@ export async function fleet(options: VersusOptions, selected: string): Promise<F
     throw new CannotStart(
       `fleet has no part ${unknown}; its parts are ${Object.keys(PARTS).join(', ')}`,
     );
-  let note = "CPU times are per delivered change, and the servers' times include the writes";
-  if (names.includes('etcd')) {
-    await assertInstalled(['etcd']);
-    const [version = ''] = execFileSync('etcd', ['--version'], { encoding: 'utf8' }).split('\n');
-    if (!version.includes(' 3.5.'))
-      throw new CannotStart(`fleet needs etcd 3.5 on the PATH, but found "${version}"`);
-    note += `; ${version}`;
-  }
+  const note = "CPU times are per delivered change, and the servers' times include the writes";
+  if (names.includes('etcd')) assertCurrentEtcd();
   const rows: Figure[] = [];
   for (const [part, measure] of Object.entries(PARTS).filter(([name]) => names.includes(name))) {
     const figures = await measure({ ...options, directory: ensureFolder(options, part) });

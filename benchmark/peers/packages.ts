@@ -1,19 +1,10 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findNatsServer, findPostgres } from '../../tools/dev-cluster/index.js';
 import { packageBinDirectory, installPackage, defaultCondaForge } from './conda-forge.js';
 import type { PeerName } from './peer.js';
-
-/** Version of an installed Debian package, for the results page. */
-export function installedVersion(name: string): string {
-  try {
-    const args = ['-W', '-f', '${Version}', name];
-    return execFileSync('dpkg-query', args, { encoding: 'utf8' }).trim();
-  } catch {
-    return 'of unknown version';
-  }
-}
+import { etcdVersion } from './versions.js';
 
 export const zookeeperJar = '/usr/share/java/zookeeper.jar';
 
@@ -73,4 +64,14 @@ export async function assertPackagesInstalled(packages: readonly string[]): Prom
   if (missing.length === 0) return;
   const command = `apt-get install --no-install-recommends ${missing.join(' ')}`;
   throw new CannotStart(`${missing.join(' and ')} must be installed for this: ${command}`);
+}
+
+/** Throws an error if etcd is older than 3.5, because a slower etcd would flatter metad. */
+export function assertCurrentEtcd(): void {
+  const version = etcdVersion();
+  if (version !== undefined && version.localeCompare('3.5', 'en', { numeric: true }) >= 0) return;
+  throw new CannotStart(
+    `this needs etcd 3.5 or later on the PATH, but found ${version ?? 'none'}; ` +
+      'download it with .ci/current-programs FOLDER etcd',
+  );
 }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { cpus, release, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot } from '../../test/cluster/process/metad-node.js';
+import type { Versions } from '../peers/versions.js';
 
 export interface Machine {
   readonly date: string;
@@ -11,6 +12,8 @@ export interface Machine {
   readonly memoryGiB: number;
   readonly kernel: string;
   readonly node: string;
+  /** The versions of the other servers, which `saveReport` adds. Older results may lack them. */
+  readonly programs?: Versions;
 }
 
 export function describeMachine(): Machine {

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { Child, eventually, listening } from '../../../test/cluster/process/child.js';
 import { findLeader } from './client.js';
 import type { PeerOptions, PeerServers } from '../peer.js';
-import { installedVersion } from '../packages.js';
+import { etcdVersion, withVersion } from '../versions.js';
 
 const clientPorts = [20500, 20501, 20502];
 const peerPorts = [20503, 20504, 20505];
@@ -16,7 +16,7 @@ export async function startEtcd(options: PeerOptions): Promise<EtcdServers> {
   const cluster: EtcdServers = {
     name: 'etcd',
     address: { peer: 'etcd', endpoints },
-    version: `etcd ${installedVersion('etcd-server')}`,
+    version: withVersion('etcd', etcdVersion()),
     isCompiled: true,
     guarantees: {
       put: 'fsynced by two of three nodes',

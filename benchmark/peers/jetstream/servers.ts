@@ -3,7 +3,7 @@ import { NatsServer } from '../../../test/cluster/process/nats-server.js';
 import { InboxRequester } from '../inbox-requester.js';
 import { bucket } from './client.js';
 import type { PeerOptions, PeerServers } from '../peer.js';
-import { installedVersion } from '../packages.js';
+import { brokerVersion, withVersion } from '../versions.js';
 
 const clientPorts = [20520, 20521, 20522];
 const routePorts = [20523, 20524, 20525];
@@ -30,7 +30,7 @@ export async function startJetstream(options: PeerOptions): Promise<PeerServers>
   return {
     name: 'jetstream',
     address: { peer: 'jetstream', endpoints: servers.map((server) => server.url) },
-    version: `nats-server ${installedVersion('nats-server')}`,
+    version: withVersion('nats-server', brokerVersion()),
     guarantees: {
       put: 'stored by two of three replicas, without fsync before the answer',
       get: "the stream leader's own copy, without asking a quorum: may be stale after a split",

@@ -10,6 +10,7 @@ import { largestLag } from '../../projection/lag.js';
 import { InboxRequester } from '../inbox-requester.js';
 import { deployedNode } from '../packages.js';
 import type { PeerOptions, PeerServers } from '../peer.js';
+import { brokerVersion, withVersion } from '../versions.js';
 import { declarations, type BenchKind } from './records.js';
 
 /** Port offset between clusters that run at the same time. */
@@ -124,7 +125,7 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
     address: { peer: 'metad', endpoints: [broker.url], settings },
     version:
       `metad, ${partitions} partitions, ${database ? 'with tables in PostgreSQL' : 'no tables'}, ` +
-      `Node ${nodeVersion(binary)}`,
+      `Node ${nodeVersion(binary)}, ${withVersion('nats-server', brokerVersion())}`,
     guarantees: {
       put: 'fsynced by two of three nodes; decided and deduplicated when applied',
       get: 'linearizable (ReadIndex)',

@@ -5,7 +5,8 @@ import { text } from 'node:stream/consumers';
 import { Child, eventually, listening } from '../../../test/cluster/process/child.js';
 import { sessionMs } from './client.js';
 import type { PeerOptions, PeerServers } from '../peer.js';
-import { installedVersion, zookeeperJar } from '../packages.js';
+import { zookeeperJar } from '../packages.js';
+import { parseVersion, withVersion } from '../versions.js';
 
 const clientPorts = [20510, 20511, 20512];
 const quorumPorts = [20513, 20514, 20515];
@@ -22,7 +23,7 @@ export async function startZookeeper(options: PeerOptions): Promise<PeerServers>
   return {
     name: 'zookeeper',
     address: { peer: 'zookeeper', endpoints: clientPorts.map(String) },
-    version: `ZooKeeper ${installedVersion('zookeeper')}`,
+    version: withVersion('ZooKeeper', parseVersion(await statusOf(clientPorts[0] as number))),
     guarantees: {
       put: 'fsynced by two of three servers',
       get: 'sync, then get: linearizable but for a leader that does not know it is deposed',
