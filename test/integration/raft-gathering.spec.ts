@@ -3,7 +3,7 @@ import type { NodeName } from '@metad/foundation';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
-describe('gathering leaders on one node, in virtual time', () => {
+describe('keeping leaders together on one node, in virtual time', () => {
   let cluster: RaftCluster;
   /** CPU usage of each node, in cores. */
   let use: Record<string, number>;
@@ -55,7 +55,7 @@ describe('gathering leaders on one node, in virtual time', () => {
     expect(counts()).toEqual([9, 0, 0]);
   });
 
-  it('spreads leaders when their node is busy, and gathers them after a period of low load', async () => {
+  it('spreads leaders when their node is busy, and brings them together after a period of low load', async () => {
     await start({});
     use = { n1: 1.1, n2: 0.3, n3: 0.3 };
     await cluster.pass(20_000);

@@ -112,7 +112,7 @@ describe('leader zones, in virtual time', () => {
   });
 
   it.each([
-    ['gathered', { coreUse: () => 0 }, [0, 6]],
+    ['together', { coreUse: () => 0 }, [0, 6]],
     ['spread', {}, [3, 3]],
     ['placed', placed(Array(6).fill('123'), 'abc'), [3, 3]],
   ])('are respected by a node of release 0.6, with %s leaders', async (_how, options, shares) => {

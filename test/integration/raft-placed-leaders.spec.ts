@@ -16,7 +16,7 @@ describe('leaders of placed partitions, in virtual time', () => {
     zones: new Map(names.map((name, at) => [name, zones[at] ?? ''])),
   });
 
-  /** Starts idle nodes, which gather leaders until the test sets `placement`. */
+  /** Starts idle nodes, which keep leaders together until the test sets `placement`. */
   async function start(voters: string[]): Promise<void> {
     placement = null;
     ({ cluster } = await startVirtualCluster({

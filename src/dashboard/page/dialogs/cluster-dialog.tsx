@@ -96,7 +96,7 @@ export function openLeadershipTransferDialog({ partition, leader, voters }: Part
     title: `Move the leader of partition ${partition}?`,
     lead:
       `The current leader is ${leader ?? 'unknown'}. Commands pause briefly during the transfer. ` +
-      'The cluster undoes the transfer if it gathers the leaders on one node or must rebalance them.',
+      'The cluster undoes the transfer if it keeps all leaders on one node or must rebalance them.',
     content: (
       <LabelledFormField name="New leader">
         <select name="to">

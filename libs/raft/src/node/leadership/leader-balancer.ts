@@ -51,7 +51,7 @@ const loadGapMin = 200;
  * pause after each.
  *
  * In a cluster with a replication factor, `PlacedLeaderPlanner` plans the transfers instead. Leaders
- * are then never gathered on one node and never moved for load.
+ * are then never kept together on one node and never moved for load.
  *
  * A standby node, which is outside the leader zones, hands each partition to a voter that is not
  * standby, if one can take over. Apart from that, each of the two groups balances only within itself.
