@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { capacity } from './control-plane/capacity.js';
 import { constraints } from './control-plane/constraints.js';
-import { example } from './control-plane/example.js';
+import { example, readTrace } from './control-plane/example.js';
 import { kindChange } from './control-plane/kind-change.js';
 import { moves } from './control-plane/moves.js';
 import { ruleCost } from './control-plane/rule-cost.js';
@@ -54,11 +54,13 @@ import { selectors } from './projection/selectors.js';
 import { tables } from './projection/tables.js';
 import type { VersusOptions } from './measures/versus.js';
 import { watch } from './measures/watch.js';
-import { CannotStart } from './peers/packages.js';
-import { writePage } from './report/page.js';
+import { assertCurrentEtcd, assertInstalled, CannotStart } from './peers/packages.js';
+import { README_TABLE } from './report/headlines.js';
 import { printFigures, printReport } from './report/print.js';
 import type { FigureReport, Report } from './report/report.js';
 import { saveReport } from './report/save.js';
+import { argumentsOf } from './report/saved-results.js';
+import { writePages } from './report/write-pages.js';
 
 const usage = `usage: npm run bench -- <what> [options]
   watch | look-ups | projection | failover | idle | recovery | growth
@@ -113,7 +115,7 @@ const usage = `usage: npm run bench -- <what> [options]
                           JetStream KV, in alternating rounds, with the other systems paused
   versus etcd|zookeeper|jetstream
                           the same comparison with a single system
-  readme                  versus all, failover, idle, transactions and moves, which the README cites
+  readme <folder>         the benchmarks that the README cites, and then page; the folder is example's
   baseline <release>      this build against a release such as 0.3, in alternating rounds; it also
                           accepts a commit, a built checkout or its dist/src/main.js
   instructions [path]     machine instructions per write, counted by Valgrind; the paths are apply,
@@ -121,7 +123,7 @@ const usage = `usage: npm run bench -- <what> [options]
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
   profile [outstanding]   a CPU profile of the metad nodes under commands
   profile-reads [outstanding]  the same under linearizable reads
-  page                    regenerate the figures in docs/benchmarks.md from the saved results
+  page                    regenerate the figures in the README and docs/benchmarks.md
 options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --load NAME,...|all     the loads of baseline (commands):
@@ -200,7 +202,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   baseline: (options, program) => nothing(baseline(options, program)),
   profile: (options, count) => nothing(profile(options, Number(count || 256), 'put')),
   'profile-reads': (options, count) => nothing(profile(options, Number(count || 256), 'get')),
-  page: () => nothing(writePage()),
+  page: () => nothing(writePages()),
 };
 
 async function runAndReport(
@@ -214,15 +216,19 @@ async function runAndReport(
   else if (report) printFigures(report);
 }
 
-/** Runs the benchmarks that the README cites. */
-async function readme(options: VersusOptions): Promise<null> {
-  const inFolder = (name: string) => ({ ...options, directory: ensureFolder(options, name) });
-  await runAndReport(versus, inFolder('versus'), 'all');
-  await runAndReport(failover, inFolder('failover'));
-  await runAndReport(idle, inFolder('idle'));
-  await runAndReport(transactions, inFolder('transactions'));
-  await runAndReport(moves, inFolder('moves'));
-  return null;
+/** Runs the benchmarks that the README cites. It takes long, so it first checks what they need. */
+async function readme(options: VersusOptions, traceFolder: string): Promise<null> {
+  if (traceFolder !== '') readTrace(traceFolder);
+  else if (!options.quick)
+    throw new CannotStart("readme needs the folder of example's trace; see docs/benchmarks.md");
+  assertCurrentEtcd();
+  await assertInstalled(['metad', 'zookeeper']);
+  for (const what of new Set(README_TABLE.rows.map((row) => row.what))) {
+    const [name = '', argument] = argumentsOf(what).split(' ');
+    const inFolder = { ...options, directory: ensureFolder(options, name) };
+    await runAndReport(MEASURES[name] as Measure, inFolder, name === 'example' ? traceFolder : argument);
+  }
+  return nothing(writePages());
 }
 
 async function nothing(work: Promise<void>): Promise<null> {

@@ -1,11 +1,10 @@
 /** Renders saved benchmark results as the Markdown of the generated part of the benchmarks page. */
 import { millis } from '../load/rounds.js';
+import { formatNumber, table } from './markdown.js';
 import { ratioOf } from './report.js';
 import type { FigureReport, Report } from './report.js';
+import { argumentsOf, COMPARISON, missingRow, type SavedResults } from './saved-results.js';
 import type { Section } from './sections.js';
-
-const BEGIN = '<!-- figures: written by `npm run bench -- page` -->';
-const END = '<!-- /figures -->';
 
 /** Display names of the sides of a comparison. Other sides are shown under their own label. */
 const SIDE_NAMES: Readonly<Record<string, string>> = {
@@ -14,38 +13,22 @@ const SIDE_NAMES: Readonly<Record<string, string>> = {
   jetstream: 'JetStream KV',
 };
 
-/** Replaces the text between the two markers of `page`, and leaves the rest unchanged. */
-export function replaceFigures(page: string, figures: string): string {
-  const from = page.indexOf(BEGIN);
-  const to = page.indexOf(END);
-  if (from < 0 || to < from) throw new Error(`the page must contain ${BEGIN} and then ${END}`);
-  return `${page.slice(0, from)}${BEGIN}\n\n${figures}\n\n${page.slice(to)}`;
-}
-
-/** Renders the comparison with all other stores, then `sections`, then the hardware of each run. */
+/** Renders the comparison with other stores, the sections of each group, and each run's hardware. */
 export function renderFigures(
-  reports: readonly (Report | FigureReport)[],
+  results: SavedResults,
+  groups: Readonly<Record<string, string>>,
   sections: readonly Section[],
 ): string {
-  const comparison = reports.find(
-    (report): report is Report => report.what === 'versus-all' && 'sides' in report,
-  );
-  if (!comparison) throw missingResult('versus-all');
-  const shown: (Report | FigureReport)[] = [comparison];
-  const parts = [renderComparison(comparison)];
-  for (const section of sections) {
-    const report = reports.find(
-      (one): one is FigureReport => one.what === section.what && 'note' in one,
-    );
-    if (!report) throw missingResult(section.what);
-    shown.push(report);
-    parts.push(renderSection(section, report));
-  }
-  return [...parts, renderHardware(shown)].join('\n\n');
+  const shown = [COMPARISON, ...sections.map(({ what }) => what)];
+  return [
+    renderComparison(results.comparison()),
+    ...Object.entries(groups).flatMap(([name, title]) => [
+      `## ${title}`,
+      ...sections.filter(({ group }) => group === name).map((one) => renderSection(one, results)),
+    ]),
+    renderHardware(shown.map((what) => results.report(what))),
+  ].join('\n\n');
 }
-
-const missingResult = (what: string): Error =>
-  new Error(`benchmark/results/${what}.json is missing: run ${commandOf(what)}`);
 
 function renderComparison({ what, sides, rows }: Report): string {
   const lines = rows.flatMap((row) =>
@@ -65,45 +48,32 @@ function renderComparison({ what, sides, rows }: Report): string {
       return [cells];
     }),
   );
+  const versions = sides.filter(({ label, peer }) => label === peer).map(({ version }) => version);
   return [
-    '### Comparison with other stores',
-    `Command: ${commandOf(what)}`,
+    '## Comparison with other stores',
+    `\`${argumentsOf(what)}\`: ${versions.join('; ')}.`,
     table(['Load', 'Store', 'Per second', 'p50 ms', 'p99 ms', 'CPU µs', 'Ratio to etcd'], lines),
-    table(
-      ['Store', 'Version'],
-      sides.map(({ label, version }) => [sideName(label), version]),
-    ),
   ].join('\n\n');
 }
 
-function renderSection(section: Section, { rows }: FigureReport): string {
-  const { what, argument, title, method, figures, grid, series } = section;
-  const lines = figures.map(([name, label, unit]) => {
-    const row = rows.find((one) =>
-      typeof name === 'string' ? one.name === name : name.test(one.name),
-    );
-    if (!row) throw missingRow(what, name);
-    return [label, `${formatNumber(row.value)} ${unit}`.trim()];
-  });
+function renderSection(section: Section, results: SavedResults): string {
+  const { what, argument = '', title, method, figures, grid, series } = section;
+  const valueOf = (name: string | RegExp): string => formatNumber(results.value(what, name));
+  const lines = figures.map(([name, label, unit]) => [label, `${valueOf(name)} ${unit}`.trim()]);
+  const command = `${argumentsOf(what)} ${argument}`.trim();
   return [
     `### ${title}`,
-    `Command: ${commandOf(argument === undefined ? what : `${what} ${argument}`)}. ${method}`,
-    ...(grid === undefined ? [] : [renderGrid(what, grid, rows)]),
+    `\`${command}\`: ${method}`,
+    ...(grid === undefined ? [] : [renderGrid(grid, valueOf)]),
     ...(lines.length === 0 ? [] : [table(['Measurement', 'Result'], lines)]),
-    ...(series === undefined ? [] : renderSeries(what, series, rows)),
+    ...(series === undefined ? [] : renderSeries(what, series, results.figures(what))),
   ].join('\n\n');
 }
 
 function renderGrid(
-  what: string,
   { subjects, figures }: NonNullable<Section['grid']>,
-  rows: FigureReport['rows'],
+  valueOf: (name: string) => string,
 ): string {
-  const valueOf = (name: string): string => {
-    const row = rows.find((one) => one.name === name);
-    if (!row) throw missingRow(what, name);
-    return formatNumber(row.value);
-  };
   return table(
     ['', ...figures.map(([, label]) => label)],
     subjects.map(([subject, label]) => [
@@ -146,21 +116,16 @@ function renderSeries(
   return [table(['Records', ...columns.map(({ label }) => label)], lines), ...charts];
 }
 
-const missingRow = (what: string, name: string | RegExp): Error =>
-  new Error(
-    `benchmark/results/${what}.json has no row "${String(name)}": ` +
-      'update benchmark/report/sections.ts',
-  );
-
 function renderHardware(reports: readonly (Report | FigureReport)[]): string {
   const runs = new Map<string, string[]>();
   for (const { what, machine } of reports) {
-    const { metad, processors, memoryGiB, kernel, node } = machine;
-    const description = `metad ${metad} on ${processors}, ${memoryGiB} GiB, Linux ${kernel}, Node ${node}`;
+    const { metad, processors, memoryGiB, kernel, node, programs = {} } = machine;
+    const versions = Object.entries(programs).map((program) => `, ${program.join(' ')}`);
+    const description = `metad ${metad} on ${processors}, ${memoryGiB} GiB, Linux ${kernel}, Node ${node}${versions.join('')}`;
     runs.set(description, [...(runs.get(description) ?? []), `\`${argumentsOf(what)}\``]);
   }
   return [
-    '### Hardware',
+    '## Hardware',
     'The Node version is that of the process that runs the benchmark.',
     table(
       ['Release and machine', 'Benchmarks'],
@@ -169,22 +134,6 @@ function renderHardware(reports: readonly (Report | FigureReport)[]): string {
   ].join('\n\n');
 }
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return [head, head.map(() => '---'), ...rows]
-    .map((cells) => `| ${cells.join(' | ')} |`)
-    .join('\n');
-}
-
 const sideName = (label: string): string => SIDE_NAMES[label] ?? label;
 
 const loadName = (load: string): string => load.replace("the package's client", 'library');
-
-/** Rounds fractions to three significant digits. Whole numbers are not rounded. */
-const formatNumber = (value: number): string =>
-  (Number.isInteger(value) ? value : Number(value.toPrecision(3))).toLocaleString('en-US');
-
-/** The arguments that produce a report: `versus all` for `versus-all`. */
-const argumentsOf = (what: string): string =>
-  what.replace(/^(versus|transactions|tenants|rebuild)-/, '$1 ');
-
-const commandOf = (what: string): string => `\`npm run bench -- ${argumentsOf(what)}\``;
