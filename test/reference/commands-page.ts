@@ -47,6 +47,8 @@ function innerOf(shape: Shape): string {
   return shape.type ?? 'any';
 }
 
+const CONDITION = 'string or {lt?, lte?, gt?, gte?, ne?, in?}';
+
 type EventEffect = KindDeclaration['events'][string];
 
 /** The meaning and the data of a declared event, by its effect on the record. */
@@ -107,14 +109,13 @@ export function commandsPage(): string {
   return `# Commands, events and queries
 
 This page lists the commands, events and queries of the built-in kinds. The
-[protocol](protocol.md) describes the envelopes around them. A field marked \`?\` is optional, and a
+[protocol](protocol.md) describes their subjects, routes and envelopes. A field marked \`?\` is optional, and a
 field without a type is a string. The full schemas, including those of custom kinds, are at
 \`/openapi.json\` on every node.
 
 ## Commands
 
-Send a command to \`metad.v1.cmd.<namespace>.<Command>\` or
-\`POST /api/v1/commands/<namespace>/<Command>\`. If a field accepts null, omitting it keeps its value
+If a field accepts null, omitting it keeps its value
 and null removes it.
 
 ${table(['Command', 'Kind', 'Data'], commands)}
@@ -134,9 +135,9 @@ do not receive it.
 
 ## Queries
 
-Send a query to \`metad.v1.query.<namespace>.<Query>\` or \`POST /api/v1/queries/<namespace>/<Query>\`.
+A \`condition\` is \`${CONDITION}\`.
 
-${table(['Query', 'Params'], queries)}
+${table(['Query', 'Params'], queries).replaceAll(CONDITION, 'condition')}
 
 \`Browse\` lists the records of any kind. \`id\` is a prefix of the id, such as \`acme/db-\`, and \`where\`
 takes the filters of the kind's own list query. [Filters and sorting](filters.md) describes filters,

@@ -89,7 +89,9 @@ const argumentsOf = (command: Command): string =>
 type CommanderOption = Command['options'][number];
 const identityOf = ({ flags, description }: CommanderOption): string => `${flags} ${description}`;
 
-const commonFlagUsesMin = 6;
+const commonFlagUsesMin = 3;
+/** Nearly every command has these flags, so the page names the commands that lack them. */
+const GENERAL_FLAGS = ['--output', '--context'];
 
 /** Returns the flags that many commands share, each with its most frequent description. */
 function commonFlagsOf(commands: readonly Command[]): CommanderOption[] {
@@ -109,22 +111,37 @@ function commonFlagsOf(commands: readonly Command[]): CommanderOption[] {
 const describe = (command: Command): string =>
   command.description().replace(/<[\w-]+>(?:\/<[\w-]+>)*/g, (name) => code(name));
 
+const listFlags = (options: readonly CommanderOption[]): string =>
+  options.map(({ flags, description }) => `- \`${flags}\`: ${description}`).join('\n');
+
+/** Names a common flag, with its default if only that differs. Returns null for any other flag. */
+function abbreviate(option: CommanderOption, common: readonly CommanderOption[]): string | null {
+  const split = (one: CommanderOption): string[] => identityOf(one).split(/(?= \(default: \d+\)$)/);
+  const [meaning, ownDefault = ''] = split(option);
+  const same = common.find((one) => split(one)[0] === meaning);
+  if (!same) return null;
+  return `${code(`--${option.name()}`)}${same.description === option.description ? '' : ownDefault}`;
+}
+
 export async function metactlPage(): Promise<string> {
   const root = createMetactlProgram();
   await loadAllSubcommands(root);
   const all = leaves(root, 'metactl');
   const common = commonFlagsOf(all.map(([, command]) => command));
-  const isCommon = (option: CommanderOption): boolean =>
-    common.map(identityOf).includes(identityOf(option));
-  const flagRows = (options: readonly CommanderOption[]): string[][] =>
-    options.map(({ flags, description }) => [code(flags), description]);
+  const general = GENERAL_FLAGS.map((flag) => {
+    const lacking = all.filter(([, { options }]) => !options.some(({ long }) => long === flag));
+    const names = lacking.map(([path]) => code(path.replace('metactl ', '')));
+    return `Every command takes ${code(flag)}, except ${names.join(', ')}.`;
+  });
   const verbs = all.map(([path, command]) => {
-    const own = command.options.filter((option) => !isCommon(option));
-    const names = command.options.filter(isCommon).map((option) => code(`--${option.name()}`));
+    const own = command.options.filter((option) => abbreviate(option, common) === null);
+    const names = command.options
+      .filter(({ long = '' }) => !GENERAL_FLAGS.includes(long))
+      .flatMap((option) => abbreviate(option, common) ?? []);
     return [
       `### ${code(`${path}${argumentsOf(command)}`)}`,
       describe(command),
-      ...(own.length > 0 ? [table(['Flag', 'Meaning'], flagRows(own))] : []),
+      ...(own.length > 0 ? [listFlags(own)] : []),
       ...(names.length > 0 ? [`Common flags: ${names.join(', ')}`] : []),
     ].join('\n\n');
   });
@@ -170,9 +187,10 @@ the systems that the command writes to, so that they can reject a former holder.
 
 ## Common flags
 
-Each command below names those of these flags that it takes.
+${general.join('\n')}
+Each command below names the other common flags that it takes.
 
-${table(['Flag', 'Meaning'], flagRows(common))}
+${listFlags(common)}
 
 ## Commands
 

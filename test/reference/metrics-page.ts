@@ -22,12 +22,11 @@ export function metricsPage(): string {
     const own = rest.filter(({ name }) => prefix.test(name));
     for (const metric of own) rest.splice(rest.indexOf(metric), 1);
     const rows = own.map(({ name, kind, labels, help }) => [
-      code(name),
+      code(labels.length > 0 ? `${name}{${labels.join(',')}}` : name),
       kind,
-      labels.map(code).join(' ') || '–',
       help,
     ]);
-    return `## ${title}\n\n${table(['Metric', 'Type', 'Labels', 'Meaning'], rows)}`;
+    return `## ${title}\n\n${table(['Metric and labels', 'Type', 'Meaning'], rows)}`;
   });
   return `# Metrics
 
@@ -36,8 +35,7 @@ tokens, a token of any role is enough. Every metric also has the labels \`node\`
 node also exports the standard \`process_*\` and \`nodejs_*\` metrics. Requests that reveal secret
 fields have the labels \`query="reveal"\` and \`kind="metad.reveal"\`.
 
-\`deploy/prometheus/alerts.yml\` defines alerts, [the runbook](../operations/runbook.md) says how to
-respond to each, and \`deploy/grafana\` has a dashboard.
+[Monitor a cluster](../operations/monitoring.md#set-up-alerts) sets up the alerts.
 
 ${sections.join('\n\n')}
 `;
