@@ -2,7 +2,6 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { capacity } from './control-plane/capacity.js';
 import { constraints } from './control-plane/constraints.js';
 import { example, readTrace } from './control-plane/example.js';
 import { kindChange } from './control-plane/kind-change.js';
@@ -24,34 +23,27 @@ import { growth } from './measures/growth.js';
 import { idle } from './measures/idle.js';
 import { idleBoundedCaches, idleWatches } from './measures/idle-watches.js';
 import { importRecords } from './measures/import.js';
-import { lookUps } from './measures/look-ups.js';
 import { overload } from './measures/overload.js';
-import { ownKind } from './measures/own-kind.js';
 import { manyPartitions } from './measures/partitions.js';
 import { placement } from './measures/placement.js';
 import { profile } from './measures/profile.js';
 import { projection } from './measures/projection.js';
 import { rebuild, rebuildAsLogGrows } from './measures/rebuild.js';
 import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
-import { retention, trimming } from './measures/retention/retention.js';
+import { trimming } from './measures/retention/retention.js';
 import { backup } from './measures/lifecycle/backup.js';
 import { layoutChange } from './measures/lifecycle/layout-change.js';
-import { distantSnapshot } from './measures/lifecycle/distant-snapshot.js';
-import { recovery } from './measures/lifecycle/recovery.js';
 import { restart } from './measures/lifecycle/restart.js';
 import { largeNamespace } from './measures/lifecycle/large-namespace.js';
 import { members } from './measures/lifecycle/members.js';
 import { secrets } from './measures/secrets.js';
 import { silence } from './measures/silence.js';
 import { tenants } from './measures/tenants.js';
-import { tenantsBesideChecks } from './measures/tenants-checks.js';
 import { transactions } from './measures/transactions.js';
 import { wholeReads } from './measures/whole-reads.js';
-import { takeOver } from './projection/take-over.js';
 import { versus } from './measures/versus.js';
 import { lists } from './projection/lists.js';
 import { selectors } from './projection/selectors.js';
-import { tables } from './projection/tables.js';
 import type { VersusOptions } from './measures/versus.js';
 import { watch } from './measures/watch.js';
 import { assertCurrentEtcd, assertInstalled, CannotStart } from './peers/packages.js';
@@ -63,7 +55,7 @@ import { argumentsOf } from './report/saved-results.js';
 import { writePages } from './report/write-pages.js';
 
 const usage = `usage: npm run bench -- <what> [options]
-  watch | look-ups | projection | failover | idle | recovery | growth
+  watch | projection | failover | idle | growth
   rebuild                 metactl's rebuilds and verifications of a real log, beside PostgreSQL's copies
   rebuild age             the jobs with --current after 300,000 and 900,000 moves
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
@@ -73,44 +65,36 @@ const usage = `usage: npm run bench -- <what> [options]
   cache-failover          time until 100 caches are current after a node is killed or frozen
   cache-loading [part]    caches that load placements; the parts are one (Node, Go and etcd), million,
                           fifty and failover; a single part is not saved
-  fleet [part,...]        CPU time per change for 200 and 1,000 readers (metad, release, etcd, jetstream,
+  fleet [part,...]        CPU time per change for 200 and 1,000 readers (metad, etcd, jetstream,
                           subject), the wait for readers (wait) and a start from an old file (file);
                           selected parts are not saved
   bucket                  commands while a KV bucket of 100,000 keys is filled, and the delay of changes
   idle-watches            CPU time and messages of 1,000 idle watches
   idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000
-  tables                  command throughput with no tables, shared tables and per-node tables
   lists                   indexed list queries through the client, compared with a plain SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
   restart                 CPU time of a restart with a million records
-  distant-snapshot        rate and memory of a snapshot transfer over a link of 150 ms
-  own-kind                a dynamic kind compared with a built-in kind
   secrets                 secret fields compared with plain texts, and the time of a rotation
-  capacity                reservations compared with plain puts, under many parents and under one
   moves                   moves and placements through a reference, beside PostgreSQL with a trigger
   constraints             references and checks compared with plain puts, cascades, a new reference
   kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
   example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
   transactions            transactions in both layouts, compared with writes and with etcd's Txn
-  transactions hot-key    transactions on one key, with 16 and with 512 callers
   whole-reads             the lag of tables and the latency of lists, beside transactions
   backup                  throughput during a backup of a million records, and the restore time
   layout-change           the pause for gathering 100,000 and 1,000,000 changes, and a million records
   large-namespace         snapshot, catch-up, rebuild and restart of 600,000 records in both layouts
   rule-cost               CPU time of puts with a unique value or a new reference, in both layouts
-  retention               disk use over ten retention periods
   trimming                throughput with a retention policy, compared with none
   placement               memory and CPU per node: six nodes with three replicas against three nodes
   members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
-  tenants checks          the same while the other sends the costliest checks, also as dry runs
   overload [operation]    200, 2,000 and 20,000 callers, with this client and that of 0.6; the
                           operations are writes, transactions, lookups, lists and snapshots;
                           a single operation is not saved
   coordination            handover of locks and shards, and lock throughput compared with etcd
-  take-over               lag of shared tables when their writer is killed, and list latency
   versus all              one workload on metad without and with tables, on etcd, ZooKeeper and
                           JetStream KV, in alternating rounds, with the other systems paused
   versus etcd|zookeeper|jetstream
@@ -131,8 +115,8 @@ options
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
   --rounds N              rounds in versus (5), coordination, placement, rebuild and overload (3), trimming (2),
-                          in capacity and transactions (5), partitions (8) and baseline (40),
-                          kills in failover and take-over (20)
+                          in transactions (5), partitions (8) and baseline (40),
+                          kills in failover (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
@@ -147,12 +131,10 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   bucket,
   'idle-watches': idleWatches,
   'idle-bounded-caches': idleBoundedCaches,
-  'look-ups': lookUps,
   instructions: (options, path) =>
     path ? nothing(instructions(options, path).then(printFigures)) : instructions(options, path),
   consensus,
   projection,
-  tables,
   lists,
   selectors,
   rebuild: (options, load) => {
@@ -170,9 +152,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
     release
       ? nothing(manyPartitions(options, release).then(printFigures))
       : manyPartitions(options, release),
-  'own-kind': ownKind,
   secrets,
-  capacity,
   moves,
   constraints,
   'kind-change': kindChange,
@@ -184,19 +164,15 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'layout-change': layoutChange,
   'large-namespace': largeNamespace,
   'rule-cost': ruleCost,
-  retention,
   trimming,
   placement,
-  recovery,
   restart,
-  'distant-snapshot': distantSnapshot,
   import: importRecords,
   members,
-  tenants: (options, load) => (load === 'checks' ? tenantsBesideChecks : tenants)(options),
+  tenants,
   overload: (options, operation) =>
     operation ? nothing(overload(options, operation).then(printFigures)) : overload(options, ''),
   coordination,
-  'take-over': takeOver,
   versus,
   readme,
   baseline: (options, program) => nothing(baseline(options, program)),

@@ -1,15 +1,8 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
-import { MetadClient } from '@metad/client';
-import { connect } from '@nats-io/transport-node';
 import { Histogram } from '../load/histogram.js';
 
 export const outstanding = 64;
 const roundMs = 3_000;
 const warmUpMs = 1_000;
-const subject = 'benchmark.echo';
-const echoProgram = fileURLToPath(new URL('./echo-responder.js', import.meta.url));
 
 export interface Rate {
   readonly perSecond: number;
@@ -41,40 +34,4 @@ async function drive(call: () => Promise<unknown>, ms: number, times: Histogram)
     }
   };
   await Promise.all(Array.from({ length: outstanding }, worker));
-}
-
-/** Measures plain NATS requests to an echo process. */
-export async function measureEcho(servers: string): Promise<Rate> {
-  const child = spawn(process.execPath, [echoProgram, servers, subject], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  await once(child.stdout, 'data');
-  const connection = await connect({ servers });
-  const payload = JSON.stringify({ params: { tenantId: 'bench-1', resourceId: 'r-1' } });
-  try {
-    return await measure(() => connection.request(subject, payload, { timeout: 5_000 }));
-  } finally {
-    await connection.close();
-    child.kill();
-  }
-}
-
-/** Measures linearizable look-ups by key, spread over tenants and therefore over partitions. */
-export async function measureLookUps(servers: string): Promise<Rate> {
-  const client = await MetadClient.connect({ servers, namespace: 'bench' });
-  const tenants = 64;
-  for (let at = 0; at < tenants; at += 1) {
-    const data = { tenantId: `bench-${at}`, resourceId: 'r-1', node: 'node-a' };
-    await client.command('AssignResource', data);
-  }
-  let next = 0;
-  try {
-    return await measure(() => {
-      next = (next + 1) % tenants;
-      const params = { tenantId: `bench-${next}`, resourceId: 'r-1' };
-      return client.query('GetResource', params);
-    });
-  } finally {
-    await client.close();
-  }
 }

@@ -4,10 +4,8 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadClient } from '@metad/client';
-import { currentBuild } from '../../test/cluster/process/release-builds.js';
 import { totalCpuSeconds } from '../load/processor-use.js';
 import { ensureFolder } from '../load/system-under-test.js';
-import { buildsToCompare } from '../measures/baseline/builds.js';
 import type { VersusOptions } from '../measures/versus.js';
 import { namespace, placementKind } from '../peers/metad/records.js';
 import { assertCurrentEtcd, CannotStart } from '../peers/packages.js';
@@ -40,19 +38,13 @@ const partOf =
     return measure(store, options).finally(() => store.stop());
   };
 
-const startCurrent = (options: VersusOptions): Promise<MetadStore> =>
-  startMetadStore(options, currentBuild);
-const startRelease = async (options: VersusOptions): Promise<MetadStore> =>
-  startMetadStore(options, (await buildsToCompare('0.7')).baseline);
-
 const PARTS: Readonly<Record<string, Part>> = {
-  metad: partOf(startCurrent, measureDelivery),
-  release: partOf(startRelease, measureDelivery),
+  metad: partOf(startMetadStore, measureDelivery),
   etcd: partOf(startEtcdStore, measureDelivery),
   jetstream: partOf((options) => startNatsStore(options, 'jetstream'), measureDelivery),
   subject: partOf((options) => startNatsStore(options, 'subject'), measureDelivery),
-  wait: partOf(startCurrent, measureWait),
-  file: partOf(startCurrent, measureOldFile),
+  wait: partOf(startMetadStore, measureWait),
+  file: partOf(startMetadStore, measureOldFile),
 };
 
 /** Measures what many caches cost. `selected` has names of parts, separated by commas, or is empty. */

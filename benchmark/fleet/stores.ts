@@ -2,7 +2,7 @@ import { Kvm } from '@nats-io/kv';
 import { connect } from '@nats-io/transport-node';
 import { MetadClient } from '@metad/client';
 import { NatsServer } from '../../test/cluster/process/nats-server.js';
-import type { Build } from '../../test/cluster/process/release-builds.js';
+import { currentBuild } from '../../test/cluster/process/release-builds.js';
 import type { VersusOptions } from '../measures/versus.js';
 import { connectEtcdPlacements } from '../peers/etcd/placements.js';
 import { startEtcd } from '../peers/etcd/servers.js';
@@ -27,8 +27,8 @@ export interface Store {
 
 export type MetadStore = Store & { readonly client: MetadClient };
 
-export async function startMetadStore(options: VersusOptions, build: Build): Promise<MetadStore> {
-  const servers = await startMetad({ ...options, projections: false, place: 3, build });
+export async function startMetadStore(options: VersusOptions): Promise<MetadStore> {
+  const servers = await startMetad({ ...options, projections: false, place: 3 });
   await servers.admin('_any', 'kind', 'apply', { written: placementKind });
   const client = await MetadClient.connect({
     servers: servers.natsUrl,
@@ -38,7 +38,7 @@ export async function startMetadStore(options: VersusOptions, build: Build): Pro
   const placements = client.kind(placementKind);
   return {
     client,
-    readers: { store: 'metad', endpoints: [servers.natsUrl], library: build.client },
+    readers: { store: 'metad', endpoints: [servers.natsUrl], library: currentBuild.client },
     pids: servers.pids(),
     put: (placement) => placements.put(placement),
     stop: () => client.close().then(() => servers.stop()),

@@ -17,7 +17,6 @@ import { assertInstalled, CannotStart } from '../peers/packages.js';
 import type { PeerServers } from '../peers/peer.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { hotKeyContention } from './hot-key.js';
 import type { VersusOptions } from './versus.js';
 
 const FULL = { rounds: 5, seconds: 1, warmupSeconds: 0.2, compileSeconds: 4 };
@@ -30,11 +29,9 @@ type Loads = Record<LoadName, Load['plan']>;
 type Round = Record<LoadName, LoadResult>;
 
 /** Compares transactions over two records with plain writes, in both layouts and on etcd. */
-export async function transactions(options: VersusOptions, variant = ''): Promise<FigureReport> {
+export async function transactions(options: VersusOptions): Promise<FigureReport> {
   if (options.partitions < 2) throw new CannotStart('transactions needs at least 2 partitions');
   await loadKeyHashFunction();
-  if (variant === 'hot-key') return hotKeyContention(options, planLoads(options.partitions).hotKey);
-  if (variant !== '') throw new CannotStart(`transactions has no variant ${variant}; use hot-key`);
   await assertInstalled(['metad', 'etcd']);
   const timing = options.quick ? QUICK : FULL;
   const rounds = options.rounds ?? timing.rounds;

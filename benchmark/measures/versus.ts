@@ -11,7 +11,7 @@ import { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
 
 const valueBytes = 256;
-const outstandings = [1, 64, 256, 1_000];
+const outstandings = [1, 256, 1_000];
 /**
  * The stores that `versus all` compares. Quick mode omits JetStream, whose guarantees are weaker.
  */

@@ -56,17 +56,6 @@ export class RetentionCluster {
     await this.query('VACUUM');
   }
 
-  /** Releases the free space inside the tables, which would hide their growth for a while. */
-  async compactDatabase(): Promise<void> {
-    await this.query('VACUUM FULL');
-  }
-
-  /** Returns the size of the database without its write-ahead log, or 0 if there is none. */
-  async databaseBytes(): Promise<number> {
-    const [row] = await this.query('SELECT pg_database_size(current_database()) AS bytes');
-    return Number(row?.['bytes'] ?? 0);
-  }
-
   private async query(sql: string): Promise<readonly Record<string, unknown>[]> {
     const { databaseUrl } = this.servers;
     if (databaseUrl === null) return [];

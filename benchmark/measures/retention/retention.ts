@@ -2,15 +2,7 @@ import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
 import { records, valueBytes } from './retention-cluster.js';
-import { measureDiskUse, periodSeconds as diskPeriodSeconds } from './disk-use.js';
-import { measureThroughput, periodSeconds as throughputPeriodSeconds } from './throughput.js';
-
-/** Measures disk use over ten retention periods. */
-export async function retention(options: VersusOptions): Promise<FigureReport> {
-  const rows = await measureDiskUse(options);
-  const note = describeLoad(options, diskPeriodSeconds);
-  return { what: 'retention', machine: describeMachine(), note, rows };
-}
+import { measureThroughput, periodSeconds } from './throughput.js';
 
 /** Measures the effect of trimming on throughput. */
 export async function trimming(options: VersusOptions): Promise<FigureReport> {
@@ -21,11 +13,7 @@ export async function trimming(options: VersusOptions): Promise<FigureReport> {
     { name: 'relative throughput with trimming', unit: 'ratio', value: ratio },
     { name: 'failed commands', unit: 'commands', value: trimmed.failed + untrimmed.failed },
   ];
-  const note = describeLoad(options, throughputPeriodSeconds);
+  const tables = options.projections ? 'with tables' : 'without tables';
+  const note = `updates to ${records} records of ${valueBytes} bytes, a retention period of ${periodSeconds} s, ${tables}`;
   return { what: 'trimming', machine: describeMachine(), note, rows };
-}
-
-function describeLoad({ projections }: VersusOptions, periodSeconds: number): string {
-  const tables = projections ? 'with tables' : 'without tables';
-  return `updates to ${records} records of ${valueBytes} bytes, a retention period of ${periodSeconds} s, ${tables}`;
 }

@@ -45,33 +45,6 @@ export const declarations = {
     fields: { ...itemFields, value: { type: 'text', maxLength: 65_536 } },
     indexes: ['node'],
   },
-  rental: {
-    kind: 'rental',
-    about: 'A resource, declared by an application',
-    key,
-    fields: {
-      node: { type: 'text' },
-      type: { type: 'text', optional: true },
-      labels: { type: 'labels' },
-    },
-    indexes: ['node', 'type', 'labels'],
-    owner: true,
-  },
-  allowance: {
-    kind: 'allowance',
-    about: 'The capacity of a tenant',
-    key: ['tenantId'],
-    fields: { cpu: { type: 'integer', min: 0 }, freeCpu: { type: 'integer', remainderOf: 'cpu' } },
-    indexes: ['freeCpu'],
-  },
-  reservation: {
-    kind: 'reservation',
-    about: 'An item that consumes capacity',
-    key,
-    parent: { kind: 'allowance', by: ['tenantId'], required: true },
-    fields: { ...itemFields, cpu: { type: 'integer', min: 0, consumes: 'freeCpu' } },
-    indexes: ['node'],
-  },
   subscriber: { kind: 'subscriber', about: 'An item that shares its plan', ...referrer },
   licensee: { kind: 'licensee', about: 'An item that has its own plan', ...referrer },
   named: {
@@ -112,13 +85,6 @@ const plain: BenchRecord['data'] = (tenantId, resourceId, node, value) => ({
   value,
 });
 
-let reservations = 0;
-/** Each put reserves another amount, so that it changes the parent too. */
-const reserving: BenchRecord['data'] = (tenantId, resourceId, node, value) => {
-  reservations += 1;
-  return { tenantId, resourceId, node, value, cpu: reservations };
-};
-
 const labelled: BenchRecord['data'] = (tenantId, resourceId, node, value) => ({
   tenantId,
   resourceId,
@@ -144,12 +110,6 @@ export const benchRecords = {
     get: 'GetNote',
     place: (tenant: string, namespace: string) => `kinds/note/${namespace}/${tenant}`,
     data: plain,
-  },
-  reservation: {
-    put: 'PutReservation',
-    get: 'GetReservation',
-    place: (tenant: string, namespace: string) => `kinds/allowance/${namespace}/${tenant}`,
-    data: reserving,
   },
   subscriber: {
     put: 'PutSubscriber',
@@ -185,12 +145,6 @@ export const benchRecords = {
     put: 'AssignResource',
     get: 'GetResource',
     place: (tenant: string) => `tenants/${tenant}/resources`,
-    data: labelled,
-  },
-  rental: {
-    put: 'PutRental',
-    get: 'GetRental',
-    place: (tenant: string, namespace: string) => `kinds/rental/${namespace}/${tenant}`,
     data: labelled,
   },
 } satisfies Readonly<Record<string, BenchRecord>>;
