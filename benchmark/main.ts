@@ -202,7 +202,11 @@ async function readme(options: VersusOptions, traceFolder: string): Promise<null
   for (const what of new Set(README_TABLE.rows.map((row) => row.what))) {
     const [name = '', argument] = argumentsOf(what).split(' ');
     const inFolder = { ...options, directory: ensureFolder(options, name) };
-    await runAndReport(MEASURES[name] as Measure, inFolder, name === 'example' ? traceFolder : argument);
+    await runAndReport(
+      MEASURES[name] as Measure,
+      inFolder,
+      name === 'example' ? traceFolder : argument,
+    );
   }
   return nothing(writePages());
 }

@@ -19,7 +19,11 @@ const versusEtcd = (label: string, load: string, format = rate): SummaryRow =>
 const memory = (label: string, name: string): SummaryRow =>
   row('idle', ({ figure, peer }) => {
     const of = (store: string): string => `${figure(new RegExp(`^${store}: ${name} `))} MB`;
-    return [label, `${of('metad, no tables')} (${of('metad, tables on')})`, `${peer('etcd')}: ${of('etcd')}`];
+    return [
+      label,
+      `${of('metad, no tables')} (${of('metad, tables on')})`,
+      `${peer('etcd')}: ${of('etcd')}`,
+    ];
   });
 
 export const README_TABLE: Summary = {
@@ -48,7 +52,11 @@ export const README_TABLE: Summary = {
     row('fleet', ({ figure, peer }) => {
       const of = (store: string): string =>
         `${figure(`${store}: servers of 1000`)} + ${figure(`${store}: reader of 1000`)} µs`;
-      return ['CPU time per delivery to 1,000 caches, servers + reader', of('metad'), `${peer('etcd')}: ${of('etcd')}`];
+      return [
+        'CPU time per delivery to 1,000 caches, servers + reader',
+        of('metad'),
+        `${peer('etcd')}: ${of('etcd')}`,
+      ];
     }),
     row('rebuild', ({ figure, peer }) => [
       'Rebuild of 30,000 placements; of their history',
@@ -78,7 +86,11 @@ export const OVERVIEW: Summary = {
       '[Writes records](#comparison-with-other-stores), with tables',
       `${rate(measured('commands@256', 'tables'))} per second; a single write takes ${latency(measured('commands@1', 'tables'))}`,
     ]),
-    row('moves', ({ figure }) => ['', '[Moves placements](#moves-and-placements) within capacity', `${figure('metad: moves')} per second`]),
+    row('moves', ({ figure }) => [
+      '',
+      '[Moves placements](#moves-and-placements) within capacity',
+      `${figure('metad: moves')} per second`,
+    ]),
     row(COMPARISON, ({ measured }) => [
       'A microservice',
       '[Looks up](#comparison-with-other-stores) a record',

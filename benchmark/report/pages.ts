@@ -21,6 +21,9 @@ export function renderPages(root: string): [path: string, text: string][] {
   };
   return Object.entries(pages).map(([path, blocks]) => [
     path,
-    Object.entries(blocks).reduce((page, [name, text]) => replaceBlock(page, name, text), read(path)),
+    Object.entries(blocks).reduce(
+      (page, [name, text]) => replaceBlock(page, name, text),
+      read(path),
+    ),
   ]);
 }

@@ -80,7 +80,8 @@ describe('the figures of the benchmarks page', () => {
     method: 'One node restarts.',
     figures: [['ready', 'Time until ready', 'ms']],
   };
-  const render = (reports, sections) => renderFigures(new SavedResults(reports), { sizing: 'Sizing' }, sections);
+  const render = (reports, sections) =>
+    renderFigures(new SavedResults(reports), { sizing: 'Sizing' }, sections);
 
   it('show the comparison and only the selected rows of other results', () => {
     const figures = render([report, restart], [section]);
@@ -119,14 +120,22 @@ describe('the figures of the benchmarks page', () => {
 });
 
 describe('a summary', () => {
-  const machine = { date: '2027-01-02', metad: '0.8.0', processors: 'A', programs: { etcd: '3.5.1' } };
+  const machine = {
+    date: '2027-01-02',
+    metad: '0.8.0',
+    processors: 'A',
+    programs: { etcd: '3.5.1' },
+  };
   function render(older, release = '0.8.0') {
     const rows = [{ name: 'rate', value: 5 }];
     const reports = [
       { what: 'old', machine: { ...machine, date: '2027-01-01', ...older }, rows },
       { what: 'new', machine, rows },
     ];
-    const cite = ({ what }) => ({ what, cells: ({ figure, peer }) => [what, peer('etcd'), figure('rate')] });
+    const cite = ({ what }) => ({
+      what,
+      cells: ({ figure, peer }) => [what, peer('etcd'), figure('rate')],
+    });
     return renderSummary({ head: [], rows: reports.map(cite) }, new SavedResults(reports), release);
   }
 
@@ -140,7 +149,10 @@ describe('a summary', () => {
   it.each([
     [{ metad: '0.7.0' }, '1. Not this release. Measured with metad 0.7.0 on A.'],
     [{ processors: 'B' }, '1. Another processor. Measured with metad 0.8.0 on B.'],
-    [{ programs: { 'nats-server': '2.9' } }, '1. Measured with metad 0.8.0 and nats-server 2.9 on A.'],
+    [
+      { programs: { 'nats-server': '2.9' } },
+      '1. Measured with metad 0.8.0 and nats-server 2.9 on A.',
+    ],
   ])('marks only the row that has %j', (older, note) => {
     expect(render(older)).toContain('5 <sup>(1)</sup> |\n| new | etcd 3.5.1 | 5 |');
     expect(render(older)).toContain(note);

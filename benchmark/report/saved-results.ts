@@ -10,12 +10,17 @@ export class SavedResults {
   static read(folder: string): SavedResults {
     const parse = (name: string) =>
       JSON.parse(readFileSync(join(folder, name), 'utf8')) as Report | FigureReport;
-    return new SavedResults(readdirSync(folder).filter((name) => name.endsWith('.json')).map(parse));
+    return new SavedResults(
+      readdirSync(folder)
+        .filter((name) => name.endsWith('.json'))
+        .map(parse),
+    );
   }
 
   report(what: string): Report | FigureReport {
     const report = this.reports.find((one) => one.what === what);
-    if (!report) throw new Error(`benchmark/results/${what}.json is missing: run ${commandOf(what)}`);
+    if (!report)
+      throw new Error(`benchmark/results/${what}.json is missing: run ${commandOf(what)}`);
     return report;
   }
 

@@ -26,7 +26,11 @@ interface CitedResult {
  * Renders the table and says where it was measured. A row gets a footnote unless it is of `release`,
  * and has the processor and the broker of the newest run.
  */
-export function renderSummary({ head, rows }: Summary, results: SavedResults, release: string): string {
+export function renderSummary(
+  { head, rows }: Summary,
+  results: SavedResults,
+  release: string,
+): string {
   const newest = rows
     .map(({ what }) => results.report(what).machine)
     .reduce((one, other) => (other.date > one.date ? other : one));
@@ -51,7 +55,9 @@ export function renderSummary({ head, rows }: Summary, results: SavedResults, re
   });
   const footnotes = notes.map((note, at) => `${at + 1}. ${note}`).join('\n');
   const subject = notes.length === 0 ? 'All rows' : 'Rows without a note';
-  return [table(head, lines), `${subject} were measured with ${current}.`, footnotes].join('\n\n').trim();
+  return [table(head, lines), `${subject} were measured with ${current}.`, footnotes]
+    .join('\n\n')
+    .trim();
 }
 
 function describeRun({ metad, processors, programs }: Machine): string {

@@ -6,7 +6,10 @@ import { renderPages } from './pages.js';
 
 export async function writePages(): Promise<void> {
   for (const [path, text] of renderPages(packageRoot())) {
-    writeFileSync(join(packageRoot(), path), (await format(path, text, { singleQuote: true })).code);
+    writeFileSync(
+      join(packageRoot(), path),
+      (await format(path, text, { singleQuote: true })).code,
+    );
     console.log(`updated the figures in ${path}`);
   }
 }
