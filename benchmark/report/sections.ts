@@ -5,6 +5,7 @@
 export interface Section {
   /** The name of the benchmark, and of its file in `benchmark/results`. */
   readonly what: string;
+  readonly group: keyof typeof GROUPS;
   /** The arguments that follow the benchmark's name in its command. */
   readonly argument?: string;
   readonly title: string;
@@ -17,6 +18,16 @@ export interface Section {
   readonly series?: readonly NameAndLabel[];
 }
 
+/** The headings under which the page shows the sections, in their order. */
+export const GROUPS = {
+  writes: 'Writes and rules',
+  reads: 'Queries and caches',
+  administration: 'Administration',
+  faults: 'Faults and overload',
+  sizing: 'Memory and scale',
+  internals: 'Internals',
+};
+
 type NameAndLabel = readonly [name: string, label: string];
 
 const LAYOUTS: readonly NameAndLabel[] = [
@@ -27,6 +38,7 @@ const LAYOUTS: readonly NameAndLabel[] = [
 export const SECTIONS: readonly Section[] = [
   {
     what: 'failover',
+    group: 'faults',
     title: 'Failover',
     method:
       'The leader is killed with SIGKILL 20 times while a client writes every 10 ms. The result ' +
@@ -45,6 +57,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'silence',
+    group: 'faults',
     title: 'Silent, slow and cut-off nodes',
     method:
       'One of three nodes has a fault that closes no connection. A zone is a node and its broker; ' +
@@ -65,6 +78,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'cut-link',
+    group: 'faults',
     title: 'A cut link',
     method:
       "Each of three zones has a node and a broker. The route between the leader's zone and one other " +
@@ -76,18 +90,8 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'distant-snapshot',
-    title: 'A snapshot for a distant node',
-    method: 'A node that is 150 ms from the broker receives a partition with 200,000 records.',
-    figures: [
-      ['size', 'Size of the snapshot', 'MB'],
-      ['rate', 'Rate of the transfer', 'MB/s'],
-      ['memory growth of the sender', 'Growth of the resident set, sender', 'MB'],
-      ['memory growth of the receiver', 'Growth of the resident set, receiver', 'MB'],
-    ],
-  },
-  {
     what: 'overload',
+    group: 'faults',
     title: 'Overload',
     method:
       'Four Node clients with `timeoutMs: 60000` have 200 callers in all, measured for 5 s after a warm-up, then 2,000 for ' +
@@ -117,6 +121,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'secrets',
+    group: 'writes',
     title: 'Secret fields',
     method:
       'Three nodes without tables receive 256 outstanding puts of 32 bytes, in alternating rounds. Then 16 plain ' +
@@ -132,13 +137,12 @@ export const SECTIONS: readonly Section[] = [
       ],
       ['puts of large secrets', 'Large secrets meanwhile', 'per second'],
       ['puts of large texts', 'Large texts meanwhile', 'per second'],
-      ['rotation of 25000 records', 'Rotation of 25,000 records', 's'],
-      ['rotation of 50000 records', 'Rotation of 50,000 records', 's'],
       ['rotation of 100000 records', 'Rotation of 100,000 records', 's'],
     ],
   },
   {
     what: 'idle',
+    group: 'sizing',
     title: 'Idle CPU and memory',
     method:
       'CPU use is the sum of three idle nodes over the same 30 s, beginning 45 s after their start. ' +
@@ -161,6 +165,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'restart',
+    group: 'sizing',
     title: 'Restart',
     method:
       'The cluster gets 1,000,000 records and then 1,000 updates per second for a minute, with the ' +
@@ -172,25 +177,14 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'recovery',
-    title: 'Restart without snapshots',
-    method:
-      'Nodes are killed with SIGKILL when the log holds just over one million entries and ' +
-      'snapshots are turned off.',
-    figures: [
-      ['one node: to ready', 'Time until ready, one node restarts', 'ms'],
-      ['all three nodes: to ready', 'Time until ready, all three restart', 'ms'],
-    ],
-  },
-  {
     what: 'partitions',
+    group: 'sizing',
     title: 'More partitions',
     method:
       'Two clusters without tables take eight turns of 3 s, with 256 updates outstanding. The ' +
       'relative throughput is the median of the ratios of the turns.\n\n' +
       'With 1,024 partitions, few of the outstanding updates share a partition. Almost every update ' +
-      'therefore takes its own Raft append, log record and apply step, as in [Raft alone](#raft-alone). ' +
-      "No function takes more than 6% of the nodes' time.",
+      'therefore takes its own Raft append, log record and apply step, as in [Raft alone](#raft-alone).',
     figures: [
       ['relative rate', 'Throughput with 1,024 partitions, relative to 8', ''],
       ['8 partitions: CPU', 'CPU time per write, 8 partitions', 'µs'],
@@ -199,6 +193,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'growth',
+    group: 'sizing',
     title: 'More records',
     method:
       'The load is 256 outstanding requests, without tables. One cluster is filled in steps. Its ' +
@@ -215,6 +210,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'import',
+    group: 'writes',
     title: 'Import',
     method:
       '`metactl import` sends 100,000 new records to a cluster with tables. The time runs from the ' +
@@ -223,20 +219,11 @@ export const SECTIONS: readonly Section[] = [
     figures: [
       ['metactl import', '`metactl import`', 'records per second'],
       ['puts to etcd', 'Puts to etcd', 'records per second'],
-      ['import: CPU of nodes', 'CPU time per record, three nodes', 'µs'],
-      ['import: CPU of client', 'CPU time per record, `metactl`', 'µs'],
-      ['import: CPU of database', 'CPU time per record, PostgreSQL', 'µs'],
-      ['import: CPU of broker', 'CPU time per record, broker', 'µs'],
     ],
   },
   {
-    what: 'own-kind',
-    title: 'Custom kinds',
-    method: 'The load is 256 outstanding commands on 50,000 records of each kind.',
-    figures: [['applied, of built-in', 'Throughput, relative to a built-in kind', '']],
-  },
-  {
     what: 'kind-change',
+    group: 'writes',
     title: 'Changing a kind that has records',
     method:
       'A computed field is added to a kind, which checks and rewrites every record. Meanwhile another ' +
@@ -256,6 +243,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'constraints',
+    group: 'writes',
     title: 'References, checks and cascades',
     method:
       'Four kinds with the same fields and one index each receive 100,000 new records, in ten ' +
@@ -278,21 +266,8 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'capacity',
-    title: 'Reservations',
-    method:
-      'Each put changes the amount of one of 10,000 reservations, and therefore the indexed ' +
-      'remainder of its parent. Plain puts write the same keys in a kind without a parent, so with ' +
-      'one parent both loads use one partition. The cluster has tables, and 256 commands are ' +
-      'outstanding. The results are medians of five paired rounds of 2 s. The benchmark fails ' +
-      'unless every remainder then equals its capacity minus its children.',
-    figures: [
-      ['relative rate, many-parents', 'Rate under 1,000 parents, relative to plain puts', ''],
-      ['relative rate, one-parent', 'Rate under one parent, relative to plain puts', ''],
-    ],
-  },
-  {
     what: 'moves',
+    group: 'writes',
     title: 'Moves and placements',
     method:
       '100,000 small records use room in 300 cells through a reference. A move gives one of them a ' +
@@ -321,11 +296,12 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'reconciler',
+    group: 'writes',
     title: 'Reconcilers',
     method:
       'The cluster has no tables, and the handler returns a status at once.\n\n' +
       '- **Delay:** the median time from sending a put until the call starts, for 200 changes, one ' +
-      'at a time. The write latency is the median time until the replies to the same puts.\n' +
+      'at a time.\n' +
       '- **Initial pass:** a new process with `concurrency: 256` wins the election, loads the ' +
       'records and writes the status of each, which the benchmark then checks. Memory is the ' +
       'growth of its heap after garbage collection.\n' +
@@ -333,18 +309,15 @@ export const SECTIONS: readonly Section[] = [
       'commands are counted in the log, which also holds those that change nothing.',
     figures: [
       ['delay of the call', 'Delay', 'ms'],
-      ['relative delay of the call', 'Delay, in write latencies', ''],
-      ['initial pass at 10000', 'Initial pass, 10,000 records', 's'],
       ['initial pass at 100000', 'Initial pass, 100,000 records', 's'],
-      ['heap at 10000', 'Memory, 10,000 records', 'MB'],
       ['heap at 100000', 'Memory, 100,000 records', 'MB'],
       ['restart at 100000', 'Restart', 's'],
-      ['election entries of a restart at 100000', 'Restart, log entries of the election', ''],
-      ['other entries of a restart at 100000', 'Restart, other log entries', ''],
+      ['other entries of a restart at 100000', "Restart, entries besides the election's", ''],
     ],
   },
   {
     what: 'transactions',
+    group: 'writes',
     title: 'Transactions',
     method:
       'Each transaction checks that two of 1,024 records exist and writes both. metad runs without ' +
@@ -376,6 +349,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'rule-cost',
+    group: 'writes',
     title: 'Unique values and new references',
     method:
       "The result is the servers' CPU time for a plain put of a new record, divided by that for a put " +
@@ -391,6 +365,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'large-namespace',
+    group: 'sizing',
     title: 'A large namespace',
     method:
       'One namespace has 600,000 records and tables, and gets 200 writes per second. The leader takes ' +
@@ -410,22 +385,8 @@ export const SECTIONS: readonly Section[] = [
     },
   },
   {
-    what: 'transactions-hot-key',
-    title: 'Many callers on one key',
-    method:
-      'All transactions write one common record and one record in another partition. A caller whose ' +
-      'request fails sends the next one after 5 ms. The results are medians of three rounds of 4 s.',
-    figures: [
-      ['16 callers: rate', 'Commits, 16 callers', 'per second'],
-      ['512 callers: rate', 'Commits, 512 callers', 'per second'],
-      ['relative rate', 'Rate with 512 callers relative to 16', ''],
-      ['16 callers: log entries', 'Log entries per commit, 16 callers', ''],
-      ['512 callers: log entries', 'Log entries per commit, 512 callers', ''],
-      ['512 callers: failed requests', 'Failed requests per commit, 512 callers', ''],
-    ],
-  },
-  {
     what: 'example',
+    group: 'writes',
     argument: 'FOLDER',
     title: 'The example control plane',
     method:
@@ -446,48 +407,25 @@ export const SECTIONS: readonly Section[] = [
       'resources, statuses and provisioned items match one to one.',
     figures: [
       ['metad', 'Placements, metad', 'per second'],
-      ['quarter 1', 'In the first quarter', 'per second'],
-      ['quarter 4', 'In the last quarter', 'per second'],
-      ['relative rate', "Relative to the same cluster's transactions on two keys", ''],
       ['spread', 'Placements in a spread namespace', 'per second'],
       ['PostgreSQL', 'Placements, PostgreSQL', 'per second'],
       ['ratio to PostgreSQL', 'Ratio to PostgreSQL', ''],
-      ['placement: CPU of nodes', 'CPU time per placement, three nodes', 'µs'],
-      ['placement: CPU of application', 'CPU time per placement, application', 'µs'],
-      ['placement: CPU of database', 'CPU time per placement, database', 'µs'],
-      ['placement: CPU of broker', 'CPU time per placement, broker', 'µs'],
-    ],
-  },
-  {
-    what: 'look-ups',
-    title: 'Lookups by key',
-    method:
-      'The client library keeps 64 linearizable lookups outstanding. The baseline is a NATS ' +
-      'request to a process that only echoes it.',
-    figures: [
-      ['GetResource in echoes', 'Throughput, relative to the echo', ''],
-      ['GetResource, p50', 'Latency, p50', 'ms'],
-      ['GetResource, p99', 'Latency, p99', 'ms'],
     ],
   },
   {
     what: 'lists',
+    group: 'reads',
     title: 'Lists',
     method: 'Each of 64 outstanding queries reads 50 of 100,000 rows through an index.',
     figures: [
       ['a bare select', '`SELECT` sent directly to PostgreSQL', 'per second'],
       ['the client, any', 'Through metad, consistency `any`', 'per second'],
       ['the client, linearizable', 'Through metad, consistency `linearizable`', 'per second'],
-      ['a bare select: CPU of client', 'CPU time of a `SELECT`, client', 'µs'],
-      ['a bare select: CPU of database', 'CPU time of a `SELECT`, PostgreSQL', 'µs'],
-      ['the client, any: CPU of nodes', 'CPU time of a list, nodes', 'µs'],
-      ['the client, any: CPU of database', 'CPU time of a list, PostgreSQL', 'µs'],
-      ['the client, any: CPU of client', 'CPU time of a list, client', 'µs'],
-      ['the client, any: CPU of broker', 'CPU time of a list, broker', 'µs'],
     ],
   },
   {
     what: 'selectors',
+    group: 'reads',
     title: 'Selectors, ranges and sorting',
     method:
       'One query at a time reads 50 of 300,000 records through the client. Each figure is the ' +
@@ -497,15 +435,13 @@ export const SECTIONS: readonly Section[] = [
       ['selector notin, 25% match, of equality', 'Selector `notin`, 25% match', ''],
       ['selector =, 1% match, of equality', 'Selector `=`, 1% match', ''],
       ['selector =, 60 match, of equality', 'Selector `=`, 60 records match', ''],
-      ['selector in, 60 match, of equality', 'Selector `in`, 60 records match', ''],
       ['range, 25% match, of equality', 'Time range, 25% match', ''],
-      ['range, 1% match, of equality', 'Time range, 1% match', ''],
-      ['range, 60 match, of equality', 'Time range, 60 records match', ''],
       ['sort, descending, of equality', 'Sorted by time, descending', ''],
     ],
   },
   {
     what: 'watch',
+    group: 'reads',
     title: 'Watches',
     method:
       'Each of 1,000 changes per second goes to 100 watchers. Latency runs from the timestamp of ' +
@@ -518,6 +454,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'cache-failover',
+    group: 'reads',
     title: 'Failover of caches',
     method:
       'One client has 100 caches of tenants, on three nodes with one broker, no tables and 30,000 ' +
@@ -525,15 +462,20 @@ export const SECTIONS: readonly Section[] = [
       'run from the signal until every move is acknowledged, and until every cache shows every ' +
       'move. Each result is the worst of three rounds, one for each node. A busy cluster also gets ' +
       '1,000 writes per second to the other records.',
-    figures: ['SIGKILL, idle', 'SIGKILL, busy', 'SIGSTOP, idle', 'SIGSTOP, busy'].flatMap(
-      (fault) => [
-        [`${fault}: write`, `${fault}: moves acknowledged`, 'ms'],
-        [`${fault}: caches`, `${fault}: all caches current`, 'ms'],
+    figures: [],
+    grid: {
+      subjects: ['SIGKILL, idle', 'SIGKILL, busy', 'SIGSTOP, idle', 'SIGSTOP, busy'].map(
+        (fault) => [fault, fault],
+      ),
+      figures: [
+        ['write', 'Moves acknowledged, ms'],
+        ['caches', 'All caches current, ms'],
       ],
-    ),
+    },
   },
   {
     what: 'idle-watches',
+    group: 'reads',
     title: 'Idle watches',
     method:
       'One process keeps 1,000 empty caches open on three nodes without tables. The results are ' +
@@ -548,6 +490,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'coordination',
+    group: 'writes',
     title: 'Locks and shards',
     method:
       'metad runs without tables and is driven by `@metad/client`. The minimal client calls the ' +
@@ -558,56 +501,36 @@ export const SECTIONS: readonly Section[] = [
       '- **Contended:** clients with separate connections lock and release one name in a loop. ' +
       'Only acquisitions that change the holder count. etcd serves its waiters in order, but ' +
       'catches up a new watch only every 100 ms, which limits each client to about ten locks per ' +
-      'second. The ratio compares the rate with that of one client that writes one key in a ' +
-      'loop in the same round. The fewest turns are those of any client in any round.\n' +
+      'second.' +
+      ' The fewest turns are those of any client in any round.\n' +
       '- **Lock handover:** the median of 60 times from the call to release until a client that ' +
       'has waited for at least 250 ms has the lock.\n' +
       '- **Shards:** four worker processes share 64 shards with `ttlMs: 2000`, and one of them ' +
       'ends. The result is the longest of three times from the request to close, or from ' +
       "SIGKILL, until all of that worker's shards are served again.",
+    grid: {
+      subjects: [
+        ['metad', 'metad'],
+        ['etcd', 'etcd'],
+      ],
+      figures: [
+        ['uncontended locks', 'Uncontended, per second'],
+        ['8 contenders, changes of holder', '8 contenders'],
+        ['64 contenders, changes of holder', '64 contenders'],
+        ['64 contenders, turns of the least successful', 'Fewest turns of 64'],
+        ['lock handover', 'Handover, ms'],
+      ],
+    },
     figures: [
-      ['metad: uncontended locks', 'Uncontended, metad', 'per second'],
-      ['etcd: uncontended locks', 'Uncontended, etcd', 'per second'],
-      ['metad: 8 contenders, changes of holder', 'Contended by 8 clients, metad', 'per second'],
-      ['etcd: 8 contenders, changes of holder', 'Contended by 8 clients, etcd', 'per second'],
-      ['metad: 64 contenders, changes of holder', 'Contended by 64 clients, metad', 'per second'],
-      ['etcd: 64 contenders, changes of holder', 'Contended by 64 clients, etcd', 'per second'],
-      [
-        'metad: 64 contenders, relative to sequential writes',
-        '64 clients relative to sequential writes, metad',
-        '',
-      ],
-      [
-        'etcd: 64 contenders, relative to sequential writes',
-        '64 clients relative to sequential writes, etcd',
-        '',
-      ],
-      [
-        'metad: 64 contenders, turns of the least successful',
-        'Fewest turns among 64 clients, metad',
-        '',
-      ],
-      [
-        'etcd: 64 contenders, turns of the least successful',
-        'Fewest turns among 64 clients, etcd',
-        '',
-      ],
-      ['metad: lock handover', 'Lock handover, metad', 'ms'],
-      ['etcd: lock handover', 'Lock handover, etcd', 'ms'],
-      ['metad: lock handover in commands', 'Lock handover relative to one write, metad', ''],
-      ['etcd: lock handover in commands', 'Lock handover relative to one write, etcd', ''],
-      ['a worker closes: shards served again, worst', 'Shards, a worker closes', 'ms'],
-      ['the assigner closes: shards served again, worst', 'Shards, the assigner closes', 'ms'],
-      ['a worker is killed: shards served again, worst', 'Shards, a worker is killed', 'ms'],
-      [
-        'the assigner is killed: shards served again, worst',
-        'Shards, the assigner is killed',
-        'ms',
-      ],
-    ],
+      'a worker closes',
+      'the assigner closes',
+      'a worker is killed',
+      'the assigner is killed',
+    ].map((event) => [`${event}: shards served again, worst`, `Shards, ${event}`, 'ms']),
   },
   {
     what: 'projection',
+    group: 'reads',
     title: 'Lag of the SQL tables',
     method:
       'Commands arrive at half the peak rate. Each list reads 50 of the 300 rows that match its ' +
@@ -623,19 +546,8 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'tables',
-    title: 'One schema per node',
-    method: 'With `METAD_TABLES=own`, all three nodes write their tables to the same PostgreSQL.',
-    figures: [['own tables, of no tables', 'Throughput, relative to no tables', '']],
-  },
-  {
-    what: 'take-over',
-    title: 'Failover of the table writer',
-    method: 'The node that writes the shared tables is killed 20 times, under light load.',
-    figures: [['its rows are in the tables', 'Time until new rows appear, median', 'ms']],
-  },
-  {
     what: 'bucket',
+    group: 'reads',
     title: 'KV buckets',
     method:
       'Three nodes without tables fill a bucket of 100,000 keys on one nats-server, while a client keeps ' +
@@ -652,6 +564,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'cache-loading',
+    group: 'reads',
     title: 'Loading caches',
     method:
       "A new Node or Go process loads placements into a cache. etcd's client reads one `Range` and parses it into " +
@@ -670,16 +583,16 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'fleet',
+    group: 'reads',
     title: 'A fleet of caches',
     method:
       'Readers with their own connections share one Node process, and receive a burst of 1,000 changes from 32 writers. ' +
       "The first table has the CPU time per delivered change, in µs. The servers' time includes the writes and the broker. " +
-      'metad and etcd have three nodes. The cache with a file has 2,000 records and `maxStaleMs`. etcd 3.5 must be on the `PATH`.',
+      'metad and etcd have three nodes. The cache with a file has 2,000 records and `maxStaleMs`.',
     grid: {
       subjects: [
         ['metad', 'metad'],
-        ['release', 'metad 0.7 with its client'],
-        ['etcd', 'etcd 3.5, minimal client'],
+        ['etcd', 'etcd, minimal client'],
         ['jetstream', 'JetStream KV, one replica'],
         ['subject', 'One plain NATS subject'],
       ],
@@ -698,6 +611,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'idle-bounded-caches',
+    group: 'reads',
     title: 'Idle caches with a bound on staleness',
     method: 'One process has 1,000 caches with `maxStaleMs: 2000`, and nothing is written.',
     figures: [
@@ -709,21 +623,27 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'whole-reads',
+    group: 'reads',
     title: 'Whole reads',
     method:
       'Three nodes with shared tables run transactions over two partitions, for 8 seconds per figure. ' +
       'The lag is the age of the oldest entry that the tables lack. The lists are linearizable, have ' +
       '50 rows, and are sent one at a time in a separate run.',
-    figures: [8, 32, 512].flatMap((callers): Section['figures'] => [
-      [`${callers} callers: rate`, `${callers} callers, transactions`, 'per second'],
-      [`${callers} callers: median lag`, `${callers} callers, median lag`, 'ms'],
-      [`${callers} callers: p99 lag`, `${callers} callers, p99 of the lag`, 'ms'],
-      [`${callers} callers: median list`, `${callers} callers, median list latency`, 'ms'],
-      [`${callers} callers: whole`, `${callers} callers, statements with \`is_whole\``, '%'],
-    ]),
+    figures: [],
+    grid: {
+      subjects: ['8 callers', '32 callers', '512 callers'].map((callers) => [callers, callers]),
+      figures: [
+        ['rate', 'Transactions per second'],
+        ['median lag', 'Median lag, ms'],
+        ['p99 lag', 'p99, ms'],
+        ['median list', 'Median list, ms'],
+        ['whole', '`is_whole`, %'],
+      ],
+    },
   },
   {
     what: 'rebuild-load',
+    group: 'administration',
     title: 'Rebuilding under full load',
     method:
       'Three nodes share the tables, and a client keeps 256 puts to 10,000 records outstanding. The ' +
@@ -737,11 +657,12 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'rebuild',
+    group: 'administration',
     title: 'Rebuilding and verifying tables',
     method:
       "The log has the README's kinds, with 300 cells, 30,000 placements and 60,000 moves. Three idle nodes " +
-      'share the tables. A time runs from the start of `metactl projection` to its exit. Each job ran ' +
-      'once (`--rounds 1`). A copy is `CREATE TABLE AS`, followed by the same indexes.',
+      'share the tables. A time runs from the start of `metactl projection` to its exit, and is the median ' +
+      'of the rounds, whose number the saved result gives. A copy is `CREATE TABLE AS`, followed by the same indexes.',
     figures: [
       ['writing the log', 'Writing the log and the tables', 's'],
       ['rebuild --all', '`rebuild --all`', 's'],
@@ -753,39 +674,11 @@ export const SECTIONS: readonly Section[] = [
       ['verify --current', '`verify --current`', 's'],
       ['copy placement', "PostgreSQL's copy of `placement`", 's'],
       ['copy history', "PostgreSQL's copy of `history`", 's'],
-      ['rebuild --all / rebuild history', '`rebuild --all` / `rebuild history`', ''],
-      [
-        'rebuild placement --current / copy placement',
-        '`rebuild placement --current` / the copy',
-        '',
-      ],
-      ['rebuild history / copy history', '`rebuild history` / the copy', ''],
-    ],
-  },
-  {
-    what: 'retention',
-    title: 'Disk use with a retention policy',
-    method:
-      'One partition, whose deduplication table is already full, gets 1,000 updates per second to ' +
-      '10,000 records. The retention period is 30 s. Disk use is averaged over each period, and ' +
-      "growth compares the last three of ten periods with the first three. PostgreSQL's " +
-      'write-ahead log is not counted. Its files do not shrink, so the database keeps the size that it ' +
-      'reached during the longest delay of a trim.',
-    figures: [
-      ['node, last periods', 'Disk use of a node', 'MiB'],
-      ['node, growth with trimming', 'Node, growth per period', 'MiB'],
-      ['node, growth without trimming', 'Node, growth per period without a policy', 'MiB'],
-      ['PostgreSQL, last periods', 'Size of the database', 'MiB'],
-      ['PostgreSQL, growth with trimming', 'Database, growth per period', 'MiB'],
-      [
-        'PostgreSQL, growth without trimming',
-        'Database, growth per period without a policy',
-        'MiB',
-      ],
     ],
   },
   {
     what: 'trimming',
+    group: 'administration',
     title: 'Cost of trimming',
     method:
       'Updates go to 10,000 records, with tables and 256 commands outstanding, in two paired ' +
@@ -795,6 +688,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'backup',
+    group: 'administration',
     title: 'Backup and restore',
     method: 'The cluster holds 1,000,000 records and has 256 commands outstanding, without tables.',
     figures: [
@@ -805,6 +699,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'layout-change',
+    group: 'administration',
     title: 'A change of the layout',
     method:
       'A restore gathers a spread namespace of 1,000,000 records, without tables. The writers are ' +
@@ -816,6 +711,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'placement',
+    group: 'sizing',
     title: 'Replica placement',
     method:
       'A new cluster of six nodes with replication factor 3 is compared with three nodes. Each ' +
@@ -845,6 +741,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'members',
+    group: 'administration',
     title: 'Membership changes',
     method: 'The result is the slowest command of 64 clients in each phase.',
     figures: [
@@ -857,6 +754,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'tenants',
+    group: 'faults',
     title: 'Isolation between namespaces',
     method:
       'One namespace sends a moderate load while another keeps 4,096 commands outstanding. The ' +
@@ -875,21 +773,8 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'tenants-checks',
-    title: 'Isolation from costly checks',
-    method:
-      'One namespace keeps 16 puts outstanding. In another, 32 callers send batches of three records ' +
-      'whose check compares 174 items pairwise, which is the most that the limits on work permit. ' +
-      "The result is the first one's throughput relative to running alone, as the median of three turns.",
-    figures: [
-      ['beside batches: kept', 'Beside the batches', ''],
-      ['beside dry runs: kept', 'Beside dry runs of the batches', ''],
-      ['beside batches: p99', 'p99 beside the batches', 'ms'],
-      ['elections', 'Elections', ''],
-    ],
-  },
-  {
     what: 'instructions',
+    group: 'internals',
     title: 'Instructions per write',
     method:
       'Cachegrind counts the machine instructions of a path that runs in memory, after a warm-up. ' +
@@ -903,6 +788,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'consensus',
+    group: 'internals',
     title: 'Raft alone',
     method:
       'Three processes run only `libs/raft`, with a map as the state machine. They generate the ' +
