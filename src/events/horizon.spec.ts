@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import {
   AppliedLog,
@@ -32,7 +32,7 @@ function createSource(held = 100) {
   const read = async (after: number, reader?: LogReader) =>
     (await entrySource.read(one, asLogIndex(after), 100, reader)).map(({ index }) => index);
   for (let count = 0; count < 10; count += 1) change();
-  return { source: entrySource, replayed, change, trim, read };
+  return { source: entrySource, ports, replayed, change, trim, read };
 }
 
 describe('the entry source with a retention horizon', () => {
@@ -45,6 +45,13 @@ describe('the entry source with a retention horizon', () => {
     }
     expect(await source.lowestCursor(one)).toBe(8);
     expect(source.newest(100, () => true).map(({ index }) => index)).toEqual([11, 10, 9]);
+  });
+
+  it('finds the lowest position without asking for trimmed entries', async () => {
+    const { source, ports, trim } = createSource(2);
+    trim(10);
+    jest.spyOn(ports.log, 'read').mockRejectedValue(new Error('a peer does not answer'));
+    expect(await source.lowestCursor(one)).toBe(10);
   });
 
   it('serves the readers of the node itself while the entries exist', async () => {

@@ -157,14 +157,18 @@ export class PartitionLogReplay {
  * Returns the lowest log index from which a replay can reach index `held`, where the in-memory
  * buffer takes over. The result is 0 if the whole log still exists. Otherwise it is the index of
  * the oldest snapshot after which no entry is missing. Returns `held` if no replay is possible.
+ *
+ * The search ends once it has reached the horizon. A read of trimmed entries would wait for every
+ * unreachable node, which might have the only copy.
  */
 export async function lowestReplayableIndex(
-  { log, snapshots }: LogReplayDependencies,
+  ports: LogReplayDependencies,
   partition: PartitionId,
   held: LogIndex,
 ): Promise<LogIndex> {
+  const { log, snapshots } = ports;
   let lowest = held;
-  while (lowest > 0) {
+  while (lowest > (ports.horizon?.(partition).index ?? 0)) {
     const snapshot = await snapshots.newest(partition, asLogIndex(lowest - 1));
     const from = snapshot?.meta.index ?? asLogIndex(0);
     if ((await log.read(partition, asLogIndex(from + 1), 1)) === null) break;
