@@ -41,8 +41,8 @@ export class EventCursors {
   }
 
   /** Returns the stored cursors of all partitions. */
-  list(): Promise<EventCursorEntity[]> {
-    return this.repository.findBy({ incarnation: this.incarnation });
+  list(incarnation = this.incarnation): Promise<EventCursorEntity[]> {
+    return this.repository.findBy({ incarnation });
   }
 
   /** Returns a partition's cursor in every incarnation that has used this database. */

@@ -10,11 +10,16 @@ const FORKS = [
   { incarnation: 'second', lastIndexes: [0, 30] },
 ];
 const RESOLVED = { forks: [{ ...FORKS[1], markerIndexes: [1, 33] }], atStart: 33 };
+const NEW_LAYOUT = {
+  forks: [],
+  former: ['second'],
+  formerLayouts: [{ ...FORKS[1], startIndexes: [0, 17] }],
+};
 
 /** Delivers a log of 40 entries. `stored` holds the database's cursors by incarnation. */
-async function deliver(stored, { forks = FORKS, atStart = 31, lowest = 0 } = {}) {
+async function deliver(stored, { atStart = 31, lowest = 0, ...cluster } = {}) {
   jest.spyOn(EventCursors, 'open').mockResolvedValue({
-    list: async () => [],
+    list: async (of) => (of in stored ? [{ partition: 1, index: stored[of] }] : []),
     indexesByIncarnation: async () => new Map(Object.entries(stored)),
     create: async (_partition, index) => (stored.now = index),
     acquire: async () => stored.now ?? null,
@@ -37,7 +42,10 @@ async function deliver(stored, { forks = FORKS, atStart = 31, lowest = 0 } = {})
     {},
     {},
     source,
-    { map: () => ({ partitions: () => [1] }), cluster: () => ({ forks, began: { disks: {} } }) },
+    {
+      map: () => ({ partitions: () => [1] }),
+      cluster: () => ({ forks: FORKS, began: { disks: {} }, ...cluster }),
+    },
     {
       node: { self: 'n1' },
       disk: { own: 'd' },
@@ -69,6 +77,9 @@ describe('event delivery', () => {
     ['a restore that resolved parts', { second: 38 }, RESOLVED, 31, 0, 0],
     ['a restore that resolved parts, with an empty database', {}, RESOLVED, 1, 0, 1],
     ['a restore of a trimmed log', { second: 20 }, { lowest: 25 }, 26, 5, 1],
+    ['a change of the layout and further writes', { second: 30 }, NEW_LAYOUT, 18, 0, 0],
+    ['a change of the layout while the handlers lag', { second: 26 }, NEW_LAYOUT, 18, 4, 1],
+    ['handlers are added in a new layout', {}, NEW_LAYOUT, 32, 31, 1],
     ['a return to an older database', { now: 5 }, { forks: [] }, 6, 0, 0],
     ['the loss of the database', {}, { forks: [] }, 32, 31, 1],
     ['handlers are added to a restored cluster', {}, { atStart: 35 }, 36, 35, 1],

@@ -261,10 +261,40 @@ export class EventDelivery implements OnApplicationBootstrap {
     const cursors = await this.cursorsOf(session);
     const stored = await cursors.indexesByIncarnation(partition);
     if (stored.has(session.incarnation)) return null;
-    const index = this.initialIndex(partition, stored);
+    const index =
+      (await this.findLayoutStart(cursors, partition)) ?? this.initialIndex(partition, stored);
     if (index === null) return null;
     await cursors.create(partition, index);
     return cursors.acquire(partition);
+  }
+
+  /**
+   * Returns the index at which delivery continues after a change of the layout, or null if there was
+   * no delivery in the former layout. The end of the log would not do, because the cluster accepts
+   * writes before any node creates the cursor.
+   */
+  private async findLayoutStart(
+    cursors: EventCursors,
+    partition: PartitionId,
+  ): Promise<number | null> {
+    if (this.delivered.has(partition) || this.observed.has(partition)) return null;
+    const { former, formerLayouts } = this.directory.cluster();
+    const layout = formerLayouts?.find(({ incarnation }) => incarnation === former?.at(-1));
+    if (layout === undefined) return null;
+    const formerCursors = await cursors.list(layout.incarnation);
+    if (formerCursors.length === 0) return null;
+    // Every layout has a partition 1, so the gaps are reported once.
+    for (const cursor of partition === 1 ? formerCursors : []) {
+      const last = layout.lastIndexes[cursor.partition] ?? 0;
+      if (cursor.index >= last) continue;
+      this.skippedEntries.no_cursor += last - cursor.index;
+      this.logger.warn(
+        { partition: cursor.partition, from: cursor.index + 1, to: last },
+        'the layout was changed before these entries of a former partition were delivered, so the ' +
+          'event handlers of the application will never receive their events',
+      );
+    }
+    return layout.startIndexes[partition] ?? null;
   }
 
   /**

@@ -3,7 +3,13 @@ import { encodeJsonLogEntry, SystemStateMachine } from '@metad/state-machine';
 import { readGoldenJson } from './released-files.js';
 
 const layout = { partitions: 1, gathered: { prod: 1 } };
-const end = { at: 9, restoredUntil: 7, lastIndexes: [2, 30], erasureIndexes: [0, 12] };
+const end = {
+  at: 9,
+  restoredUntil: 7,
+  lastIndexes: [2, 30],
+  erasureIndexes: [0, 12],
+  startIndexes: [0, 21],
+};
 const change = (keepsHistory) => ({ layout, layoutEnd: { ...end, keepsHistory } });
 const plain = { lastIndexes: [1, 20] };
 

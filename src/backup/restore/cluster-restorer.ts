@@ -196,7 +196,8 @@ export class ClusterRestorer {
     const { moment: restoredUntil, lastIndexes, erasureIndexes } = this;
     const at = Math.max(system.logTime(), ...this.restored.map(({ latestTime }) => latestTime));
     const keepsHistory = this.options.layoutChange?.keepsHistory === true;
-    return { at, restoredUntil, lastIndexes, erasureIndexes, keepsHistory };
+    const startIndexes = [0, ...[...this.begun.values()].map(({ index }) => index)];
+    return { at, restoredUntil, lastIndexes, erasureIndexes, startIndexes, keepsHistory };
   }
 
   /** Replaces the restored user partitions. Their markers have already raised versions and fences. */

@@ -19,6 +19,8 @@ export interface LayoutEnd {
   readonly lastIndexes: readonly number[];
   /** The index of the last erasure by former partition number, or 0 if there was none. */
   readonly erasureIndexes: readonly number[];
+  /** The index of the restore's last entry by new partition number. New events follow it. */
+  readonly startIndexes: readonly number[];
   readonly keepsHistory: boolean;
 }
 
