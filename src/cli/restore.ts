@@ -138,7 +138,12 @@ function describeLayout(
 }
 
 /** Explains how long clients of the old cluster may still act on their locks and leases. */
-function describeLeaseWait(longestMs: number): string[] {
+function describeLeaseWait({ layoutChange }: RestoreArgs, longestMs: number): string[] {
+  // A paused cluster grants no lease, and the restore gives each known one its full time again.
+  if (layoutChange?.keepsHistory)
+    return [
+      'if this cluster replaces the old one, keep that one paused, and stop all its nodes first; locks and leases then need no wait',
+    ];
   return [
     longestMs > 0
       ? `wait ${Math.ceil(longestMs / 1_000)} s between stopping the old cluster and starting this one, or a lock or lease may have two holders; that is the longest time to live found`
@@ -222,7 +227,7 @@ export async function restoreBackup(
       ...made.notes,
       ...describeLayout(wanted, made.layout),
       ...describeFieldKeys(wanted, made.fieldKeys),
-      ...describeLeaseWait(made.longestLeaseMs),
+      ...describeLeaseWait(wanted, made.longestLeaseMs),
       ...describeOwner(directory),
       `start ${node} with the data directory ${directory}; the restored cluster has incarnation id ${made.incarnation}`,
     ];

@@ -9,7 +9,7 @@ import { NODE_PROCESS_V8_FLAGS, type NodeLaunchConfig } from '../node-process.js
  * and need not wait for leases, because none is acquired during a pause.
  */
 const START_INSTRUCTIONS =
-  /^((then )?start n\d|wait \d|found no lock|locks and leases|the files belong)/;
+  /^((then )?start n\d|wait \d|found no lock|locks and leases|if this cluster replaces|the files belong)/;
 
 /**
  * Runs `restore` with a node's program and settings, because only that program has the application's
