@@ -14,6 +14,7 @@ import { stateOf } from '../compatibility/first-release-directory.js';
 import { eventually } from '../fixtures/eventually.js';
 import { storeFirstReleaseData, type FirstReleaseData } from '../fixtures/first-release-data.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
+import { LayoutChange } from '../fixtures/cluster/layout-change.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
@@ -153,6 +154,19 @@ describe('metad migrate', () => {
       join(cluster.folder, 'again'),
     ];
     expect((await metad(restore)).text).toContain(`restored ${records} records`);
+  });
+
+  it('creates a cluster that keeps the migrated history when it is gathered', async () => {
+    await cluster.start(...members);
+    await eventually('the level is raised', async () => {
+      await metactl('cluster', 'level', '--raise', '--no-backup');
+      return true;
+    });
+    const change = new LayoutChange(cluster, '--gather *', database.url);
+    await change.run({ env: { METAD_CLUSTER: whole.cluster, DATABASE_URL: database.url } });
+    await change.expectSameHistory();
+    await change.verify();
+    await cluster.stop(...members);
   });
 
   it('begins at a snapshot if entries were deleted, and says what is lost', async () => {

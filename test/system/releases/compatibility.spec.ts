@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { MetadClient, RecordCache, ResourceRecord, Watch, WatchMessage } from '@metad/client';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
+import { LayoutChange } from '../../fixtures/cluster/layout-change.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
 import {
@@ -38,7 +39,7 @@ import {
 
 // A release stores a data set on three nodes. The current code then opens the same data directories
 // and SQL schema, and serves the release's client and metactl. The tests share that cluster and run
-// in order: those that only read come first, and the restore comes last.
+// in order: those that only read come first, and the restores come last.
 
 const missingServers = missingNatsServer() ?? (await missingPostgres());
 const leased = { tenantId: 'acme', resourceId: 'leased' };
@@ -717,6 +718,14 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         await expectCommandsRemembered();
         await replicasAreEqual();
       });
+    });
+
+    it("keeps the release's history through a change of the layout", async () => {
+      await eventually('the level is raised', () => metactl('cluster level --raise --no-backup'));
+      const change = new LayoutChange(cluster.nodes, '--gather *,-staging --partitions 3');
+      await change.run({ env: settings });
+      await change.expectSameHistory();
+      await change.verify();
     });
   });
 }
