@@ -153,7 +153,7 @@ const nameOf = ({ namespace, kind, key }) => `${namespace} ${kind} ${key}`;
 const withoutIndex = (record) => record && { ...record, index: 0 };
 
 /** Replays a partition from its newest snapshot up to `from`. `onBase` receives the state at `from`. */
-async function replay({ stores }, partition, from, onBase = () => {}, sink = () => {}) {
+async function replay({ stores }, partition, from, onBase, sink = () => {}) {
   const machine = new PartitionStateMachine({
     partition,
     registry: BUILT_IN_KINDS,
