@@ -103,7 +103,8 @@ const usage = `usage: npm run bench -- <what> [options]
   baseline <release>      this build against a release such as 0.3, in alternating rounds; it also
                           accepts a commit, a built checkout or its dist/src/main.js
   instructions [path]     machine instructions per write, counted by Valgrind; the paths are apply,
-                          leader and rows; a single path is not saved
+                          leader and rows, and the first two with -transactions or -moves appended;
+                          a single path is not saved
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
   profile [outstanding]   a CPU profile of the metad nodes under commands
   profile-reads [outstanding]  the same under linearizable reads

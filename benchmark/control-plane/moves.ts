@@ -10,44 +10,13 @@ import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { readRecords } from './load.js';
+import { CELL, cells, CLUSTER, GUARDED, PLAIN, slots } from './move-kinds.js';
 import { withSynchronousStandby } from './postgres-placements.js';
 
 const FULL = { records: 100_000, rounds: 5, seconds: 2 };
 const QUICK = { records: 1_000, rounds: 1, seconds: 0.5 };
 const GUARDED_MOVES = 'moves under a condition';
-const cells = 300;
-const slots = 1e9;
 const outstanding = { metad: 256, postgres: 32 };
-
-const CELL = {
-  kind: 'cell',
-  about: 'A place for clusters',
-  key: ['cell'],
-  fields: {
-    slots: { type: 'integer', min: 0 },
-    free: { type: 'integer', remainderOf: 'slots' },
-    state: { type: 'enum', values: ['active', 'draining'], default: 'active' },
-  },
-} as const;
-const PLAIN = {
-  kind: 'plain',
-  about: 'A cluster without rules',
-  key: ['name'],
-  fields: { cell: { type: 'id' }, brokers: { type: 'integer', min: 1 } },
-} as const;
-const CLUSTER = {
-  ...PLAIN,
-  kind: 'cluster',
-  references: [{ kind: 'cell', by: ['cell'] }],
-  fields: { ...PLAIN.fields, brokers: { ...PLAIN.fields.brokers, consumes: 'cell.free' } },
-} as const;
-const GUARDED = {
-  ...CLUSTER,
-  kind: 'guarded',
-  references: [
-    { kind: 'cell', by: ['cell'], whenSet: { open: { rule: "target.state == 'active'" } } },
-  ],
-} as const;
 
 /** The trigger locks the cells in the order of their names, because two moves could deadlock otherwise. */
 const SCHEMA = `

@@ -1,8 +1,7 @@
-// Applies the log entries of the load `commands@256` as a follower does: each one replaces a random
-// item with a new value. The deduplication table discards full results, but is not yet so full that
-// it evicts commands. Snapshots are not included.
-import { asLogIndex, asLogTime, asPartitionId, asRaftTerm, seededRandom } from '@metad/foundation';
-import { ActiveKinds, BUILT_IN_KINDS, diffDynamicKinds } from '@metad/kinds/rules';
+// Applies the log entries of a load as a follower does. The deduplication table discards full
+// results, but is not yet so full that it evicts commands. Snapshots are not included.
+import { asLogIndex, asLogTime, asPartitionId, asRaftTerm } from '@metad/foundation';
+import { BUILT_IN_KINDS, diffDynamicKinds } from '@metad/kinds/rules';
 import type { Entry } from '@metad/raft';
 import {
   decideKindCommand,
@@ -14,13 +13,11 @@ import {
   type LogEntryHeaderFields,
 } from '@metad/state-machine';
 import { EntryRing } from '../../src/events/entry-ring.js';
-import { nodeNameOfRecord, tenantOf } from '../peers/metad/client.js';
-import { benchRecords, declarations, namespace } from '../peers/metad/records.js';
+import { namespace } from '../peers/metad/records.js';
+import { loadToExecute } from './loads.js';
 import { operationsToExecute, PREPARED_OPERATIONS } from './operation-counts.js';
 
 const PARTITIONS = 8;
-const RECORDS = 10_000;
-const VALUE_BYTES = 256;
 const COMMANDS_PER_MS = 20;
 const START_TIME = 1_800_000_000_000;
 
@@ -30,6 +27,8 @@ interface Operation {
   readonly entry: Entry;
 }
 
+const load = loadToExecute();
+const { isGathered } = load;
 let appliedCount = 0;
 const elapsedMsAt = (sequence: number): number => Math.floor(sequence / COMMANDS_PER_MS);
 
@@ -40,7 +39,7 @@ const ring = new EntryRing(
   () => elapsedMsAt(appliedCount),
 );
 
-const replicas = Array.from({ length: PARTITIONS }, (_, at) => ({
+const replicas = Array.from({ length: isGathered ? 1 : PARTITIONS }, (_, at) => ({
   lastIndex: 0,
   machine: new PartitionStateMachine({
     partition: asPartitionId(at + 1),
@@ -65,25 +64,23 @@ function append(replica: Replica, bytes: Uint8Array): Operation {
   return { machine: replica.machine, entry };
 }
 
-function declareItems(): void {
-  const before = ActiveKinds.only(BUILT_IN_KINDS);
-  const after = decideKindCommand(before, { type: 'ApplyKind', written: declarations.item });
+function declareKind(written: Record<string, unknown>): void {
+  const before = (replicas[0] as Replica).machine.kinds;
+  const after = decideKindCommand(before, { type: 'ApplyKind', written });
   const data = encodeJsonLogEntry('kinds', stampAt(0), diffDynamicKinds(before, after));
   for (const replica of replicas) replica.machine.apply(append(replica, data).entry, undefined);
 }
 
-function preparePut(record: number, sequence: number): Operation {
-  const { time, monotonic, level } = stampAt(sequence);
-  const hex = time.toString(16).padStart(12, '0');
+function prepareWrite(sequence: number): Operation {
+  const stamp = stampAt(sequence);
+  const hex = stamp.time.toString(16).padStart(12, '0');
   const counter = (sequence % COMMANDS_PER_MS).toString(16).padStart(3, '0');
   const commandId = `${hex.slice(0, 8)}-${hex.slice(8)}-7${counter}-8c3e-5f1a9b07d2e4`;
-  const value = sequence.toString(36).padStart(16, '0').padEnd(VALUE_BYTES, 'v');
-  const { item } = benchRecords;
-  const command = item.put;
-  const data = item.data(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
-  const body = Buffer.from(JSON.stringify({ commandId, namespace, command, data }));
-  const bytes = encodeCommandLogEntry({ namespace, command, time, monotonic, level, body });
-  return append(replicas[record % PARTITIONS] as Replica, bytes);
+  const { record, request } = load.writeAt(sequence);
+  const { command } = request;
+  const body = Buffer.from(JSON.stringify({ commandId, namespace, ...request }));
+  const bytes = encodeCommandLogEntry({ namespace, command, isGathered, body, ...stamp });
+  return append(replicas[record % replicas.length] as Replica, bytes);
 }
 
 function execute({ machine, entry }: Operation): void {
@@ -93,11 +90,10 @@ function execute({ machine, entry }: Operation): void {
   throw new Error(`entry ${entry.index} changed no record: ${JSON.stringify(outcome)}`);
 }
 
-declareItems();
-for (let record = 0; record < RECORDS; record += 1) execute(preparePut(record, record));
-const random = seededRandom(1);
+for (const kind of load.kinds) declareKind(kind);
+for (let at = 0; at < load.inserts; at += 1) execute(prepareWrite(at));
 const operations = Array.from({ length: PREPARED_OPERATIONS }, (_, at) =>
-  preparePut(random.below(RECORDS), RECORDS + at),
+  prepareWrite(load.inserts + at),
 );
 for (const operation of operations.slice(0, operationsToExecute())) execute(operation);
 console.log(`digests ${replicas.map(({ machine }) => machine.digest()).join(' ')}`);

@@ -6,10 +6,16 @@ import type { VersusOptions } from '../measures/versus.js';
 import { assertPackagesInstalled, CannotStart, deployedNode } from '../peers/packages.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
+import { LOADS } from './loads.js';
 import { MEASURED_OPERATIONS, WARM_UP_OPERATIONS } from './operation-counts.js';
 
-/** Each path is a program in this folder, whose argument is the number of operations to execute. */
-const PATHS = ['apply', 'leader', 'rows'];
+/** Each path is a program in this folder, with the loads that it can execute. */
+const PATHS = { apply: Object.keys(LOADS), leader: Object.keys(LOADS), rows: ['puts'] };
+
+const COUNTS = Object.entries(PATHS).flatMap(([path, loads]) =>
+  loads.map((load) => ({ name: load === 'puts' ? path : `${path}-${load}`, path, load })),
+);
+type Count = (typeof COUNTS)[number];
 
 const VALGRIND_FLAGS = ['--tool=cachegrind', '--cache-sim=no', '--smc-check=all-non-file'];
 
@@ -36,21 +42,23 @@ const V8_FLAGS = [
  * counts therefore excludes the start, the preparation and the warm-up.
  */
 export async function instructions(options: VersusOptions, path: string): Promise<FigureReport> {
-  if (path !== '' && !PATHS.includes(path)) {
-    throw new CannotStart(`unknown path "${path}"; expected one of: ${PATHS.join(', ')}`);
+  const counts = COUNTS.filter(({ name }) => path === '' || name === path);
+  if (counts.length === 0) {
+    const names = COUNTS.map(({ name }) => name).join(', ');
+    throw new CannotStart(`unknown path "${path}"; expected one of: ${names}`);
   }
   await assertPackagesInstalled(['valgrind']);
   const node = options.binary ?? (await deployedNode());
   const rows: Figure[] = [];
-  for (const name of path === '' ? PATHS : [path]) {
+  for (const one of counts) {
     const count = (operations: number): Promise<number> =>
-      countInstructions(node, name, operations, options.directory);
+      countInstructions(node, one, operations, options.directory);
     const [before, after] = await Promise.all([
       count(WARM_UP_OPERATIONS),
       count(WARM_UP_OPERATIONS + MEASURED_OPERATIONS),
     ]);
     const value = Math.round((after - before) / MEASURED_OPERATIONS);
-    rows.push({ name, unit: 'instructions', value });
+    rows.push({ name: one.name, unit: 'instructions', value });
   }
   const note = `per operation, over ${MEASURED_OPERATIONS} operations, counted by Cachegrind`;
   return { what: 'instructions', machine: describeMachine(), note, rows };
@@ -58,7 +66,7 @@ export async function instructions(options: VersusOptions, path: string): Promis
 
 async function countInstructions(
   node: string,
-  path: string,
+  { path, load }: Count,
   operations: number,
   directory: string,
 ): Promise<number> {
@@ -69,6 +77,7 @@ async function countInstructions(
     ...V8_FLAGS,
     fileURLToPath(new URL(`${path}.js`, import.meta.url)),
     String(operations),
+    load,
   ]);
   const count = /I\s+refs:\s+([\d,]+)/.exec(stderr)?.[1];
   if (count === undefined) throw new Error(`Valgrind printed no count of instructions:\n${stderr}`);

@@ -14,7 +14,7 @@ import type { MemoryBrokerSocket } from './memory-broker-socket.js';
  * Starts the server in this process, as a cluster of one node without tables. Its broker is
  * `socket`, its disk is in memory, and its time passes only when the returned clock is advanced.
  */
-export function startMemoryNode(socket: MemoryBrokerSocket, partitions: number): ManualClock {
+export function startMemoryNode(socket: MemoryBrokerSocket, partitions: number, gathered: string): ManualClock {
   const clock = new ManualClock();
   const origin = Date.now() - clock.now();
   Object.assign(systemClock, {
@@ -38,6 +38,8 @@ export function startMemoryNode(socket: MemoryBrokerSocket, partitions: number):
     METAD_NODE: 'n1',
     METAD_MEMBERS: 'n1',
     METAD_PARTITIONS: String(partitions),
+    METAD_GATHERED_NAMESPACES: gathered,
+    METAD_SNAPSHOT_ENTRIES: '100000000',
     METAD_DATA_DIR: directory,
     METAD_HTTP_HOST: '127.0.0.1',
     METAD_HTTP_PORT: '0',
