@@ -15,7 +15,7 @@ import {
 import { EntryRing } from '../../src/events/entry-ring.js';
 import { namespace } from '../peers/metad/records.js';
 import { loadToExecute } from './loads.js';
-import { operationsToExecute, PREPARED_OPERATIONS } from './operation-counts.js';
+import { PREPARED_OPERATIONS, reportProgress } from './operation-counts.js';
 
 const PARTITIONS = 8;
 const COMMANDS_PER_MS = 20;
@@ -95,5 +95,8 @@ for (let at = 0; at < load.inserts; at += 1) execute(prepareWrite(at));
 const operations = Array.from({ length: PREPARED_OPERATIONS }, (_, at) =>
   prepareWrite(load.inserts + at),
 );
-for (const operation of operations.slice(0, operationsToExecute())) execute(operation);
+for (const operation of operations) {
+  execute(operation);
+  reportProgress(appliedCount - load.inserts);
+}
 console.log(`digests ${replicas.map(({ machine }) => machine.digest()).join(' ')}`);

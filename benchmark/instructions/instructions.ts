@@ -1,13 +1,15 @@
 import { execFile } from 'node:child_process';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { forEachConcurrently } from '../../tools/demo/control-plane.js';
 import type { VersusOptions } from '../measures/versus.js';
 import { assertPackagesInstalled, CannotStart, deployedNode } from '../peers/packages.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { LOADS } from './loads.js';
-import { MEASURED_OPERATIONS, WARM_UP_OPERATIONS } from './operation-counts.js';
+import { MEASURED_OPERATIONS } from './operation-counts.js';
 
 /** Each path is a program in this folder, with the loads that it can execute. */
 const PATHS = { apply: Object.keys(LOADS), leader: Object.keys(LOADS), rows: ['puts'] };
@@ -37,9 +39,6 @@ const V8_FLAGS = [
  * Counts the machine instructions of one operation on each path, or only on `path`. Unlike a rate,
  * the count repeats on a busy machine, so it shows a gain of 1%. It ignores cache misses and the
  * kernel.
- *
- * A program runs twice, and prepares the same input both times. The difference between the two
- * counts therefore excludes the start, the preparation and the warm-up.
  */
 export async function instructions(options: VersusOptions, path: string): Promise<FigureReport> {
   const counts = COUNTS.filter(({ name }) => path === '' || name === path);
@@ -49,25 +48,20 @@ export async function instructions(options: VersusOptions, path: string): Promis
   }
   await assertPackagesInstalled(['valgrind']);
   const node = options.binary ?? (await deployedNode());
-  const rows: Figure[] = [];
-  for (const one of counts) {
-    const count = (operations: number): Promise<number> =>
-      countInstructions(node, one, operations, options.directory);
-    const [before, after] = await Promise.all([
-      count(WARM_UP_OPERATIONS),
-      count(WARM_UP_OPERATIONS + MEASURED_OPERATIONS),
-    ]);
-    const value = Math.round((after - before) / MEASURED_OPERATIONS);
-    rows.push({ name: one.name, unit: 'instructions', value });
-  }
+  const rows = new Array<Figure>(counts.length);
+  await forEachConcurrently([...counts.entries()], availableParallelism(), async ([at, one]) => {
+    const total = await countInstructions(node, one, options.directory);
+    const value = Math.round(total / MEASURED_OPERATIONS);
+    rows[at] = { name: one.name, unit: 'instructions', value };
+  });
   const note = `per operation, over ${MEASURED_OPERATIONS} operations, counted by Cachegrind`;
   return { what: 'instructions', machine: describeMachine(), note, rows };
 }
 
+/** Excludes the program's start, its preparation and the warm-up. */
 async function countInstructions(
   node: string,
   { path, load }: Count,
-  operations: number,
   directory: string,
 ): Promise<number> {
   const { stderr } = await promisify(execFile)('valgrind', [
@@ -76,10 +70,10 @@ async function countInstructions(
     node,
     ...V8_FLAGS,
     fileURLToPath(new URL(`${path}.js`, import.meta.url)),
-    String(operations),
     load,
   ]);
-  const count = /I\s+refs:\s+([\d,]+)/.exec(stderr)?.[1];
-  if (count === undefined) throw new Error(`Valgrind printed no count of instructions:\n${stderr}`);
-  return Number(count.replaceAll(',', ''));
+  const counts = [...stderr.replaceAll(',', '').matchAll(/I\s+refs:\s+(\d+)/g)];
+  // Two counts come from `reportProgress`, and the last one from the program's exit.
+  if (counts.length !== 3) throw new Error(`expected three counts from Valgrind:\n${stderr}`);
+  return Number(counts[1]?.[1]) - Number(counts[0]?.[1]);
 }

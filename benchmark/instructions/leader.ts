@@ -10,8 +10,7 @@ import { loadToExecute } from './loads.js';
 import { MemoryBrokerSocket } from './memory-broker-socket.js';
 import { startMemoryNode } from './memory-node.js';
 import {
-  operationsToExecute,
-  PREPARED_OPERATIONS,
+  PREPARED_OPERATIONS, reportProgress,
   WARM_UP_OPERATIONS,
 } from './operation-counts.js';
 
@@ -31,7 +30,6 @@ interface Round {
 
 const subjects = createNatsSubjectBuilders('metad.v1');
 const eventPrefix = `${subjects.prefix}.evt.${namespace}.`;
-const operations = operationsToExecute();
 const load = loadToExecute();
 const gathered = load.isGathered ? '*' : 'none';
 let events = 0;
@@ -61,7 +59,7 @@ function prepareRounds(): Round[] {
   const partitionOf = owners(map, 'item', namespace);
   const rounds: Round[] = [];
   for (let sent = 0; sent < PREPARED_OPERATIONS;) {
-    // No round spans the end of the warm-up, so that both runs execute whole rounds.
+    // No round spans the end of the warm-up, so that only whole rounds are counted.
     const requests = Math.min(outstanding, WARM_UP_OPERATIONS - (sent % WARM_UP_OPERATIONS));
     const lists = new Map<number, object[]>();
     let changes = 0;
@@ -95,11 +93,11 @@ for (const written of load.kinds)
 
 let [executed, changed] = [0, 0];
 for (const { requests, changes, messages } of prepareRounds()) {
-  if (executed >= operations) break;
   await request(messages);
   await clock.advance(msPerRound);
   executed += requests;
   changed += changes;
+  reportProgress(executed);
 }
 if (events !== changed) throw new Error(`${changed} changes published ${events} events`);
 process.exit(0);

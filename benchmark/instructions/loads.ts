@@ -82,5 +82,5 @@ export const LOADS = {
   },
 } satisfies Record<string, Load>;
 
-/** Returns the load that this program is to execute, which is its second argument. */
-export const loadToExecute = (): Load => LOADS[(process.argv[3] ?? 'puts') as keyof typeof LOADS];
+/** Returns the load that this program is to execute, which is its argument. */
+export const loadToExecute = (): Load => LOADS[(process.argv[2] ?? 'puts') as keyof typeof LOADS];

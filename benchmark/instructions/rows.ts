@@ -29,8 +29,7 @@ import { BUILT_IN_PROJECTIONS } from '../../src/projection/projection-definition
 import { declarations } from '../peers/metad/records.js';
 import { AppliedPuts } from './applied-puts.js';
 import {
-  operationsToExecute,
-  PREPARED_OPERATIONS,
+  PREPARED_OPERATIONS, reportProgress,
   WARM_UP_OPERATIONS,
 } from './operation-counts.js';
 import { SerializingDatabase } from './serializing-database.js';
@@ -61,7 +60,7 @@ function emptyVersionOf(definition: ProjectionDefinition): ProjectionVersion {
 }
 
 /** Writes the rows of the first `puts` entries into empty tables. Throws if rows are missing. */
-async function project(puts: number, database: SerializingDatabase): Promise<void> {
+async function project(puts: number, database: SerializingDatabase, onProgress?: (puts: number) => void): Promise<void> {
   const versions = definitions.map(emptyVersionOf);
   for (let done = 0; done < puts; done += BATCH_ENTRIES) {
     const end = Math.min(done + BATCH_ENTRIES, puts);
@@ -72,6 +71,7 @@ async function project(puts: number, database: SerializingDatabase): Promise<voi
     }
     const sealed = prepareRowBatchForWrite(batch);
     await writeBatch({ database, incarnation: 'bench', isShared: true }, sealed);
+    onProgress?.(end);
   }
   const expectedRows = { item: Math.min(puts, log.records), history: puts };
   for (const [table, expected] of Object.entries(expectedRows)) {
@@ -94,5 +94,5 @@ runInNewContext('gc()');
 let checksum = 0;
 const addToChecksum = (bytes: Buffer): void => void (checksum = crc32(bytes, checksum));
 await project(WARM_UP_OPERATIONS, new SerializingDatabase(addToChecksum));
-await project(operationsToExecute(), new SerializingDatabase(() => undefined));
+await project(PREPARED_OPERATIONS, new SerializingDatabase(() => undefined), reportProgress);
 console.log(`checksum of the statements' parameters: ${checksum.toString(16)}`);
