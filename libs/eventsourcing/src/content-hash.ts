@@ -5,9 +5,9 @@
  * The hash does not depend on property order. An undefined property counts as absent, and so does a
  * null property except in `hashContentWithNulls`.
  *
- * One traversal computes both the hash and the size, without building strings. The hash of the last
- * nested object is cached, because a command's data is hashed once with the command and again as
- * the value of the resulting record.
+ * One traversal computes both the hash and the size, without building strings. The hashes of the last
+ * nested objects are cached, because the data of a command or step is hashed once as the value of the
+ * resulting record and again with the command.
  */
 export interface ContentHash {
   /** The two halves of the hash are signed 32-bit integers, which V8 stores without allocation. */
@@ -40,12 +40,12 @@ const copy = Buffer.alloc(COPIED_CHARS_MAX * 3);
 // Number of objects and arrays that enclose the value being visited.
 let depth = 0;
 
-// Caches the hash of the most recently hashed second-level object, such as the `data` property of a
-// command. Values are immutable, so the same object always has the same hash.
-let known: object | null = null;
-let knownHigh = 0;
-let knownLow = 0;
-let knownBytes = 0;
+// Caches the hashes of the most recently hashed second-level objects, such as the values of records.
+// Values are immutable, so the same object always has the same hash.
+const CACHED_OBJECTS_MAX = 8;
+const cachedObjects: object[] = [];
+const cachedHashes: ContentHash[] = [];
+let oldest = 0;
 
 // True if null properties contribute to the hash that is being computed.
 let hashesNulls = false;
@@ -129,7 +129,8 @@ function walkArray(values: readonly unknown[]): void {
 }
 
 function walkObject(object: Readonly<Record<string, unknown>>): void {
-  if (object === known) return recall();
+  const cachedAt = cachedObjects.indexOf(object);
+  if (cachedAt >= 0) return recall(cachedHashes[cachedAt] as ContentHash);
   const bytesBefore = bytes;
   const nullsBefore = nulls;
   let first = 0;
@@ -154,16 +155,14 @@ function walkObject(object: Readonly<Record<string, unknown>>): void {
   finish(TAG.object, first, second, 0);
   depth -= 1;
   if (depth !== 1 || nulls !== nullsBefore) return;
-  known = object;
-  knownHigh = high;
-  knownLow = low;
-  knownBytes = bytes - bytesBefore;
+  cachedObjects[oldest] = object;
+  cachedHashes[oldest] = { high, low, bytes: bytes - bytesBefore };
+  oldest = (oldest + 1) % CACHED_OBJECTS_MAX;
 }
 
-function recall(): void {
-  high = knownHigh;
-  low = knownLow;
-  bytes += knownBytes;
+function recall(cached: ContentHash): void {
+  ({ high, low } = cached);
+  bytes += cached.bytes;
 }
 
 /**

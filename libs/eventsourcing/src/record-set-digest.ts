@@ -8,9 +8,6 @@ import type { StoredRecord } from './record.js';
  */
 export function recordHash(record: StoredRecord): ContentHash {
   const { kind, namespace, key, version, ownership, value, createdAt, updatedAt, index } = record;
-  // For speed, `value` must be the only object in this array. The hash function caches the hash of just
-  // one nested object, usually this `value`, which was already hashed as part of the command. A
-  // second object would evict that cached hash.
   const about: unknown[] = [kind, namespace, key, version, createdAt, updatedAt, index, value];
   if (ownership !== null) about.push(ownership.owner, ownership.fence, ownership.lease?.ttlMs);
   // Records below feature level 3 have no null properties, so hashing nulls keeps their digests.

@@ -9,12 +9,11 @@ type WithFields = Pick<KindDeclaration, 'fields'>;
  * among a kind's `fields`; see `keyFieldDeclaration`.
  */
 export function fieldAtPath({ fields }: WithFields, path: string): FieldDeclaration | undefined {
-  let field: FieldDeclaration | undefined = { type: 'object', fields };
-  for (const name of path.split('.')) {
-    if (field?.type !== 'object' || !Object.hasOwn(field.fields, name)) return undefined;
-    field = field.fields[name];
-  }
-  return field;
+  const dot = path.indexOf('.');
+  const name = dot < 0 ? path : path.slice(0, dot);
+  const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
+  if (dot < 0) return field;
+  return field?.type === 'object' ? fieldAtPath(field, path.slice(dot + 1)) : undefined;
 }
 
 /** Returns the value at a field path in a record's data, or undefined if the data has none. */

@@ -225,6 +225,9 @@ function splitIntoParts(
   const partitions = all.steps.map(({ registered, data }) =>
     partitionOf(registered.definition.routing(namespace, data), namespace),
   );
+  const first = Math.min(...partitions);
+  const whole = { partition: first, grows: mayAnyGrow(all.steps, all.commands), steps: all.steps };
+  if (partitions.every((partition) => partition === first)) return whole;
   const parts = [...new Set(partitions)]
     .sort((a, b) => a - b)
     .map((partition): ValidatedPart => {
@@ -233,12 +236,7 @@ function splitIntoParts(
       const positions = [...partitions.keys()].filter(isInPart);
       return { partition, grows: mayAnyGrow(steps, commands), steps, commands, positions };
     });
-  return {
-    partition: Math.min(...partitions),
-    grows: parts.some(({ grows }) => grows),
-    steps: all.steps,
-    ...(parts.length > 1 && { parts }),
-  };
+  return Object.assign(whole, { parts });
 }
 
 /** The type of a request with steps, as error messages name it. */

@@ -125,13 +125,14 @@ export function buildPlainPreconditions(kind: KindDeclaration): FastValidator {
 }
 
 /** Converts the values in preconditions to the form in which a record stores them. */
-export const normalizePreconditions = (
+export function normalizePreconditions(
   kind: KindDeclaration,
   expect: JsonRecordData,
-): JsonRecordData =>
-  Object.fromEntries(
-    Object.entries(expect).map(([path, value]) => {
-      const field = fieldAtPath(kind, path);
-      return [path, field === undefined ? value : normalizeFieldValue(field, value)];
-    }),
-  );
+): JsonRecordData {
+  const normalized = { ...expect };
+  for (const path in expect) {
+    const field = fieldAtPath(kind, path);
+    if (field !== undefined) normalized[path] = normalizeFieldValue(field, expect[path]);
+  }
+  return normalized;
+}

@@ -9,6 +9,7 @@ import {
   usesThroughReferences,
   type KindRegistry,
 } from '@metad/kinds/rules';
+import { NamespacedMap } from './namespaced-map.js';
 
 /**
  * How much of one remainder of a record other records consume. The totals are big integers, because the
@@ -38,7 +39,7 @@ interface ProposedWrite {
 /** Sums what one kind's records use of one remainder, for each record that has that remainder. */
 class Sum {
   /** The sums that are not 0, keyed by the target's namespace and key. */
-  private readonly byTarget = new Map<string, bigint>();
+  private readonly byTarget = new NamespacedMap<bigint>();
 
   constructor(
     private readonly uses: readonly CapacityUse[],
@@ -51,16 +52,15 @@ class Sum {
     for (const use of this.uses) {
       const key = targetIdOf(use, record.value);
       if (key === null) continue;
-      const name = `${record.namespace}/${key}`;
       const amount = amountOfUse(use, record.value, this.current, this.under);
-      const total = (this.byTarget.get(name) ?? 0n) + sign * amount;
-      if (total === 0n) this.byTarget.delete(name);
-      else this.byTarget.set(name, total);
+      const total = (this.byTarget.get(record.namespace, key) ?? 0n) + sign * amount;
+      if (total === 0n) this.byTarget.delete(record.namespace, key);
+      else this.byTarget.set(record.namespace, key, total);
     }
   }
 
   of(namespace: string, key: string, write?: ProposedWrite): bigint {
-    const total = this.byTarget.get(`${namespace}/${key}`) ?? 0n;
+    const total = this.byTarget.get(namespace, key) ?? 0n;
     if (write === undefined) return total;
     return total + this.usedBy(write.after, key) - this.usedBy(write.before, key);
   }

@@ -19,6 +19,7 @@ import { CascadeIndex } from './cascade-index.js';
 import { ConsumedTotals } from './consumed-totals.js';
 import { parentKeyOf } from './parent-key.js';
 import { LeaseSchedule } from './lease-schedule.js';
+import { RecentRecords } from './recent-records.js';
 import { RecordHeap } from './record-heap.js';
 import type { RecordStoreSnapshot } from './record-store-snapshot.js';
 import { KindNamespacePairs, type NamespaceRecordUsage } from './kind-namespace-pairs.js';
@@ -64,9 +65,7 @@ export class RecordStore {
     end: (kind) => (this.countOf(kind) === 0 ? 0 : this.rows.length),
     read: (row, kind) => this.readOfKind(row, kind),
   });
-  /** Caches the last record that was read or written, because it is usually read again at once. */
-  private recent: StoredRecord | null = null;
-  private recentRow = -1;
+  private readonly recent = new RecentRecords();
   /** Total size, in bytes, of all records replaced or removed since the store was created. */
   dropped = 0;
   /**
@@ -102,13 +101,13 @@ export class RecordStore {
   }
 
   get(kind: string, namespace: string, key: string): StoredRecord | null {
-    const { recent } = this;
-    if (recent?.key === key && recent.namespace === namespace && recent.kind === kind) {
-      return recent;
-    }
+    const recent = this.recent.find(kind, namespace, key);
+    if (recent !== null) return recent;
     const row = this.find(kind, namespace, key);
     if (row < 0) return null;
-    return this.keepRecent(row, this.read(row, key));
+    const record = this.read(row, key);
+    this.recent.set(row, record);
+    return record;
   }
 
   /** Returns a record with its value as JSON text. Must not be called while writes are deferred. */
@@ -240,10 +239,8 @@ export class RecordStore {
   replace(before: StoredRecord | null, after: StoredRecord | null, hash?: ContentHash): void {
     let row = this.rowOf((before ?? after) as StoredRecord);
     if (after === null) this.remove(row);
-    else {
-      row = this.put(row, after, hash);
-      this.keepRecent(row, after);
-    }
+    else row = this.put(row, after, hash);
+    this.recent.set(row, after);
     this.heap.compact();
     if (row < this.indexedBelow) this.updateIndexes(row, before, after);
   }
@@ -274,7 +271,7 @@ export class RecordStore {
     const row = this.rowOf(before);
     invariant(row >= 0, 'only an existing record can be renewed');
     const late = this.late?.get(row);
-    this.keepRecent(row, after);
+    this.recent.set(row, after);
     if (late !== undefined) {
       late.record = after;
       return;
@@ -356,19 +353,12 @@ export class RecordStore {
       : null;
   }
 
-  private keepRecent(row: number, record: StoredRecord): StoredRecord {
-    this.recent = record;
-    this.recentRow = row;
-    return record;
-  }
-
   /**
    * Returns the number of a record's metadata row, or -1 if no record with the same kind, namespace
    * and key is stored.
    */
   private rowOf(record: StoredRecord): number {
-    if (record === this.recent) return this.recentRow;
-    return this.find(record.kind, record.namespace, record.key);
+    return this.recent.rowOf(record) ?? this.find(record.kind, record.namespace, record.key);
   }
 
   private find(kind: string, namespace: string, key: string): number {
@@ -432,8 +422,8 @@ export class RecordStore {
       if (this.late === null) this.write(known, record, hash ?? recordHash(record));
       else {
         const earlier = this.late.get(known);
-        const current = known === this.recentRow ? this.recent : null;
-        this.late.set(known, { record, hash, stored: earlier ? earlier.stored : current });
+        const stored = earlier ? earlier.stored : this.recent.inRow(known);
+        this.late.set(known, { record, hash, stored });
       }
       return known;
     }
@@ -474,7 +464,6 @@ export class RecordStore {
   }
 
   private remove(row: number): void {
-    this.recent = null;
     if (row < 0) return;
     this.late?.delete(row);
     const { rows } = this;

@@ -1,6 +1,7 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { ReferenceDeclaration } from '@metad/kinds';
 import { referenceName, referencesOnlyIn, targetIdOf, type KindRegistry } from '@metad/kinds/rules';
+import { NamespacedMap } from './namespaced-map.js';
 
 /** The internal command that makes every replica count further records. No client can send it. */
 export const COUNT_REFERENCES_COMMAND_NAME = '_CountReferences';
@@ -18,7 +19,7 @@ interface Rows {
 export class CountedReference {
   /** True during the check of the change that adds the reference. */
   isPending = true;
-  private readonly counts = new Map<string, number>();
+  private readonly counts = new NamespacedMap<number>();
   /** The records in the rows below this number have not been counted yet. */
   private uncountedRows: number;
 
@@ -38,7 +39,7 @@ export class CountedReference {
 
   /** Returns a lower bound unless the counts are complete. */
   countOf(namespace: string, id: string): number {
-    return this.counts.get(`${namespace}/${id}`) ?? 0;
+    return this.counts.get(namespace, id) ?? 0;
   }
 
   targetOf(record: StoredRecord | null): string | null {
@@ -50,8 +51,8 @@ export class CountedReference {
     const [lost, gained] = [this.targetOf(before), this.targetOf(after)];
     if (lost === gained) return;
     const { namespace } = (before ?? after) as StoredRecord;
-    if (lost !== null) this.add(`${namespace}/${lost}`, -1);
-    if (gained !== null) this.add(`${namespace}/${gained}`, 1);
+    if (lost !== null) this.add(namespace, lost, -1);
+    if (gained !== null) this.add(namespace, gained, 1);
   }
 
   countExisting(recordsMax: number): void {
@@ -64,10 +65,10 @@ export class CountedReference {
     }
   }
 
-  private add(target: string, step: number): void {
-    const count = (this.counts.get(target) ?? 0) + step;
-    if (count === 0) this.counts.delete(target);
-    else this.counts.set(target, count);
+  private add(namespace: string, id: string, step: number): void {
+    const count = (this.counts.get(namespace, id) ?? 0) + step;
+    if (count === 0) this.counts.delete(namespace, id);
+    else this.counts.set(namespace, id, count);
   }
 }
 

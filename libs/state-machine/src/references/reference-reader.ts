@@ -189,13 +189,16 @@ export class ReferenceReader {
   }
 }
 
-function netWritesOf({ changes, positions }: EntryExecution): NetWrite[] {
+function netWritesOf({ changes, positions, mayRepeatRecord }: EntryExecution): NetWrite[] {
+  const all = changes.map(({ kind, key, before, after }, nth) => {
+    return { kind, key, before, after, at: positions[nth] };
+  });
+  if (!mayRepeatRecord) return all;
   const writes = new Map<string, NetWrite>();
-  for (const [nth, change] of changes.entries()) {
-    const { kind, key, after } = change;
-    const name = recordName(change);
-    const { before } = writes.get(name) ?? change;
-    writes.set(name, { kind, key, before, after, at: positions[nth] });
+  for (const write of all) {
+    const name = recordName(write);
+    const earlier = writes.get(name);
+    writes.set(name, earlier ? { ...write, before: earlier.before } : write);
   }
   return [...writes.values()];
 }

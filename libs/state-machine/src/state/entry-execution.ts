@@ -45,6 +45,16 @@ export class EntryExecution {
     return this.versionBefore + this.changes.length + this.unlisted;
   }
 
+  /**
+   * False if each change certainly concerns another record. A second change of a record either starts
+   * from a version that this entry assigned, or follows the record's removal.
+   */
+  get mayRepeatRecord(): boolean {
+    return this.changes.some(
+      ({ before, after }) => after === null || (before?.version ?? 0) > this.versionBefore,
+    );
+  }
+
   /** Records a change. `bytes` is the size of the record after the change. */
   add(change: RecordChange, bytes: number): void {
     this.sizes[this.changes.length] = bytes;
@@ -71,6 +81,8 @@ export class EntryExecution {
    * of each change before merging.
    */
   join(isWhole: (change: RecordChange) => boolean, positions: readonly number[]): void {
+    this.positions = positions;
+    if (!this.mayRepeatRecord) return;
     const { changes, sizes } = this;
     const kept: RecordChange[] = [];
     const keptPositions: number[] = [];
