@@ -16,7 +16,7 @@ import { withSynchronousStandby } from './postgres-placements.js';
 const FULL = { records: 100_000, rounds: 5, seconds: 2 };
 const QUICK = { records: 1_000, rounds: 1, seconds: 0.5 };
 const GUARDED_MOVES = 'moves under a condition';
-const outstanding = { metad: 256, postgres: 32 };
+export const outstanding = { metad: 256, postgres: 32 };
 
 /** The trigger locks the cells in the order of their names, because two moves could deadlock otherwise. */
 const SCHEMA = `
@@ -36,7 +36,7 @@ type Timing = typeof FULL;
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at);
 const movedRecordsOf = ({ records }: Pick<Timing, 'records'>): number => Math.min(records, 10_000);
-const randomCell = (): string => `c${Math.floor(Math.random() * cells)}`;
+export const randomCell = (): string => `c${Math.floor(Math.random() * cells)}`;
 
 /** Compares moves and placements with plain puts, in metad and in PostgreSQL with a trigger. */
 export async function moves(options: VersusOptions): Promise<FigureReport> {
@@ -75,9 +75,7 @@ async function measureMetad(options: VersusOptions, timing: Timing): Promise<Fig
   try {
     for (const written of [CELL, PLAIN, GUARDED, { ...PLAIN, kind: 'cluster' }])
       await metad.admin('kind.apply', { written });
-    await forEachConcurrently(numbers(cells), outstanding.metad, (at) =>
-      metad.kind(CELL).put({ cell: `c${at}`, slots }),
-    );
+    await createCells(metad);
     await forEachConcurrently(numbers(timing.records), outstanding.metad, (at) =>
       put('cluster', `r${at}`, randomCell()),
     );
@@ -96,6 +94,12 @@ async function measureMetad(options: VersusOptions, timing: Timing): Promise<Fig
     await metad.close();
     await servers.stop();
   }
+}
+
+export async function createCells(metad: MetadClient): Promise<void> {
+    await forEachConcurrently(numbers(cells), outstanding.metad, (at) =>
+      metad.kind(CELL).put({ cell: `c${at}`, slots }),
+    );
 }
 
 async function addRuleDuringMoves(metad: MetadClient, put: Put, timing: Timing): Promise<Figure> {
@@ -187,7 +191,7 @@ async function measureLoads(
   return { rows, placed };
 }
 
-async function measureRate(
+export async function measureRate(
   call: () => Promise<unknown>,
   callers: number,
   seconds: number,

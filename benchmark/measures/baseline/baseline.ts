@@ -4,6 +4,7 @@ import type { VersusOptions } from '../versus.js';
 import { buildsToCompare, type Builds } from './builds.js';
 import { compareCommands } from './commands.js';
 import { compareFailovers } from './failover.js';
+import { compareMoves, compareTransactions } from './gathered.js';
 import { compareImports } from './import.js';
 import { compareLists } from './lists.js';
 import { compareReadsAfterWrites } from './read-after-write.js';
@@ -18,6 +19,8 @@ type CompareBuilds = (builds: Builds, options: VersusOptions) => Promise<string[
 
 const LOADS = new Map<string, CompareBuilds>([
   ['commands', compareCommands],
+  ['transactions', compareTransactions],
+  ['moves', compareMoves],
   ['read-after-write', compareReadsAfterWrites],
   ['lists', compareLists],
   ['tables', compareTables],
