@@ -1,6 +1,6 @@
 import {
   formatIsoTime,
-  stringifyJsonCached,
+  keyToJson, stringifyJsonCached,
   type AppliedEntry,
   type RecordChange,
 } from '@metad/eventsourcing';
@@ -88,7 +88,7 @@ export class EncodedChange {
     const { entry, change, records } = this;
     const { type, kind, namespace, before, after } = change;
     const { key, data } = this.adapter.change(change);
-    const named = `"kind":"${kind}","namespace":"${namespace}","id":${JSON.stringify(key)}`;
+    const named = `"kind":"${kind}","namespace":"${namespace}","id":${keyToJson(key)}`;
     const what = `"type":"${type}","data":${stringifyJsonCached(data)}`;
     // Encode the record immediately after the event's data. The two are often the same object, in
     // which case the second encoding reuses the cached JSON text of the first.

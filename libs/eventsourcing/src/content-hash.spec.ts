@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { hashContent } from './content-hash.js';
+import { hashContent, hashContentWithNulls } from './content-hash.js';
 import { hasSameJsonContent } from './same-content.js';
 
 const hash = (value: unknown): string => {
@@ -20,6 +20,15 @@ describe('the content hash', () => {
       fc.property(fc.jsonValue(), (value) => {
         expect(hash(shuffled(value))).toBe(hash(value));
         expect(hasSameJsonContent(shuffled(value), value)).toBe(true);
+      }),
+    );
+  });
+
+  it('is the same whether or not its parts were hashed before', () => {
+    fc.assert(
+      fc.property(fc.array(fc.dictionary(fc.string(), fc.jsonValue())), (values) => {
+        for (const value of values) hashContentWithNulls([value]);
+        expect(hashContent({ values })).toEqual(hashContent(shuffled({ values })));
       }),
     );
   });

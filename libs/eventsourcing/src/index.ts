@@ -29,7 +29,7 @@ export type {
 } from './decider.js';
 export { hashContent } from './content-hash.js';
 export type { ContentHash } from './content-hash.js';
-export { stringifyJsonCached } from './json-text.js';
+export { keyToJson, stringifyJsonCached } from './json-text.js';
 export { hasSameJsonContent, isJsonEqual } from './same-content.js';
 export { sha256Hex } from './sha256.js';
 export { RecordSetDigest, recordHash } from './record-set-digest.js';

@@ -21,3 +21,7 @@ export function stringifyJsonCached(value: JsonRecordData): string {
   oldest = (oldest + 1) % cachedValuesMax;
   return text;
 }
+
+/** Returns `JSON.stringify(key)`. Most keys need no escaping, and testing for that is cheaper. */
+export const keyToJson = (key: string): string =>
+  /[^\w/.:-]/.test(key) ? JSON.stringify(key) : `"${key}"`;

@@ -328,7 +328,7 @@ export function decodeStateMachineEntry(
   const names = isProved ? HEADER_BYTES + 2 + bytes.readUInt16LE(HEADER_BYTES) : HEADER_BYTES;
   const namespaceEnd = names + 1 + (bytes[names] as number);
   const commandEnd = namespaceEnd + 1 + (bytes[namespaceEnd] as number);
-  const entry: DecodedStateMachineEntry = {
+  return {
     type: 'command',
     level,
     time,
@@ -337,8 +337,8 @@ export function decodeStateMachineEntry(
     command: nameAt(bytes, namespaceEnd + 1, commandEnd),
     provedBy: isProved ? bytes.toString('utf8', HEADER_BYTES + 2, names) : null,
     body: withBody ? bytes.toString('utf8', commandEnd) : '',
+    isGathered: (bytes[1] as number) >= GATHERED,
   };
-  return (bytes[1] as number) < GATHERED ? entry : Object.assign(entry, { isGathered: true });
 }
 
 /**

@@ -312,9 +312,10 @@ export class CommandRunner {
     const positions = commands.map((_, at) => at);
     const part = this.runPart(namespace, { commands, positions }, execution);
     if (!part.accepted) return part;
-    const { changed, events, record, version, reads = [] } = part;
-    const outcome = accepted(execution, changed, events, record, version);
-    return command === BATCH_COMMAND_NAME ? outcome : { ...outcome, reads };
+    const { changed, version, fence, index, time, events, record, reads = [] } = part;
+    return command === BATCH_COMMAND_NAME
+      ? accepted(execution, changed, events, record, version)
+      : { accepted: true, changed, version, fence, index, time, events, record, reads };
   }
 
   private readonly isWhole = ({ kind, type }: RecordChange): boolean =>

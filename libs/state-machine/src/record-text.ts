@@ -2,7 +2,7 @@
 // because serializing and hashing each of them would dominate the cost of applying. Deciders must
 // therefore never modify a value.
 import { formatLogPosition, type CommandReply } from '@metad/contract';
-import { formatIsoTime, stringifyJsonCached } from '@metad/eventsourcing';
+import { formatIsoTime, keyToJson, stringifyJsonCached } from '@metad/eventsourcing';
 import type { DomainEvent, StoredRecord } from '@metad/eventsourcing';
 import { replyOutcomeName, replyPosition, rejectionToError, toApiRecordBody } from './outcome.js';
 import type {
@@ -39,7 +39,7 @@ export const unparsedRecordToJson = (record: RecordWithValue<string>): string =>
 
 function headText(record: Omit<StoredRecord, 'value'>): string {
   const { kind, namespace, key, version, createdAt, updatedAt, ownership, lease } = record;
-  let text = `{"kind":"${kind}","namespace":"${namespace}","id":${JSON.stringify(key)}`;
+  let text = `{"kind":"${kind}","namespace":"${namespace}","id":${keyToJson(key)}`;
   text += `,"version":${version},"createdAt":"${formatIsoTime(createdAt)}"`;
   text += `,"updatedAt":"${formatIsoTime(updatedAt)}"`;
   if (ownership !== null) {

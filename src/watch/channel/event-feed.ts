@@ -1,7 +1,7 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { NatsSubjectBuilders } from '@metad/contract';
-import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
-import type { NatsConnection } from '@nats-io/transport-node';
+import type { AppliedEntry } from '@metad/eventsourcing';
+import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
 import { ProtocolAdapter } from '../../common/protocol-adapter.js';
 import type { Logger } from '../../common/logger.js';
 import { NATS_CONNECTION, LOGGER, NATS_SUBJECTS_TOKEN } from '../../common/tokens.js';
@@ -52,20 +52,17 @@ export class EventFeed {
   private take(entry: AppliedEntry): void {
     if (entry.changes.length === 0 || !this.consensus.serves(entry.partition)) return;
     if (this.connection.isClosed()) return;
+    let headers: MsgHdrs | undefined;
     for (const change of entry.changes) {
       try {
-        this.publish(entry, change);
+        const text = this.messages.liveText(entry, change);
+        const subject = this.adapter.eventSubject(this.subjects, change);
+        headers ??= createUncheckedHeaders({ 'Metad-Position': text.position });
+        this.connection.publish(subject, text.plain, { headers });
       } catch (error) {
         // An event that exceeds the broker's limit must not suppress the entry's other events.
         this.logger.error({ err: error }, 'failed to publish an event to the event feed');
       }
     }
-  }
-
-  private publish(entry: AppliedEntry, change: RecordChange): void {
-    const text = this.messages.liveText(entry, change);
-    const subject = this.adapter.eventSubject(this.subjects, change);
-    const headers = createUncheckedHeaders({ 'Metad-Position': text.position });
-    this.connection.publish(subject, text.plain, { headers });
   }
 }

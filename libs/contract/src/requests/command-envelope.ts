@@ -92,14 +92,19 @@ export function omitCommandZeroValues(
   value: Readonly<Record<string, unknown>>,
   hasSteps: boolean,
 ): Readonly<Record<string, unknown>> {
-  if (hasSteps) return omitZeroValues(stepsEnvelopeSchema, value);
-  // Most requests skip the walk: only these three fields can hide a zero in a truthy value.
-  for (const name in value) {
-    if (!value[name] || name === 'meta' || name === 'wait' || name === 'deadline') {
-      return omitZeroValues(claimEnvelopeSchema, value);
-    }
+  if (!hasSteps) return mayHoldZero(value) ? omitZeroValues(claimEnvelopeSchema, value) : value;
+  const steps = isObject(value['data']) ? value['data']['commands'] : null;
+  if (Array.isArray(steps) && !mayHoldZero(value) && !steps.some(mayHoldZero)) return value;
+  return omitZeroValues(stepsEnvelopeSchema, value);
+}
+
+/** Lets most requests skip the walk: only three fields can hide a zero in a truthy value. */
+function mayHoldZero(envelope: unknown): boolean {
+  if (!isObject(envelope)) return false;
+  for (const name in envelope) {
+    if (!envelope[name] || name === 'meta' || name === 'wait' || name === 'deadline') return true;
   }
-  return value;
+  return false;
 }
 
 /**

@@ -358,11 +358,14 @@ function resolveReadOnlyStep(
   throw unknownNameError('UNKNOWN_KIND', data['kind'], known, { at });
 }
 
-const unknownFieldErrors = (given: Data, path: string, known: readonly string[]): FieldError[] =>
-  Object.keys(given)
-    .filter((name) => !known.includes(name))
-    .slice(0, MAX_FIELD_ERRORS)
-    .map((name) => unknownFieldError(`${path}.${name}`, known));
+function unknownFieldErrors(given: Data, path: string, known: readonly string[]): FieldError[] {
+  const faults: FieldError[] = [];
+  for (const name in given) {
+    if (faults.length === MAX_FIELD_ERRORS) break;
+    if (!known.includes(name)) faults.push(unknownFieldError(`${path}.${name}`, known));
+  }
+  return faults;
+}
 
 /** Returns the first validation errors in a command's data, with paths from the request's root. */
 function dataFaults(

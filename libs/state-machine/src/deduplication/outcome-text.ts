@@ -1,4 +1,4 @@
-import { stringifyJsonCached, type Rejection, type StoredRecord } from '@metad/eventsourcing';
+import { keyToJson, stringifyJsonCached, type Rejection, type StoredRecord } from '@metad/eventsourcing';
 import { invariant } from '@metad/foundation';
 import type { AcceptedCommandOutcome, CommandOutcome } from '../outcome.js';
 import { eventsToJson } from '../record-text.js';
@@ -34,7 +34,7 @@ export function encodeCommandOutcome(outcome: CommandOutcome): string {
 
 function encodeRecord(record: StoredRecord, outcome: CommandOutcome): string {
   const { kind, namespace, key, value, version, createdAt, updatedAt, ownership, lease } = record;
-  let text = `{"kind":"${kind}","namespace":"${namespace}","key":${JSON.stringify(key)}`;
+  let text = `{"kind":"${kind}","namespace":"${namespace}","key":${keyToJson(key)}`;
   text += `,"createdAt":${createdAt}`;
   if (version !== versionOf(outcome)) text += `,"version":${version}`;
   if (record.index !== outcome.index) text += `,"index":${record.index}`;
