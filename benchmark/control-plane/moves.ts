@@ -97,9 +97,9 @@ async function measureMetad(options: VersusOptions, timing: Timing): Promise<Fig
 }
 
 export async function createCells(metad: MetadClient): Promise<void> {
-    await forEachConcurrently(numbers(cells), outstanding.metad, (at) =>
-      metad.kind(CELL).put({ cell: `c${at}`, slots }),
-    );
+  await forEachConcurrently(numbers(cells), outstanding.metad, (at) =>
+    metad.kind(CELL).put({ cell: `c${at}`, slots }),
+  );
 }
 
 async function addRuleDuringMoves(metad: MetadClient, put: Put, timing: Timing): Promise<Figure> {

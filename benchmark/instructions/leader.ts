@@ -3,16 +3,19 @@
  * The node has no followers and no tables, and takes no snapshots.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { createNatsSubjectBuilders, DEFAULT_API_LIMITS, loadKeyHashFunction, parseGatheredNamespaces, PartitionMap } from '@metad/contract';
+import {
+  createNatsSubjectBuilders,
+  DEFAULT_API_LIMITS,
+  loadKeyHashFunction,
+  parseGatheredNamespaces,
+  PartitionMap,
+} from '@metad/contract';
 import { commandIds, owners, tenantOf } from '../peers/metad/client.js';
 import { namespace } from '../peers/metad/records.js';
 import { loadToExecute } from './loads.js';
 import { MemoryBrokerSocket } from './memory-broker-socket.js';
 import { startMemoryNode } from './memory-node.js';
-import {
-  PREPARED_OPERATIONS, reportProgress,
-  WARM_UP_OPERATIONS,
-} from './operation-counts.js';
+import { PREPARED_OPERATIONS, reportProgress, WARM_UP_OPERATIONS } from './operation-counts.js';
 
 const partitions = 8;
 const outstanding = 256;

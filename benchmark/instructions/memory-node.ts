@@ -14,7 +14,11 @@ import type { MemoryBrokerSocket } from './memory-broker-socket.js';
  * Starts the server in this process, as a cluster of one node without tables. Its broker is
  * `socket`, its disk is in memory, and its time passes only when the returned clock is advanced.
  */
-export function startMemoryNode(socket: MemoryBrokerSocket, partitions: number, gathered: string): ManualClock {
+export function startMemoryNode(
+  socket: MemoryBrokerSocket,
+  partitions: number,
+  gathered: string,
+): ManualClock {
   const clock = new ManualClock();
   const origin = Date.now() - clock.now();
   Object.assign(systemClock, {

@@ -28,10 +28,7 @@ import { OrderedEventPublisher } from '../../src/events/ordered-event-publisher.
 import { BUILT_IN_PROJECTIONS } from '../../src/projection/projection-definition-provider.js';
 import { declarations } from '../peers/metad/records.js';
 import { AppliedPuts } from './applied-puts.js';
-import {
-  PREPARED_OPERATIONS, reportProgress,
-  WARM_UP_OPERATIONS,
-} from './operation-counts.js';
+import { PREPARED_OPERATIONS, reportProgress, WARM_UP_OPERATIONS } from './operation-counts.js';
 import { SerializingDatabase } from './serializing-database.js';
 
 /** The entries that one of three nodes collects in 100 ms, at 15,000 commands per second. */
@@ -60,7 +57,11 @@ function emptyVersionOf(definition: ProjectionDefinition): ProjectionVersion {
 }
 
 /** Writes the rows of the first `puts` entries into empty tables. Throws if rows are missing. */
-async function project(puts: number, database: SerializingDatabase, onProgress?: (puts: number) => void): Promise<void> {
+async function project(
+  puts: number,
+  database: SerializingDatabase,
+  onProgress?: (puts: number) => void,
+): Promise<void> {
   const versions = definitions.map(emptyVersionOf);
   for (let done = 0; done < puts; done += BATCH_ENTRIES) {
     const end = Math.min(done + BATCH_ENTRIES, puts);

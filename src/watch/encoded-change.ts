@@ -1,6 +1,7 @@
 import {
   formatIsoTime,
-  keyToJson, stringifyJsonCached,
+  keyToJson,
+  stringifyJsonCached,
   type AppliedEntry,
   type RecordChange,
 } from '@metad/eventsourcing';

@@ -11,7 +11,10 @@ import { ClusterPair, type Comparison, type Side } from './cluster-pair.js';
 
 const seconds = 1;
 
-const rateComparison = ({ rounds, quick }: VersusOptions): Omit<Comparison, 'name' | 'measure'> => ({
+const rateComparison = ({
+  rounds,
+  quick,
+}: VersusOptions): Omit<Comparison, 'name' | 'measure'> => ({
   quantity: 'throughput',
   unit: 'per second',
   rounds: rounds ?? (quick ? 2 : 20),
@@ -20,7 +23,10 @@ const rateComparison = ({ rounds, quick }: VersusOptions): Omit<Comparison, 'nam
 });
 
 /** Compares the rates of gathered transactions. As in the benchmark `transactions`, there are no tables. */
-export async function compareTransactions(builds: Builds, options: VersusOptions): Promise<string[]> {
+export async function compareTransactions(
+  builds: Builds,
+  options: VersusOptions,
+): Promise<string[]> {
   await loadKeyHashFunction();
   const { writes, transactions, hotKey } = planLoads(options.partitions);
   const cluster = { ...options, projections: false, isGathered: true };
@@ -64,7 +70,8 @@ export function compareMoves(builds: Builds, options: VersusOptions): Promise<st
         for (const written of [CELL, CLUSTER]) await client.admin('kind.apply', { written });
         await createCells(client);
         const clusters = client.kind(CLUSTER);
-        const put = (name: string) => clusters.put({ name, cell: randomCell(), brokers: 3 }, { brief: true });
+        const put = (name: string) =>
+          clusters.put({ name, cell: randomCell(), brokers: 3 }, { brief: true });
         puts.set(side, put);
         await forEachConcurrently(names, outstanding.metad, put);
       }

@@ -159,7 +159,11 @@ export function partitionOfRecord(
 }
 
 /** Returns a function that maps a tenant to the partition that stores its records. */
-export function owners(map: PartitionMap, kind: BenchKind, namespace: string): (tenant: string) => number {
+export function owners(
+  map: PartitionMap,
+  kind: BenchKind,
+  namespace: string,
+): (tenant: string) => number {
   const { place } = benchRecords[kind] as BenchRecord;
   return (tenant) => map.partitionOf(place(tenant, namespace), true, namespace);
 }

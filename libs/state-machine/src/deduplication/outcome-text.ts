@@ -1,4 +1,9 @@
-import { keyToJson, stringifyJsonCached, type Rejection, type StoredRecord } from '@metad/eventsourcing';
+import {
+  keyToJson,
+  stringifyJsonCached,
+  type Rejection,
+  type StoredRecord,
+} from '@metad/eventsourcing';
 import { invariant } from '@metad/foundation';
 import type { AcceptedCommandOutcome, CommandOutcome } from '../outcome.js';
 import { eventsToJson } from '../record-text.js';
