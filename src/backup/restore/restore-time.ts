@@ -72,7 +72,7 @@ export async function checkLayoutUnchangedAfter(
   const changedAt = await findLayoutChangeTime(entriesUpTo(later, range.last));
   if (changedAt === null) return;
   throw new RestoreRefused(
-    `the layout was changed at ${formatIsoTime(changedAt as LogTime)}, so this backup cannot restore an earlier time: use a backup from before the change`,
+    `the layout was changed at ${formatIsoTime(changedAt)}, so this backup cannot restore an earlier time: use a backup from before the change`,
   );
 }
 

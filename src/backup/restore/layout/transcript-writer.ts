@@ -140,7 +140,7 @@ export class TranscriptWriter {
 
   /** An id is in two partitions at once if its kind was created again between their horizons. */
   private createOverlapError({ kind, namespace, key }: Address): RestoreRefused {
-    const time = formatIsoTime((this.base.horizon.at + 1) as LogTime);
+    const time = formatIsoTime(this.base.horizon.at + 1);
     return new RestoreRefused(
       `two partitions have an overlapping history of ${kind} ${key} in the namespace ${namespace}: ` +
         `give them the same horizon with metactl retention trim --before ${time}, and make a new backup`,
