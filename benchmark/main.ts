@@ -84,7 +84,7 @@ const usage = `usage: npm run bench -- <what> [options]
   transactions            transactions in both layouts, compared with writes and with etcd's Txn
   whole-reads             the lag of tables and the latency of lists, beside transactions
   backup                  throughput during a backup of a million records, and the restore time
-  layout-change           the pause for gathering 100,000 and 1,000,000 changes, and a million records
+  layout-change           the pause for gathering 100,000 and 1,000,000 changes, and 100,000 records
   large-namespace         snapshot, catch-up, rebuild and restart of 600,000 records in both layouts
   rule-cost               CPU time of puts with a unique value or a new reference, in both layouts
   trimming                throughput with a retention policy, compared with none

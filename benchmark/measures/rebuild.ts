@@ -7,8 +7,20 @@ import type { Figure, FigureReport } from '../report/report.js';
 import type { VersusOptions } from './versus.js';
 
 /** Both of the full `ages`, in moves, are enough to fill the deduplication table. */
-const FULL = { placements: 30_000, moves: 60_000, ages: [300_000, 900_000], rounds: 3 };
-const QUICK = { placements: 1_000, moves: 1_000, ages: [1_000, 3_000], rounds: 1 };
+const FULL = {
+  placements: 30_000,
+  moves: 60_000,
+  ages: [300_000, 900_000],
+  afterSnapshot: 5_000,
+  rounds: 3,
+};
+const QUICK = {
+  placements: 1_000,
+  moves: 1_000,
+  ages: [1_000, 3_000],
+  afterSnapshot: 100,
+  rounds: 1,
+};
 
 const CURRENT_JOBS = ['rebuild --current', 'verify --current'];
 const STEPS = [
@@ -58,8 +70,10 @@ export function rebuildAsLogGrows(options: VersusOptions): Promise<FigureReport>
     await timeSteps(cluster, CURRENT_JOBS, 1);
     const times: Figure[] = [];
     for (const moves of size.ages) {
-      const seconds = await secondsOf(() => cluster.moveUntil(moves));
-      console.log(`  writing until ${moves} moves: ${seconds} s`);
+      // The jobs also replay the entries after the newest snapshot, whose number would be left to chance.
+      await cluster.moveUntil(moves - size.afterSnapshot);
+      await cluster.takeSnapshot();
+      await cluster.moveUntil(moves);
       for (const time of await timeSteps(cluster, CURRENT_JOBS, rounds))
         times.push({ ...time, name: `${moves}: ${time.name}` });
     }

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MetadClient } from '@metad/client';
+import { parseLogPosition } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
 import { packageRoot } from '../../test/cluster/process/metad-node.js';
 import { currentBuild } from '../../test/cluster/process/release-builds.js';
@@ -66,6 +67,14 @@ export class PlacementCluster {
       const tenant = (this.moves += 1) % this.cellOf.length;
       return this.assign(tenant, (this.cellOf[tenant] ?? 0) + 1 + this.random.below(cells - 1));
     });
+  }
+
+  /** Lets n1 take a snapshot of the namespace's partition. */
+  async takeSnapshot(): Promise<void> {
+    const { position } = await this.client.query('GetCell', { cell: 'cell-0' });
+    const [partition] = parseLogPosition(position).indexes.keys();
+    const reply = await this.servers.admin('n1', 'backup', 'snapshot', { partition }, 60_000);
+    assert.deepEqual(reply, {});
   }
 
   private assign(tenant: number, cell: number): Record<string, string> {

@@ -677,6 +677,29 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'rebuild-age',
+    group: 'administration',
+    title: 'Routine jobs as the log grows',
+    method:
+      'The same records receive 300,000 moves, which fill the deduplication table, and then 600,000 more. ' +
+      'Each time, 5,000 moves follow the newest snapshot. ' +
+      'The cluster has one node, and its history is paused. A time is the median of three rounds.',
+    grid: {
+      subjects: [
+        ['300000', '300,000 moves'],
+        ['900000', '900,000 moves'],
+      ],
+      figures: [
+        ['rebuild --current', '`rebuild --current`, s'],
+        ['verify --current', '`verify --current`, s'],
+      ],
+    },
+    figures: [
+      ['900000: rebuild --current / 300000: rebuild --current', 'Ratio of the rebuilds', ''],
+      ['900000: verify --current / 300000: verify --current', 'Ratio of the verifications', ''],
+    ],
+  },
+  {
     what: 'trimming',
     group: 'administration',
     title: 'Cost of trimming',
@@ -702,12 +725,21 @@ export const SECTIONS: readonly Section[] = [
     group: 'administration',
     title: 'A change of the layout',
     method:
-      'A restore gathers a spread namespace of 1,000,000 records, without tables. The writers are ' +
-      'stopped for the sum of both times.',
-    figures: [
-      ['backup', 'Time to create the backup', 's'],
-      ['restored to ready', 'Time from the start of the restore until a node is ready', 's'],
-    ],
+      'A restore gathers a spread namespace of one node without tables. The pause runs from `pause-writes` until the ' +
+      'restored node is ready. Each change is a put to one of 10,000 records. Memory is the peak of the restore.',
+    figures: [],
+    grid: {
+      subjects: [
+        ['100000 changes', '100,000 changes'],
+        ['1000000 changes', '1,000,000 changes'],
+        ['100000 records', '100,000 records, with `--drop-history`'],
+      ],
+      figures: [
+        ['pause', 'Pause, s'],
+        ['restore', 'Restore, s'],
+        ['peak memory', 'Memory, MB'],
+      ],
+    },
   },
   {
     what: 'placement',

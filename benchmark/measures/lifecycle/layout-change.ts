@@ -35,16 +35,16 @@ const dropping = (count: number): Case => ({
 export async function layoutChange(options: VersusOptions): Promise<FigureReport> {
   const cases = options.quick
     ? [keeping(100_000)]
-    : [keeping(100_000), keeping(1_000_000), dropping(1_000_000)];
+    : [keeping(100_000), keeping(1_000_000), dropping(100_000)];
   const rows: Figure[] = [];
   for (const one of cases) rows.push(...(await measure(options, one)));
-  const note = 'values of 256 bytes, without tables';
+  const note = 'one node, values of 256 bytes, without tables';
   return { what: 'layout-change', machine: describeMachine(), note, rows };
 }
 
 async function measure(options: VersusOptions, { name, flag, fill }: Case): Promise<Figure[]> {
   const system = await SystemUnderTest.start(name, options.directory, (directory) =>
-    startMetad({ ...options, projections: false, directory }),
+    startMetad({ ...options, members: 1, projections: false, directory }),
   );
   try {
     const { servers } = system;
