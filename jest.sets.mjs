@@ -64,6 +64,7 @@ export const SYSTEM_ONLY = [
   'test/integration/state-comparison.spec.ts',
   'test/property/changing-kinds.spec.ts',
   'test/property/computed-pairs.spec.ts',
+  'test/property/layout-change.spec.ts',
   'test/property/layouts.spec.ts',
   'test/property/nested-values.spec.ts',
   'test/property/reference-capacity.spec.ts',
