@@ -136,13 +136,13 @@ describe('jobs that start together', () => {
     expect(node.replayed.machines).toBe(2);
   });
 
-  it('restore a snapshot once for its records, and once for the entries after it', async () => {
+  it('restore each snapshot once, for its records and for the entries after it', async () => {
     await begin();
     node.replayed.snapshotsAt.push(300);
     await rebuildAll({ source: 'snapshot', activate: false });
     for (const name of NAMES)
       expect(await node.finished(started[name])).toMatchObject({ ...EQUAL, state: 'ready' });
-    expect(node.replayed.machines).toBe(4);
+    expect(node.replayed.machines).toBe(2);
   });
 
   it('continue without a job that throws, is paused or is cancelled', async () => {
