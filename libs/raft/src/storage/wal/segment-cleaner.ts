@@ -56,6 +56,9 @@ interface PurgeRequest {
  * ends the current segment early if it holds purged entries. One rewrite serves all waiting
  * requests. A pause follows each rewrite and grows with the bytes copied, so that frequent purges
  * take only a small share of the disk and the CPU.
+ *
+ * Purged files are zeroed and reused, so a small log keeps three segment files. The first purge after
+ * a start rewrites the whole log, because the contents of the existing files are not known.
  */
 export class SegmentCleaner {
   private running: Promise<void> | null = null;

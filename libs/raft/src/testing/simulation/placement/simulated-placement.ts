@@ -51,6 +51,11 @@ interface PlacedProcess {
  * The placement part of one simulated node. Like the server, it opens and deletes the node's
  * replica according to a possibly stale copy of the placement, and reports settled moves while the
  * node leads. It also aims power failures at each step of a move.
+ *
+ * A run has four to six members and starts with three replicas. The target changes at random, also in
+ * the middle of a move, and a node's copy of the placement is up to 2 s old. Some runs also change
+ * members or move horizons. Besides the invariants of `PlacementChecker`, the last move must settle,
+ * and no file on a node outside the placement may then hold a snapshot or an entry of the partition.
  */
 export class SimulatedPlacement {
   /** The last observed state of the node's replica, or null if the node has none. */

@@ -24,6 +24,10 @@ export interface NodeStores {
  * A replica's history is complete if it has a durable snapshot at or before the horizon and every
  * later entry. Trimming and power failures must never make a complete history incomplete. Only
  * installing a leader's snapshot, damage to the log and a full disk may do so.
+ *
+ * The files are checked around every removal and after every restart. At the end of a run, no member
+ * may hold history up to the horizon, and a replay from each base must pass through the same states
+ * as the cluster. A replica with a gap after its base is not replayed.
  */
 export class HistoryChecker {
   /** The disks whose history was complete at the last check and must still be complete. */
