@@ -1,5 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { loadKeyHashFunction, MetadError, PartitionMap } from '@metad/contract';
+import {
+  loadKeyHashFunction,
+  MetadError,
+  parseGatheredNamespaces,
+  PartitionMap,
+} from '@metad/contract';
 import type { ClientOptions } from './client-options.js';
 import { MetadClient } from './metad-client.js';
 import {
@@ -253,6 +258,21 @@ describe('routing', () => {
     broker.published.length = 0;
     return client;
   }
+
+  it('finds the leader of a gathered namespace without the declaration of any kind', async () => {
+    const { data } = PartitionMap.fromLayout({
+      partitions: 4,
+      gathered: parseGatheredNamespaces('*'),
+    });
+    const other = new MemoryBroker();
+    other.answer('metad.v1.admin._any.cluster.map', () => ({ incarnation: 'aa', map: data }));
+    other.answer('metad.v1.cmd.*.*', () => applied(5));
+    other.answer('metad.v1.p.*.cmd', () => applied(6));
+    const client = await MetadClient.over(other.connect(), { namespace: 'prod', clock });
+    expect(await client.command('PutCell', { cell: 'a' })).toEqual(applied(5));
+    await clock.advance(10);
+    expect(await client.command('PutCell', { cell: 'a' })).toEqual(applied(6));
+  });
 
   it('goes to any node first and to the leader once the map is known', async () => {
     const client = await primed();

@@ -48,7 +48,7 @@ export class PartitionMapCache {
    */
   partitionOf(point: RoutingKeyHash | null, namespace: string): PartitionId | null {
     if (this.map === null) {
-      if (point !== null) void this.refresh();
+      void this.refresh();
       return null;
     }
     if (this.clock.monotonic() < this.leadersDeniedUntil) return null;
