@@ -44,10 +44,9 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       submission.read(this.router.registry);
       requireSingleNamespaceForCommand(submission.namespace);
       ticket = this.admission.admit(submission);
-      const attempt = this.attempt.bind(this, submission, ticket, partition);
       const reply = await (partition === null
-        ? this.leaderWaitQueue.withRetries(attempt, submission.envelope.deadline)
-        : attempt());
+        ? this.attemptOnAnyNode(submission, ticket)
+        : this.attempt(submission, ticket, partition));
       this.reporter.reportSuccess(submission);
       return reply;
     } catch (exception) {
@@ -74,6 +73,14 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     if (!this.machines.localPartitions().some(hasApplied)) return error;
     const message = `a command with this commandId has taken effect, but cannot be compared with this one: ${error.message}`;
     return new MetadError('OUTCOME_UNKNOWN', message);
+  }
+
+  private attemptOnAnyNode(
+    submission: InFlightCommand,
+    ticket: AdmissionTicket,
+  ): Promise<PreEncodedJsonReply> {
+    const { deadline } = submission.envelope;
+    return this.leaderWaitQueue.withRetries(() => this.attempt(submission, ticket, null), deadline);
   }
 
   /** Starts over after each wait, because the keys, the kinds and the leader may have changed meanwhile. */

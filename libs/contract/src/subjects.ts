@@ -101,7 +101,7 @@ export function encodeSubjectToken(text: string): string {
 
 /** Converts the `/`-separated parts of a record id to subject tokens. Most ids need no escaping. */
 const tokensOf = (id: string): string =>
-  /[^\w/-]/.test(id) ? id.split('/').map(encodeSubjectToken).join('.') : id.replaceAll('/', '.');
+  /[^\w/-]/.test(id) ? id.split('/').map(encodeSubjectToken).join('.') : id.replace(/\//g, '.');
 
 /**
  * Decodes a percent-encoded subject token. A token that cannot be decoded is returned unchanged.

@@ -71,7 +71,7 @@ export class PartitionMap {
   homeOf(namespace: string): PartitionId {
     const place = this.placeOf(namespace);
     if (typeof place === 'number') return asPartitionId(place);
-    return this.ownerOf(getPrefixPartitionKey(`namespaces/${namespace}`));
+    return this.ownerOf(pointOfNamespace(namespace));
   }
 
   isGathered(namespace: string): boolean {
@@ -126,4 +126,13 @@ export class PartitionMap {
     if (gathered.size === 0) return false;
     return gathered.get(namespace) ?? gathered.get(OTHER_NAMESPACES) ?? false;
   }
+}
+
+/** The last hash is cached, because every step of a gathered command needs it. */
+let last: { readonly namespace: string; readonly point: RoutingKeyHash } | undefined;
+
+function pointOfNamespace(namespace: string): RoutingKeyHash {
+  if (last?.namespace !== namespace)
+    last = { namespace, point: getPrefixPartitionKey(`namespaces/${namespace}`) };
+  return last.point;
 }
