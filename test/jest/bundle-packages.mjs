@@ -34,7 +34,7 @@ export default async function bundlePackages() {
   await build({
     entryPoints: {
       ...Object.fromEntries(BUNDLED.map((name) => [name, name])),
-      'fast-check': join(import.meta.dirname, 'seeded-fast-check.mjs'),
+      'fast-check': join(import.meta.dirname, 'fast-check.mjs'),
     },
     absWorkingDir: root,
     outdir: staging,

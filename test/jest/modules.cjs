@@ -30,7 +30,7 @@ const bundledPackages = new Set(BUNDLED.map(packageOf));
 const isInBundledPackage = (specifier) => bundledPackages.has(packageOf(specifier));
 
 const hash = createHash('sha256').update(BUNDLED.join());
-for (const input of ['../../package-lock.json', 'bundle-packages.mjs', 'seeded-fast-check.mjs']) {
+for (const input of ['../../package-lock.json', 'bundle-packages.mjs', 'fast-check.mjs']) {
   hash.update(readFileSync(join(__dirname, input)));
 }
 const bundleFolder = join(root, 'node_modules/.cache/metad-jest', hash.digest('hex').slice(0, 16));
