@@ -4,7 +4,7 @@
  * that the worker and its child processes use meanwhile.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import PlainGlobalEnvironment from './plain-global-environment.mjs';
+import FastEnvironment from './fast-environment.mjs';
 
 const statFile = '/proc/self/stat';
 const ticksPerSecond = 100;
@@ -25,7 +25,7 @@ function cpuSeconds() {
   return (user + system) / 1e6 + childSeconds();
 }
 
-export default class CpuTimeEnvironment extends PlainGlobalEnvironment {
+export default class CpuTimeEnvironment extends FastEnvironment {
   #secondsAtStart = cpuSeconds();
   #suite;
 
