@@ -50,7 +50,7 @@ export default {
   // This limit only ends tests that hang. It is high so that a slow machine fails no test.
   testTimeout: 300_000,
   maxWorkers: WORKERS[set ?? 'quick'],
-  // A worker never frees the ES modules of finished suites, and garbage collection slows down as
+  // Node frees the ES modules of finished suites late or never, and a worker slows down as
   // its heap grows. In a whole set, a worker is therefore replaced when it reaches this size.
   ...(set !== undefined && { workerIdleMemoryLimit: '400MB' }),
 };

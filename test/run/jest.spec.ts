@@ -41,6 +41,11 @@ describe('a run of Jest', () => {
     ]);
   });
 
+  it("raises the optimizer's threshold with a flag that this version of Node has", async () => {
+    const check = `require('assert').match(process.execArgv.join(), /interrupt-budget=|for-turbofan=/)`;
+    expect(await runStandIn(resultsWith('passed'), check)).toMatchObject({ error: null });
+  });
+
   it.each([
     [null, 'process.exit(0)', 'Jest exited with code 0 and wrote no results'],
     ['{"testRes', 'process.exit(1)', 'Jest exited with code 1 and wrote no results'],

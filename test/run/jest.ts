@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { withParentDeathSignal } from '../../tools/dev-cluster/process/death-signal.js';
 import type { RunSummary, SuiteResult } from './summary.js';
+import { supportedV8Flags } from './v8-flags.js';
 
 export interface JestRun {
   /** The path of Jest's executable script. */
@@ -24,9 +25,7 @@ export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' |
     process.execPath,
     '--experimental-vm-modules',
     '--disable-warning=ExperimentalWarning',
-    // A larger young generation makes the workers collect garbage less often.
-    '--min-semi-space-size=32',
-    '--max-semi-space-size=32',
+    ...supportedV8Flags(),
     run.program,
     ...run.args,
     '--json',

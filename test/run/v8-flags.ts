@@ -1,0 +1,23 @@
+import { execFileSync } from 'node:child_process';
+
+/** The V8 flags of Jest and its workers. They only save CPU time, so no test depends on them. */
+const V8_FLAGS = {
+  // A larger young generation makes the workers collect garbage less often.
+  'min-semi-space-size': 32,
+  'max-semi-space-size': 32,
+  // This cache never finds a module of an earlier suite, but it keeps that suite in memory.
+  'compilation-cache': false,
+  // Optimized code is lost at the end of each suite, so only the hottest functions repay the
+  // optimizer's work. Node 20 uses the first of these thresholds, and later versions the others.
+  'interrupt-budget': 400_000,
+  'invocation-count-for-maglev': 1_000,
+  'invocation-count-for-turbofan': 30_000,
+};
+
+/** Returns those of the flags that this version of Node has, because it exits at an unknown one. */
+export function supportedV8Flags(): string[] {
+  const help = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
+  return Object.entries(V8_FLAGS)
+    .filter(([name]) => help.includes(`\n  --${name} (`))
+    .map(([name, value]) => (value === false ? `--no-${name}` : `--${name}=${value}`));
+}
