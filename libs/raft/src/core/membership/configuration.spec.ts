@@ -54,11 +54,11 @@ describe('membership changes', () => {
       fc.property(fc.array(change, { maxLength: 8 }), (changes) => {
         const confs = follow(changes);
         for (let at = 1; at < confs.length; at += 1) {
-          for (const before of quorumsOf(confs[at - 1] as ConfState)) {
-            for (const after of quorumsOf(confs[at] as ConfState)) {
-              expect([...before].some((name) => after.has(name))).toBe(true);
-            }
-          }
+          const quorums = quorumsOf(confs[at] as ConfState);
+          const disjoint = quorumsOf(confs[at - 1] as ConfState).filter((before) =>
+            quorums.some((after) => ![...before].some((name) => after.has(name))),
+          );
+          expect(disjoint).toEqual([]);
         }
       }),
       { numRuns: 50 },
