@@ -25,7 +25,7 @@ export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' |
     process.execPath,
     '--experimental-vm-modules',
     '--disable-warning=ExperimentalWarning',
-    ...supportedV8Flags(),
+    ...supportedV8Flags,
     run.program,
     ...run.args,
     '--json',

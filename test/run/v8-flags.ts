@@ -14,10 +14,9 @@ const V8_FLAGS = {
   'invocation-count-for-turbofan': 30_000,
 };
 
-/** Returns those of the flags that this version of Node has, because it exits at an unknown one. */
-export function supportedV8Flags(): string[] {
-  const help = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
-  return Object.entries(V8_FLAGS)
-    .filter(([name]) => help.includes(`\n  --${name} (`))
-    .map(([name, value]) => (value === false ? `--no-${name}` : `--${name}=${value}`));
-}
+const help = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
+
+/** Those of the flags that this version of Node has. It would exit at an unknown one. */
+export const supportedV8Flags = Object.entries(V8_FLAGS)
+  .filter(([name]) => help.includes(`\n  --${name} (`))
+  .map(([name, value]) => (value === false ? `--no-${name}` : `--${name}=${value}`));
