@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
 
-const path = join(import.meta.dirname, '../../docker-compose.yml');
+const repository = join(import.meta.dirname, '../..');
 
 /**
  * These schemas cover only the part of the Compose specification that docker-compose.yml uses, and
@@ -54,7 +54,8 @@ const interpolate = (text: string): string => text.replace(/\$\{\w+:-([^}]*)\}/g
 /**
  * Parses docker-compose.yml as if no variables were set. Throws if it does not match the schema.
  */
-export function composeFile(): z.infer<typeof composeSchema> {
+export function composeFile(root = repository): z.infer<typeof composeSchema> {
+  const path = join(root, 'docker-compose.yml');
   const parsed = parse(interpolate(readFileSync(path, 'utf8')), { merge: true }) as object;
   const known = Object.entries(parsed).filter(([name]) => !name.startsWith('x-'));
   return composeSchema.parse(Object.fromEntries(known));

@@ -8,9 +8,6 @@ import { testPort } from '../fixtures/ports.js';
 import { composeFile } from './compose-file.js';
 
 const repository = join(import.meta.dirname, '../..');
-const { services } = composeFile();
-const brokerNames = Object.keys(services).filter((name) => name.startsWith('nats-'));
-const nodeNames = Object.keys(services).filter((name) => /^n\d$/.test(name));
 
 /** Runs the brokers and nodes of docker-compose.yml without Docker. Only addresses and paths differ. */
 export class ComposeStack {
@@ -18,8 +15,16 @@ export class ComposeStack {
   nodes: TestNode[] = [];
   private readonly folder = mkdtempSync(join(tmpdir(), 'metad-compose-'));
 
-  static async startBrokers(): Promise<ComposeStack> {
-    const stack = new ComposeStack();
+  private constructor(
+    private readonly root: string,
+    private readonly services: ReturnType<typeof composeFile>['services'],
+  ) {}
+
+  /** `root` is the checkout whose files are used. The nodes always run the current build. */
+  static async startBrokers(root = repository): Promise<ComposeStack> {
+    const { services } = composeFile(root);
+    const brokerNames = Object.keys(services).filter((name) => name.startsWith('nats-'));
+    const stack = new ComposeStack(root, services);
     // Each broker gets three consecutive ports: for clients, monitoring and cluster routes.
     const ports = await Promise.all(brokerNames.map(() => testPort()));
     const routes = ports.map((port) => `nats://127.0.0.1:${port + 2}`);
@@ -42,16 +47,16 @@ export class ComposeStack {
 
   /** The address of the only broker whose port the file publishes. */
   get url(): string {
-    return this.brokers.get(brokerNames.find((name) => services[name].ports)).url;
+    return [...this.brokers].find(([name]) => this.services[name].ports)[1].url;
   }
 
   /** Returns the local file or folder that a service mounts at a path. Other values are unchanged. */
   hostPath(service: string, value: string): string {
     if (!value.startsWith('/')) return value;
-    const mounts = services[service].volumes.map((mount) => mount.split(':'));
+    const mounts = this.services[service].volumes.map((mount) => mount.split(':'));
     const [source] = mounts.find(([, target]) => target === value) ?? [];
     if (source === undefined) throw new Error(`${service} mounts nothing at ${value}`);
-    return join(source.startsWith('./') ? repository : this.folder, source);
+    return join(source.startsWith('./') ? this.root : this.folder, source);
   }
 
   async monitor(broker: string, page: string): Promise<any> {
@@ -61,8 +66,9 @@ export class ComposeStack {
   /** Starts the nodes, or replaces the running ones and keeps their volumes. */
   async startNodes(overrides: NodeJS.ProcessEnv & { DATABASE_URL: string }): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.stop()));
+    const nodeNames = Object.keys(this.services).filter((name) => /^n\d$/.test(name));
     this.nodes = nodeNames.map((name) => {
-      const { environment } = services[name];
+      const { environment } = this.services[name];
       const settings = Object.entries(environment).map(([key, value]) => [
         key,
         this.hostPath(name, value),

@@ -48,11 +48,19 @@ export class Cluster {
     await this.nodes.settled();
   }
 
-  /** Connects the built client of a build, in the namespace `prod`. */
-  async connect(build: Build): Promise<ClientModule.MetadClient> {
+  /** Connects the built client of a build, by default in the namespace `prod`. */
+  async connect(
+    build: Build,
+    options: Partial<ClientModule.ClientOptions> = {},
+  ): Promise<ClientModule.MetadClient> {
     const { MetadClient } = (await import(pathToFileURL(build.client).href)) as typeof ClientModule;
     const servers = this.nodes.broker.url;
-    const client = await MetadClient.connect({ servers, namespace: 'prod', timeoutMs: patienceMs });
+    const client = await MetadClient.connect({
+      servers,
+      namespace: 'prod',
+      timeoutMs: patienceMs,
+      ...options,
+    });
     this.clients.push(client);
     return client;
   }

@@ -1,5 +1,5 @@
-// Runs the unchanged examples and guides of the newest release against the current build. The
-// release's own suites run them, in a copy of this checkout that has the release's manual.
+// Runs the unchanged examples, guides, broker roles and alerts of the newest release against the current
+// build. The release's own suites run them, in a copy of this checkout that has the release's files.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,16 +15,28 @@ import {
 } from '../../fixtures/releases.js';
 import { runJest } from '../../run/jest.js';
 
-/** The suites that run guides, each with a pattern for the names of the tests that do so. */
-const GUIDE_SUITES = {
+/** The suites that use these files, each with a pattern for the names of the tests that do so. */
+const SUITES = {
   'test/system/guides.spec.ts': '.',
   'test/system/operations-guides.spec.ts': '.',
   'test/system/cli-declarative.spec.ts': 'what the guide shows',
   'test/system/sql.spec.ts': 'docs/guides/sql.md',
   'test/system/undo.spec.ts': 'docs/operations/undo.md',
+  'test/system/go-module/guide.spec.ts': '.',
+  'test/system/buckets/operations.spec.ts': 'deploy/nats/metad.conf',
+  'test/system/permissions.spec.ts': '.',
+  'test/system/one-kind.spec.ts': '.',
+  'test/system/secrets/access.spec.ts': '.',
+  'test/system/account-import.spec.ts': '.',
+  'test/system/observability.spec.ts': 'name only metrics and labels',
 };
 
-const RELEASED_PATHS = ['README.md', 'docs', 'examples', ...Object.keys(GUIDE_SUITES)];
+const RELEASED_PATHS = [
+  ...['README.md', 'docs', 'examples', 'deploy'],
+  // These fixtures depend on the text of the broker's configuration.
+  'test/fixtures/secured',
+  ...Object.keys(SUITES),
+];
 /** Jest compiles only the sources below its root, so links would not do for these. */
 const COPIED_PATHS = [
   ...['src', 'libs', 'migrations', 'tools', 'test', 'benchmark'],
@@ -63,7 +75,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
 
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-  it.each([...exampleSuites().map((path) => [path, '.']), ...Object.entries(GUIDE_SUITES)])(
+  it.each([...exampleSuites().map((path) => [path, '.']), ...Object.entries(SUITES)])(
     'pass %s',
     async (path, names) => {
       const { suites, error } = await runJest({
