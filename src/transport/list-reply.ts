@@ -15,7 +15,10 @@ export function encodeBatchReply(
   answers: readonly string[],
   bytesMax: number = DEFAULT_API_LIMITS.listReplyBytesMax,
 ): string {
-  const text = `[${answers.join(',')}]`;
+  // `join` would copy the replies once more than concatenation does.
+  let text = '';
+  for (const answer of answers) text += text === '' ? answer : `,${answer}`;
+  text = `[${text}]`;
   return fitsInto(text, bytesMax) ? text : shortened(answers, bytesMax);
 }
 

@@ -26,9 +26,7 @@ let lastText = '';
 /** Returns a record's API form (see `toApiRecordBody`) as JSON text. */
 export function recordToJson(record: StoredRecord): string {
   if (record === lastRecord) return lastText;
-  // Use `join`, which produces one contiguous string. With `+`, V8 would produce a tree of string
-  // pieces (a rope) that each later use of the text must traverse.
-  lastText = [headText(record), stringifyJsonCached(record.value), '}'].join('');
+  lastText = `${headText(record)}${stringifyJsonCached(record.value)}}`;
   lastRecord = record;
   return lastText;
 }
