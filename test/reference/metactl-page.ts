@@ -13,7 +13,7 @@ const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT_CODES, string>> = {
   serverFault: 'The service cannot handle the request at the moment.',
   outcomeUnknown: 'The command may have taken effect. Retry it with the same `--command-id`.',
   degraded:
-    'A check found a problem, `diff` or a verification found a difference, a bucket is not live after `bucket set`, `secret rotate` skipped a value, the condition of `wait` was not met in time, or `lock` did not acquire its lock.',
+    'A check found a problem, `diff` or a verification found a difference, a bucket is not live after `bucket set`, `secret rotate` skipped a value, a reader is behind, the condition of `wait` was not met in time, or `lock` did not acquire its lock.',
 };
 
 /** The environment variables that metactl reads. */
