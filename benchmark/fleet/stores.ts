@@ -1,5 +1,6 @@
-import { Kvm } from '@nats-io/kv';
-import { connect } from '@nats-io/transport-node';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { Kvm, type KV } from '@nats-io/kv';
+import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { MetadClient } from '@metad/client';
 import { NatsServer } from '../../test/cluster/process/nats-server.js';
 import { currentBuild } from '../../test/cluster/process/release-builds.js';
@@ -73,8 +74,7 @@ export async function startNatsStore(
   });
   const connection = await connect({ servers: server.url });
   const { kind } = placementKind;
-  // Without a history, a reader that lags would skip the values that have been replaced.
-  const bucket = jetstream ? await new Kvm(connection).create(kind, { history: 64 }) : null;
+  const bucket = jetstream ? await createBucket(connection, kind) : null;
   return {
     readers: { store, endpoints: [server.url] },
     pids: [server.pid],
@@ -85,4 +85,17 @@ export async function startNatsStore(
     },
     stop: () => connection.close().then(() => server.stop()),
   };
+}
+
+async function createBucket(connection: NatsConnection, name: string): Promise<KV> {
+  const { streams } = await jetstreamManager(connection);
+  await streams.add({
+    name: `KV_${name}`,
+    subjects: [`$KV.${name}.>`],
+    // Without a history, a reader that lags would skip the values that have been replaced.
+    max_msgs_per_subject: 64,
+    // From nats-server 2.15 on, the default is 1,000, and `Kvm.create` cannot change it.
+    max_consumers: 10_000,
+  });
+  return new Kvm(connection).open(name);
 }
