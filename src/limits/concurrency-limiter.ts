@@ -1,6 +1,11 @@
 import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { labelledNamespacesMax, OTHER_NAMESPACES, type ResourceLoad } from './resource-load.js';
+import {
+  counterLabel,
+  labelledNamespacesMax,
+  OTHER_NAMESPACES,
+  type ResourceLoad,
+} from './resource-load.js';
 
 /**
  * Maximum number of requests per namespace that may wait for a slot. `waitMsMax` limits how long
@@ -24,6 +29,8 @@ interface ConcurrencyLimiterOptions {
  * wait queue, and the queues are served round-robin.
  */
 export class ConcurrencyLimiter {
+  /** The refusals by this limiter since startup. `load` also counts those of other limits. */
+  readonly refusals = new Map<string, number>();
   private readonly taken = new Map<string, number>();
   private total = 0;
   /** Wait queues by namespace, in the order in which they are served. Empty queues are removed. */
@@ -157,6 +164,8 @@ export class ConcurrencyLimiter {
 
   /** Counts a refusal, and returns its error. */
   refuse(namespace: string): MetadError {
+    const label = counterLabel(this.refusals, namespace);
+    this.refusals.set(label, (this.refusals.get(label) ?? 0) + 1);
     const { quota, of, max } = this.limits;
     const { name } = this.load;
     const load = this.load.of(namespace);

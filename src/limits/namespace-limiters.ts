@@ -61,11 +61,19 @@ export class NamespaceLimiters {
   }
 
   get metrics(): MetricDefinitions {
+    const rows =
+      (read: (limiter: ConcurrencyLimiter) => Iterable<readonly [string, number]>) => () =>
+        this.opened.flatMap((one) =>
+          Array.from(read(one), (row) => [one.load.name, ...row] as const),
+        );
     return {
       'metad_namespace_in_use{share,namespace}': [
         'Concurrency slots in use on this node, for the 50 busiest namespaces; the rest count as `_other`.',
-        () =>
-          this.opened.flatMap((one) => one.inUse().map((row) => [one.load.name, ...row] as const)),
+        rows((limiter) => limiter.inUse()),
+      ],
+      'metad_namespace_refused_total{share,namespace}': [
+        'The part of `metad_refusals_total` that the concurrency limits cause.',
+        rows((limiter) => limiter.refusals),
       ],
       ...this.nodeLoad.metrics,
     };

@@ -46,14 +46,6 @@ export class NodeLoad {
             Array.from(byLimit, (row) => [name, namespace, ...row] as const),
           ),
       ],
-      'metad_namespace_refused_total{share,namespace}': [
-        'The sum of `metad_refusals_total` over its limits.',
-        () =>
-          namespaces().map(({ name, namespace, byLimit }) => {
-            const sum = [...byLimit.values()].reduce((one, other) => one + other);
-            return [name, namespace, sum] as const;
-          }),
-      ],
     };
   }
 }

@@ -7,12 +7,18 @@ export const OTHER_NAMESPACES = '_other';
 /** The states of idle senders are discarded once there are this many states. */
 const sendersMin = 1_000;
 
+/**
+ * Returns the label under which `counters` counts a namespace. A namespace never moves out of
+ * `OTHER_NAMESPACES`, because that Prometheus counter would then decrease.
+ */
+export function counterLabel(counters: ReadonlyMap<string, unknown>, namespace: string): string {
+  const isLabelled = counters.has(namespace) || counters.size < labelledNamespacesMax;
+  return isLabelled ? namespace : OTHER_NAMESPACES;
+}
+
 /** The load on one resource: the state of each sender, and the counts of refusals. */
 export class ResourceLoad implements Resource {
-  /**
-   * The refusals since startup, by namespace and limit. A namespace never moves out of
-   * `OTHER_NAMESPACES`, because that Prometheus counter would then decrease.
-   */
+  /** The refusals since startup, by namespace and limit. */
   readonly refusals = new Map<string, Map<string, number>>();
   private readonly senders = new Map<string, SenderLoad>();
   private sendersMax = sendersMin;
@@ -35,8 +41,7 @@ export class ResourceLoad implements Resource {
 
   countRefusal(namespace: string, limit: string): void {
     const { refusals } = this;
-    const isLabelled = refusals.has(namespace) || refusals.size < labelledNamespacesMax;
-    const label = isLabelled ? namespace : OTHER_NAMESPACES;
+    const label = counterLabel(refusals, namespace);
     const byLimit = refusals.get(label) ?? new Map<string, number>();
     refusals.set(label, byLimit.set(limit, (byLimit.get(limit) ?? 0) + 1));
   }
