@@ -1,17 +1,13 @@
 import type { Build } from '../../../test/cluster/process/release-builds.js';
-import { median } from '../../load/rounds.js';
 import { SystemUnderTest } from '../../load/system-under-test.js';
 import { resumeExclusively } from '../../load/wake.js';
 import { startMetad, type MetadOptions, type MetadServers } from '../../peers/metad/servers.js';
 import type { Builds } from './builds.js';
+import { rounded, summarize, type Heading, type Round } from './summary.js';
 
 export type Side = SystemUnderTest<MetadServers>;
 
-export interface Comparison {
-  readonly name: string;
-  /** What `measure` returns, such as "median latency". */
-  readonly quantity: string;
-  readonly unit: string;
+export interface Comparison extends Heading {
   readonly rounds: number;
   /** The number of rounds that run first and are not counted. */
   readonly warmUpRounds?: number;
@@ -49,33 +45,31 @@ export class ClusterPair {
     }
   }
 
-  /**
-   * Measures the clusters in turn, each while the other is suspended or idle. Returns a line with
-   * the median of the per-round ratios and the median of each build.
-   *
-   * The order is the same in every round. A cluster that is measured twice in a row need not wake
-   * up the second time, and is then about a fifth faster.
-   */
+  /** Measures both clusters, and returns the line of the result. */
   async compare(comparison: Comparison): Promise<string> {
-    const { name, quantity, unit, rounds, warmUpRounds = 0, measure } = comparison;
-    const values: Record<keyof Builds, number[]> = { current: [], baseline: [] };
+    return summarize(comparison, await this.measure(comparison));
+  }
+
+  /**
+   * Measures the clusters in turn, each while the other is suspended or idle.
+   *
+   * The order is that of the keys of `builds` in every round. A cluster that is measured twice in a
+   * row need not wake up the second time, and is then about a fifth faster.
+   */
+  async measure(comparison: Comparison): Promise<Round[]> {
+    const { name, unit, rounds, warmUpRounds = 0, measure } = comparison;
+    const measured: Round[] = [];
     for (let round = 1 - warmUpRounds; round <= rounds; round += 1) {
+      const values = { current: 0, baseline: 0 };
       for (const side of this.sides) {
         const label = side.label as keyof Builds;
         if (comparison.isBrief !== true) await resumeExclusively(side, this.sides);
-        const value = await measure(side, this.builds[label]);
-        if (round < 1) continue;
-        values[label].push(value);
-        console.log(`  ${name} ${label} round ${round}: ${rounded(value)} ${unit}`);
+        values[label] = await measure(side, this.builds[label]);
+        if (round > 0)
+          console.log(`  ${name} ${label} round ${round}: ${rounded(values[label])} ${unit}`);
       }
+      measured.push(values);
     }
-    const { current, baseline } = values;
-    const ratio = median(current.map((value, round) => value / (baseline[round] as number)));
-    return (
-      `${name}: ${rounded(ratio)} times the baseline's ${quantity}, ` +
-      `${rounded(median(current))} ${unit} against ${rounded(median(baseline))}`
-    );
+    return measured.slice(warmUpRounds);
   }
 }
-
-const rounded = (value: number): number => Number(value.toFixed(value < 100 ? 2 : 0));
