@@ -22,6 +22,10 @@ export const isStreamMissing = (error: unknown): boolean =>
 export const isFirstWriteFailure = (error: unknown): boolean =>
   error instanceof JetStreamApiError && error.message === 'expected sequence does not match store';
 
+/** Returns true if a fetch has reached no consumer, and has therefore consumed nothing. */
+export const isConsumerUnreachable = (error: unknown): boolean =>
+  error instanceof Error && error.message === 'no responders';
+
 /** The library reports any request without responders under this name, and does not export the class. */
 const isUnanswered = (error: Error): boolean => error.name === 'JetStreamNotEnabled';
 

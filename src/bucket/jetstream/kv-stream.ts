@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 import {
   AckPolicy,
   DeliverPolicy,
+  type Consumer,
   type ConsumerInfo,
   type JetStreamClient,
   type JetStreamManager,
@@ -12,6 +14,7 @@ import { headers, nanos, type MsgHdrs, type NatsConnection } from '@nats-io/tran
 import { BucketError } from '../bucket-error.js';
 import type { BucketStream, Mirror, StreamEntry, StreamState } from '../bucket-ports.js';
 import {
+  isConsumerUnreachable,
   isFirstWriteFailure,
   isStreamMissing,
   isWrongSequence,
@@ -34,6 +37,8 @@ const consumerIdleMs = 60_000;
  * The library's own limit on bytes cannot be used: its fetch does not end after a batch of small messages.
  */
 const FETCH = { firstMessages: 16, messagesMax: 1_024, bytes: 1024 * 1024 };
+/** A cluster can confirm a new consumer before every broker can reach it, so a fetch is repeated. */
+const FETCH_RETRY = { attemptsMax: 20, delayMs: 50 };
 /** Before this version of nats-server, a restarted replica can repeat a key's purge for all keys. */
 const SAFE_PURGE_VERSION = '2.9.21';
 /** From this version on, a mirror with one replica is known to follow any jump in a single step. */
@@ -198,12 +203,23 @@ export class KvStream implements BucketStream {
       before = delivered;
       const fitting = Math.min(FETCH.messagesMax, Math.ceil(FETCH.bytes / largestBytes));
       const count = delivered === 0 ? FETCH.firstMessages : fitting;
-      const batch = await consumer.fetch({ max_messages: count, expires: requestTimeoutMs });
-      for await (const message of batch) {
+      for await (const message of this.fetchBatch(consumer, count)) {
         if (message.info.deliverySequence !== ++delivered)
           throw new BucketError('timeout', `messages were lost while ${this.name} was read`);
         largestBytes = Math.max(largestBytes, message.data.length);
         yield message;
+      }
+    }
+  }
+
+  private async *fetchBatch(consumer: Consumer, count: number): AsyncGenerator<JsMsg> {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        yield* await consumer.fetch({ max_messages: count, expires: requestTimeoutMs });
+        return;
+      } catch (error) {
+        if (!isConsumerUnreachable(error) || attempt === FETCH_RETRY.attemptsMax) throw error;
+        await delay(FETCH_RETRY.delayMs);
       }
     }
   }

@@ -13,9 +13,11 @@ import {
 import { Kvm } from '@nats-io/kv';
 import { MetadError } from '@metad/contract';
 import { BucketStatusKey } from '../../../src/bucket/bucket-status-key.js';
+import { KvStream } from '../../../src/bucket/jetstream/kv-stream.js';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
+import { patch } from '../../fixtures/patch.js';
 import { testPort } from '../../fixtures/ports.js';
 import { JetStreamBrokers } from './jetstream-brokers.js';
 import { fill, SCENARIOS, sitesUpTo } from './scenarios.js';
@@ -277,6 +279,19 @@ describeWith(missingNatsServer(), 'a writer on one broker', () => {
     expect(keys).not.toContain('o.s1998');
     const changed = rig.writes.filter(({ key }) => key === 'o.s1999');
     expect([changed, keys.length]).toEqual([[{ key: 'o.s1999', value: { cell: 'new' } }], 1_999]);
+  });
+
+  it('repeats a fetch that does not reach its new consumer, but not forever', async () => {
+    await fill(rig, { 'o/a': 'x' });
+    let failures = 2;
+    patch(KvStream, 'fetchBatch', (_, fetchBatch, consumer, count) => {
+      const fetch = (options) =>
+        failures-- > 0 ? Promise.reject(new Error('no responders')) : consumer.fetch(options);
+      return fetchBatch({ fetch }, count);
+    });
+    expect(await rig.compare()).toMatchObject({ equal: true, matching: 1 });
+    failures = Infinity;
+    await expect(rig.compare()).rejects.toThrow('no responders');
   });
 
   it('closes its watch when it stops', async () => {
