@@ -24,7 +24,7 @@ export const isFirstWriteFailure = (error: unknown): boolean =>
 
 /** Returns true if a fetch has reached no consumer, and has therefore consumed nothing. */
 export const isConsumerUnreachable = (error: unknown): boolean =>
-  error instanceof Error && error.message === 'no responders';
+  error instanceof Error && error.message.startsWith('no responders');
 
 /** The library reports any request without responders under this name, and does not export the class. */
 const isUnanswered = (error: Error): boolean => error.name === 'JetStreamNotEnabled';

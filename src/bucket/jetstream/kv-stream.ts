@@ -58,6 +58,12 @@ interface StoredMessage {
   string(): string;
 }
 
+/** Waits before a failed fetch is repeated, or throws its error if it must not be repeated. */
+async function pauseOrRethrow(error: unknown, attempt: number): Promise<void> {
+  if (!isConsumerUnreachable(error) || attempt === FETCH_RETRY.attemptsMax) throw error;
+  await delay(FETCH_RETRY.delayMs);
+}
+
 /** The stream behind a KV bucket, in the format that the stock KV clients read. */
 export class KvStream implements BucketStream {
   private readonly name: string;
@@ -173,7 +179,14 @@ export class KvStream implements BucketStream {
       // The library's `fetch` would report a denied subject only as a timeout.
       const subject = `${this.apiPrefix}.CONSUMER.MSG.NEXT.${this.name}.${info.name}`;
       const options = { timeout: requestTimeoutMs, noMux: true };
-      await this.api.connection.request(subject, '{"batch":1,"no_wait":true}', options);
+      for (let attempt = 1; ; attempt += 1) {
+        try {
+          await this.api.connection.request(subject, '{"batch":1,"no_wait":true}', options);
+          return;
+        } catch (error) {
+          await pauseOrRethrow(error, attempt);
+        }
+      }
     } catch (error) {
       this.fail(error);
     } finally {
@@ -218,8 +231,7 @@ export class KvStream implements BucketStream {
         yield* await consumer.fetch({ max_messages: count, expires: requestTimeoutMs });
         return;
       } catch (error) {
-        if (!isConsumerUnreachable(error) || attempt === FETCH_RETRY.attemptsMax) throw error;
-        await delay(FETCH_RETRY.delayMs);
+        await pauseOrRethrow(error, attempt);
       }
     }
   }

@@ -283,15 +283,25 @@ describeWith(missingNatsServer(), 'a writer on one broker', () => {
 
   it('repeats a fetch that does not reach its new consumer, but not forever', async () => {
     await fill(rig, { 'o/a': 'x' });
-    let failures = 2;
-    patch(KvStream, 'fetchBatch', (_, fetchBatch, consumer, count) => {
-      const fetch = (options) =>
-        failures-- > 0 ? Promise.reject(new Error('no responders')) : consumer.fetch(options);
-      return fetchBatch({ fetch }, count);
+    let stream;
+    patch(KvStream, 'read', (self, read, state) => {
+      stream = self;
+      return read(state);
     });
+    await rig.compare();
+    // The broker answers a fetch on a subject without subscribers as it does for such a consumer.
+    let misses = 0;
+    patch(stream.api.connection.protocol.constructor, 'publish', (_, publish, subject, ...rest) =>
+      publish(subject.includes('.MSG.NEXT.') && misses-- > 0 ? 'nobody' : subject, ...rest),
+    );
+
+    misses = 2;
     expect(await rig.compare()).toMatchObject({ equal: true, matching: 1 });
-    failures = Infinity;
+    misses = 2;
+    await expect(stream.checkReadAccess()).resolves.toBeUndefined();
+    misses = Infinity;
     await expect(rig.compare()).rejects.toThrow('no responders');
+    await expect(stream.checkReadAccess()).rejects.toThrow('no responders');
   });
 
   it('closes its watch when it stops', async () => {
