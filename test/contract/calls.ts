@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { expect } from '@jest/globals';
 import { retryUntilFinalReply } from '../fixtures/cluster/replies.js';
-import type { Way } from '../system/conformance/ways/way.js';
+import type { Way } from '../system/contract/ways/way.js';
 
 export const violation = (rule: string, details = {}) => ({
   code: 'RULE_VIOLATED',

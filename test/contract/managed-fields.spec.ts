@@ -1,7 +1,7 @@
 import { transformSync } from '@swc/core';
 import { readKindFiles } from '../../src/cli/metactl/kinds/kind-files.js';
 import { generateTypeScript } from '../../src/cli/metactl/kinds/typescript.js';
-import { memoryWay } from '../system/conformance/ways/way.js';
+import { memoryWay } from '../system/contract/ways/way.js';
 import { describeManagedFields, KINDS, KINDS_FILE } from './managed-fields.suite.js';
 
 describeManagedFields('in MemoryMetad with kinds from YAML', () => memoryWay(KINDS));

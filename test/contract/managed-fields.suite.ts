@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import { MIN_TTL_MS } from '@metad/kinds';
 import { parseAllDocuments } from 'yaml';
 import { eventually } from '../fixtures/eventually.js';
-import type { Way } from '../system/conformance/ways/way.js';
+import type { Way } from '../system/contract/ways/way.js';
 import { batch, callsThrough, violation } from './calls.js';
 
 export const KINDS_FILE = join(import.meta.dirname, 'managed-fields.yaml');

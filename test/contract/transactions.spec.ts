@@ -1,4 +1,4 @@
-import { memoryWay } from '../system/conformance/ways/way.js';
+import { memoryWay } from '../system/contract/ways/way.js';
 import { KINDS } from './managed-fields.suite.js';
 import { describeTransactions } from './transactions.suite.js';
 

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
-import type { Way } from '../system/conformance/ways/way.js';
+import type { Way } from '../system/contract/ways/way.js';
 import { batch, callsThrough, violation } from './calls.js';
 
 const get = (kind, id) => ['get', { kind, id }];

@@ -24,7 +24,12 @@ const { minutes, ...options } = program
   .opts();
 
 function passes(selection) {
-  const jest = ['--runInBand', '--forceExit', '--noStackTrace', 'test/system/operators.spec.ts'];
+  const jest = [
+    '--runInBand',
+    '--forceExit',
+    '--noStackTrace',
+    'test/system/admin/operators.spec.ts',
+  ];
   const { status } = spawnSync('npm', ['run', '--silent', 'jest', '--', ...jest], {
     stdio: 'inherit',
     env: { ...process.env, METAD_OPERATORS: JSON.stringify(selection) },

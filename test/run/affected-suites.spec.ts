@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { affectedSuites, SUITES_BY_FOLDER } from './affected-suites.js';
 
-const backup = 'test/system/backup.spec.ts';
-const restore = 'test/system/restore.spec.ts';
-const verbs = 'test/system/cli-verbs.spec.ts';
-const start = 'test/system/node-start.spec.ts';
+const backup = 'test/system/backup/backup.core.spec.ts';
+const restore = 'test/system/backup/restore/restore.spec.ts';
+const verbs = 'test/system/cli/verbs.spec.ts';
+const start = 'test/system/node/start.core.spec.ts';
 const example = 'examples/own-kinds/own-kinds.spec.ts';
 const suites = [backup, restore, verbs, start, example];
 
@@ -14,7 +14,7 @@ describe('the system suites for a change', () => {
   it.each([
     ['src/backup/create/make-backup.ts', [backup, restore]],
     [restore, [restore]],
-    ['test/system/cli-verbs/nodes.ts', [verbs]],
+    ['test/system/cli/verbs/nodes.ts', [verbs]],
     ['examples/own-kinds/src/pool.ts', [example]],
     ['src/app.module.ts', [start]],
     ['src/backup/manifest.spec.ts', []],

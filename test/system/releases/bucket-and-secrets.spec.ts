@@ -14,7 +14,7 @@ import {
   missingHistory,
   newestRelease,
 } from '../../fixtures/releases.js';
-import { JetStreamBrokers } from '../buckets/jetstream-brokers.js';
+import { JetStreamBrokers } from '../bucket/jetstream-brokers.js';
 import { Cluster, members } from './cluster.js';
 
 const { name, commit, featureLevel } = newestRelease;

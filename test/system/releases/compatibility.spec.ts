@@ -15,7 +15,7 @@ import {
   testedReleases,
   type Build,
 } from '../../fixtures/releases.js';
-import { JetStreamBrokers } from '../buckets/jetstream-brokers.js';
+import { JetStreamBrokers } from '../bucket/jetstream-brokers.js';
 import { Cluster, members, type Row } from './cluster.js';
 import {
   accountKind,

@@ -15,7 +15,7 @@ import {
   missingHistory,
   releaseNamed,
 } from '../../fixtures/releases.js';
-import { GoProbe } from '../go-module/go-probe.js';
+import { GoProbe } from '../go/go-probe.js';
 import { Cluster, members } from './cluster.js';
 import { storeDataSet } from './data-set.js';
 import {

@@ -12,8 +12,8 @@ import {
   releaseNamed,
   type Build,
 } from '../../fixtures/releases.js';
-import { accessibilityFaults } from '../browser/accessibility.js';
-import { missingChromium, WatchedPage } from '../browser/browser.js';
+import { accessibilityFaults } from '../dashboard/accessibility.js';
+import { missingChromium, WatchedPage } from '../dashboard/browser.js';
 import { Cluster, type Row } from './cluster.js';
 
 // Four nodes share one user partition with replication factor 3, so one node holds no records. The

@@ -1,0 +1,362 @@
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListMultipartUploadsCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  PutObjectLockConfigurationCommand,
+} from '@aws-sdk/client-s3';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { makeBackup } from '../../../src/backup/create/make-backup.js';
+import type { BackupManifest } from '../../../src/backup/manifest.js';
+import { readManifest } from '../../../src/backup/read/open-backup.js';
+import { verifyBackup } from '../../../src/backup/read/verify-backup.js';
+import { resolveStagingDirectory } from '../../../src/backup/s3/s3-backup-location.js';
+import { S3ObjectClient } from '../../../src/backup/s3/s3-object-client.js';
+import { InMemoryBackupSource } from '../../../src/backup/testing/in-memory-backup-source.js';
+import { TrackedBackup } from '../../../src/backup/tracked-backup.js';
+import { describeWith } from '../../fixtures/needs.js';
+import {
+  missingS3Server,
+  S3_CREDENTIALS,
+  startS3Server,
+  type S3Server,
+} from '../../fixtures/s3-server.js';
+
+const secret = 'only operators know it';
+const original = { ...process.env };
+let store: S3Server;
+let Bucket: string;
+let folder: string;
+let cluster: InMemoryBackupSource;
+let tests = 0;
+/** Each test has its own prefix, with characters that XML and URLs must escape. */
+let prefix: string;
+
+const place = () => `s3://${Bucket}/${prefix}`;
+
+function stagingOf(machine: string) {
+  process.env['METAD_BACKUP_STAGING'] = join(folder, machine);
+  return resolveStagingDirectory(place(), secret);
+}
+
+const make = (machine = 'one', keepMs?: number) =>
+  makeBackup({ ...stagingOf(machine), secret, source: cluster, clock: cluster.clock, keepMs });
+const verify = () => verifyBackup(place(), { secret, clock: cluster.clock, withReplay: true });
+
+const keyOf = (name: string) => ({ Bucket, Key: prefix + name });
+const put = (name: string, Body: Uint8Array | string) =>
+  store.client.send(new PutObjectCommand({ ...keyOf(name), Body }));
+const remove = (name: string) => store.client.send(new DeleteObjectCommand(keyOf(name)));
+
+async function storedNames() {
+  const listed = await store.client.send(new ListObjectsV2Command({ Bucket, Prefix: prefix }));
+  return (listed.Contents ?? []).map(({ Key = '' }) => Key.slice(prefix.length)).sort();
+}
+
+const namesOf = ({ files }: BackupManifest) => ['backup.json', ...Object.keys(files)].sort();
+const archiveOf = ({ files }: BackupManifest) =>
+  Object.keys(files).find((name) => name.startsWith('archive/p1')) ?? '';
+const isArchiveUpload = ({ method, url = '' }: IncomingMessage) =>
+  method === 'PUT' && url.includes('/archive/');
+
+/** Answers the matching requests with an empty response, without passing them to the store. */
+function answer(status: number, matches: (request: IncomingMessage) => boolean) {
+  store.intercept = (request, response) => {
+    if (!matches(request)) return false;
+    request.resume().on('end', () => response.writeHead(status).end());
+    return true;
+  };
+}
+
+describeWith(missingS3Server(), 'a backup in S3', () => {
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'metad-s3-'));
+    store = await startS3Server(folder, 'backups');
+  });
+  beforeEach(() => {
+    const others = Object.entries(original).filter(([name]) => !name.startsWith('AWS_'));
+    process.env = { ...Object.fromEntries(others), ...store.env };
+    Bucket = 'backups';
+    prefix = `R&D <${(tests += 1)}>/a+b/`;
+    cluster = new InMemoryBackupSource();
+    cluster.write(10);
+  });
+  afterEach(() => {
+    store.intercept = () => false;
+  });
+  afterAll(async () => {
+    process.env = original;
+    await store.stop();
+    await rm(folder, { recursive: true });
+  });
+
+  it('deletes expired objects, but only after the new manifest is stored', async () => {
+    const keepMs = 20_000;
+    const first = await make('one', keepMs);
+    cluster.write(25);
+    answer(403, ({ method, url = '' }) => method === 'PUT' && url.includes('backup.json'));
+    await expect(make('one', keepMs)).rejects.toThrow();
+    await expect(verify()).resolves.toEqual(first);
+    answer(403, ({ method }) => method === 'DELETE');
+    await expect(make('two', keepMs)).rejects.toThrow();
+    expect((await verify()).partitions[1]?.last).toBe(35);
+    expect(await storedNames()).toContain(archiveOf(first));
+    store.intercept = () => false;
+    cluster.write(1);
+    const made = await make('one', keepMs);
+    expect(await storedNames()).toEqual(namesOf(made));
+    expect(await storedNames()).not.toContain(archiveOf(first));
+    await expect(verify()).resolves.toEqual(made);
+  });
+
+  it('can be uploaded, verified and updated, also from another machine', async () => {
+    await cluster.snapshot();
+    let made = await make();
+    await expect(verify()).resolves.toEqual(made);
+    for (const machine of ['two', 'one', 'one', 'two']) {
+      cluster.write(4);
+      made = await make(machine);
+    }
+    expect((await verify()).partitions[1]?.last).toBe(26);
+    expect(await storedNames()).toEqual(namesOf(made));
+    expect(cluster.noted).toBe(cluster.log.now);
+  });
+
+  it('deletes obsolete backup files and no other objects', async () => {
+    const others = ['archive/2025/backup.json', 'snapshots/notes.txt'];
+    for (const name of [...others, 'snapshots/p1.000000000000001.snap']) await put(name, 'x');
+    const made = await make();
+    expect(await storedNames()).toEqual([...namesOf(made), ...others].sort());
+  });
+
+  it.each([
+    ['is missing', remove],
+    ['was truncated', (name: string) => put(name, 'x')],
+  ])('uploads an object again that %s', async (_, damage) => {
+    await damage(archiveOf(await make()));
+    const made = await make();
+    await expect(verify()).resolves.toEqual(made);
+  });
+
+  it('fails if neither the bucket nor the staging directory has a file', async () => {
+    const name = archiveOf(await make());
+    await remove(name);
+    await expect(make('two')).rejects.toThrow(`${name} is missing in ${place()}`);
+  });
+
+  it('does not upload a damaged staged file, and replaces it in the next run', async () => {
+    await cluster.snapshot();
+    const name = namesOf(await make()).find((each) => each.startsWith('snapshots/p1')) ?? '';
+    const path = join(stagingOf('one').directory, name);
+    await writeFile(path, (await readFile(path)).fill(1, 30, 40));
+    await remove(name);
+    cluster.write(1);
+    await expect(make()).rejects.toThrow(/the staged file .* was damaged/);
+    const made = await make();
+    await expect(verify()).resolves.toEqual(made);
+  });
+
+  it.each([
+    ['fails', 403, /cannot write .*archive.*: 403/],
+    ['is acknowledged but not stored', 200, /archive.* is missing or incomplete/],
+  ])('stays unchanged if an upload %s, until the next run', async (_, status, message) => {
+    const first = await make();
+    const { noted } = cluster;
+    cluster.write(10);
+    answer(status, isArchiveUpload);
+    await expect(make()).rejects.toThrow(message);
+    await expect(verify()).resolves.toEqual(first);
+    expect(cluster.noted).toBe(noted);
+    store.intercept = () => false;
+    await make();
+    expect((await verify()).partitions[1]?.last).toBe(20);
+  });
+
+  it('survives a connection reset in every kind of request', async () => {
+    await put('snapshots/p1.000000000000001.snap', 'obsolete');
+    const reset = new Set<string>();
+    store.intercept = ({ method = '', url = '', socket }) => {
+      const kind = url.includes('list-type') ? 'LIST' : method;
+      if (reset.has(kind)) return false;
+      reset.add(kind);
+      socket.resetAndDestroy();
+      return true;
+    };
+    const made = await make();
+    expect([...reset].sort()).toEqual(['DELETE', 'GET', 'LIST', 'PUT']);
+    await expect(verify()).resolves.toEqual(made);
+  });
+
+  it('survives responses that break off in the middle', async () => {
+    const made = await make();
+    const broken = new Set<string>();
+    store.intercept = ({ method, url = '' }, response, forward) => {
+      if (method !== 'GET' || broken.has(url)) return false;
+      broken.add(url);
+      void forward().then(async (reply) => {
+        const start = (await buffer(reply)).subarray(0, 20);
+        response.writeHead(200, reply.headers).write(start, () => response.destroy());
+      });
+      return true;
+    };
+    await expect(verify()).resolves.toEqual(made);
+    expect(broken.size).toBe(namesOf(made).length);
+    await expect(make()).resolves.toEqual(made);
+  });
+
+  it('uploads a large file in parts, and repeats only a part that failed', async () => {
+    const content = randomBytes(17 * 1024 * 1024);
+    const path = join(folder, 'large');
+    await writeFile(path, content);
+    const parts: string[] = [];
+    store.intercept = ({ url = '', socket }) => {
+      const part = /partNumber=(\d+)/.exec(url)?.[1];
+      if (part === undefined) return false;
+      const fails = part === '2' && !parts.includes(part);
+      parts.push(part);
+      if (fails) socket.resetAndDestroy();
+      return fails;
+    };
+    const objects = new S3ObjectClient(Bucket, prefix);
+    await objects.upload('large', path, content.length);
+    expect(parts.sort()).toEqual(['1', '2', '2', '3']);
+    expect(await objects.download('large', `${path}.copy`)).toBe(true);
+    expect(content.equals(await readFile(`${path}.copy`))).toBe(true);
+
+    answer(403, ({ url = '' }) => url.includes('partNumber=3'));
+    await expect(objects.upload('other', path, content.length)).rejects.toThrow(/other: 403/);
+    const unfinished = await store.client.send(new ListMultipartUploadsCommand({ Bucket }));
+    expect(unfinished.Uploads ?? []).toEqual([]);
+  });
+
+  it.each([
+    [undefined, 'content-md5'],
+    ['WHEN_SUPPORTED', 'x-amz-checksum-crc32'],
+  ])('works under Object Lock with the checksum setting %s', async (setting, header) => {
+    Bucket = `locked-${tests}`;
+    await store.client.send(new CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: true }));
+    await store.client.send(
+      new PutObjectLockConfigurationCommand({
+        Bucket,
+        ObjectLockConfiguration: {
+          ObjectLockEnabled: 'Enabled',
+          Rule: { DefaultRetention: { Mode: 'COMPLIANCE', Days: 1 } },
+        },
+      }),
+    );
+    if (setting) process.env['AWS_REQUEST_CHECKSUM_CALCULATION'] = setting;
+    // Unlike Amazon S3, MinIO accepts an upload without a checksum under a default retention.
+    answer(400, ({ method, headers }) => method === 'PUT' && !(header in headers));
+    const first = await make('one', 20_000);
+    const stored = await store.client.send(new GetObjectCommand(keyOf(archiveOf(first))));
+    await stored.Body?.transformToByteArray();
+    expect(stored.ObjectLockMode).toBe('COMPLIANCE');
+    cluster.write(25);
+    const second = await make('two', 20_000);
+    expect(await storedNames()).toEqual(namesOf(second));
+    expect(namesOf(second)).not.toContain(archiveOf(first));
+    await expect(verify()).resolves.toEqual(second);
+
+    const path = join(folder, 'parts');
+    const content = Buffer.alloc(9 * 1024 * 1024);
+    await writeFile(path, content);
+    await new S3ObjectClient(Bucket, prefix).upload('parts', path, content.length);
+    expect(await storedNames()).toContain('parts');
+  });
+
+  it('uses the credentials of a role', async () => {
+    const role = createServer((_, response) => {
+      response.end(
+        JSON.stringify({
+          AccessKeyId: S3_CREDENTIALS.accessKeyId,
+          SecretAccessKey: S3_CREDENTIALS.secretAccessKey,
+          Token: '',
+          Expiration: '2100-01-01T00:00:00Z',
+        }),
+      );
+    });
+    await once(role.listen(0, '127.0.0.1'), 'listening');
+    try {
+      delete process.env['AWS_ACCESS_KEY_ID'];
+      delete process.env['AWS_SECRET_ACCESS_KEY'];
+      const { port } = role.address() as AddressInfo;
+      process.env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] = `http://127.0.0.1:${port}/role`;
+      const made = await make();
+      await expect(verify()).resolves.toEqual(made);
+    } finally {
+      role.close();
+      role.closeAllConnections();
+    }
+  });
+
+  it('reports a store that does not respond', async () => {
+    process.env['AWS_MAX_ATTEMPTS'] = '2';
+    store.intercept = ({ socket }) => socket.resetAndDestroy().destroyed;
+    await expect(make()).rejects.toMatchObject({
+      code: 'BACKUP_UNREACHABLE',
+      message: expect.stringContaining(`cannot read ${place()}backup.json`),
+    });
+  });
+
+  it('replaces an object that a verification has found damaged', async () => {
+    const first = await make();
+    await put(archiveOf(first), Buffer.alloc(first.files[archiveOf(first)].bytes));
+    const options = { secret, clock: cluster.clock, onWarning: () => undefined };
+    const backup = new TrackedBackup(place(), { ...options, cluster: null });
+    await expect(backup.verify()).rejects.toThrow('its checksum differs');
+    expect((await backup.status()).damage).toContain(archiveOf(first));
+    const { manifest, damage } = await backup.update({
+      ...stagingOf('one'),
+      ...options,
+      source: cluster,
+    });
+    expect(damage).toBeNull();
+    expect(await storedNames()).toEqual(namesOf(manifest));
+  });
+
+  it('reports damaged objects, invalid addresses and invalid credentials', async () => {
+    const name = archiveOf(await make());
+    const { Body } = await store.client.send(new GetObjectCommand(keyOf(name)));
+    await put(name, Buffer.from((await Body?.transformToByteArray()) ?? []).fill(1, 30, 40));
+    await expect(verify()).rejects.toThrow(/is damaged: its checksum differs/);
+    await expect(readManifest('s3://backups/other')).rejects.toMatchObject({ code: 'NO_BACKUP' });
+    prefix = '';
+    process.env['AWS_SECRET_ACCESS_KEY'] = 'wrong';
+    await expect(readManifest(place())).rejects.toThrow(
+      /403 SignatureDoesNotMatch: The request signature/,
+    );
+    delete process.env['AWS_SECRET_ACCESS_KEY'];
+    await expect(readManifest(place())).rejects.toThrow(/no credentials .*AWS_SECRET_ACCESS_KEY/);
+    await expect(readManifest('s3://')).rejects.toThrow(
+      'does not have the form s3://bucket/prefix',
+    );
+  });
+});
+
+describe('the AWS SDK', () => {
+  /** Imports built modules in a new process, and returns whether that has loaded the SDK. */
+  function isLoadedBy(...modules: string[]) {
+    const urls = modules.map((path) => new URL(`../../../dist/src/${path}`, import.meta.url).href);
+    const script = `Promise.all(${JSON.stringify(urls)}.map((url) => import(url))).then(() =>
+      console.log(Object.keys(require.cache).some((path) => path.includes('@aws-sdk'))))`;
+    return JSON.parse(
+      execFileSync(process.execPath, ['-e', script], { encoding: 'utf8' }),
+    ) as boolean;
+  }
+
+  it('is not loaded with the code that creates and restores backups', () => {
+    expect(isLoadedBy('cli/metactl/cluster/backup.js', 'backup/restore/restore.js')).toBe(false);
+    expect(isLoadedBy('backup/s3/s3-object-client.js')).toBe(true);
+  });
+});

@@ -1,0 +1,118 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { beforeAll, describe, expect, it } from '@jest/globals';
+import { parseAllDocuments } from 'yaml';
+import { parseKindDeclaration } from '@metad/kinds/rules';
+import { generateTypeScript } from '../../../../src/cli/metactl/kinds/typescript.js';
+import { nodeNext } from './nest-projects.js';
+import { applyGuideDiffs } from '../../../fixtures/cli/guide-diffs.js';
+import { repository, runIn } from '../../../fixtures/packages.js';
+import type { PackedClient } from './packed-client.js';
+
+// Compiles the TypeScript snippets of the client's pages against the packed client, with the
+// compiler options of `nest new`, and runs those that need no database. The Nest guide has its own
+// suite, client-package-application.spec.ts.
+
+const read = (page: string) => readFileSync(join(repository, page), 'utf8');
+
+/** A snippet that begins with `// name.ts` is that file. The others, in order, form `main.ts`. */
+export function filesOf(page: string): Record<string, string> {
+  const files: Record<string, string> = {};
+  for (const [, code = ''] of read(page).matchAll(/^```ts\n(.*?)^```$/gms)) {
+    const [, name = 'main.ts'] = /^\/\/ (\S+\.ts)\n/.exec(code) ?? [];
+    files[name] = (files[name] ?? '') + code;
+  }
+  return files;
+}
+
+/** The declaration of the kind of the custom kinds guide. */
+export function gpuPoolYaml(): string {
+  const guide = read('docs/guides/custom-kinds.md');
+  return /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide)?.[1] ?? '';
+}
+
+/** The output of `metactl kind types` for a file of declarations. */
+const generatedKinds = (yaml = gpuPoolYaml()) =>
+  generateTypeScript(
+    parseAllDocuments(yaml).reduce(
+      (kinds, one) => [...kinds, parseKindDeclaration(one.toJS(), kinds)],
+      [],
+    ),
+  );
+
+/** Writes the files into a project and compiles them to `dist`. Throws on a compiler error. */
+export function build(
+  folder: string,
+  type: 'module' | 'commonjs',
+  files: Record<string, string>,
+): void {
+  const compilerOptions = { ...nodeNext, strict: true, skipLibCheck: true };
+  const sources = { ...files, 'metad-kinds.ts': generatedKinds() };
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ type }));
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+  for (const [name, code] of Object.entries(sources)) {
+    const path = join(folder, 'src', name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, code);
+  }
+  runIn(folder, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
+}
+
+/** Returns the YAML of the kinds that a page declares for its snippets, if any. */
+function declarationsOf(page: string): string | undefined {
+  if (page !== 'docs/guides/changing-kinds.md')
+    return /^```yaml\n(# kinds\/.*?)^```$/ms.exec(read(page))?.[1];
+  const files = ['catalog', 'customers'].map((name) =>
+    read(`examples/managed-databases/kinds/${name}.yaml`),
+  );
+  return applyGuideDiffs(files.join('---\n'), read(page), 'Expand');
+}
+
+const PAGES = [
+  'docs/guides/node-client.md',
+  'libs/client/README.md',
+  'docs/guides/locks-and-elections.md',
+  'docs/guides/discovery.md',
+  'docs/guides/reconcilers.md',
+  'docs/guides/capacity.md',
+  'docs/guides/transactions.md',
+  'docs/guides/changing-kinds.md',
+];
+
+export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
+  describe('the TypeScript snippets', () => {
+    let folder: string;
+
+    // The pages are folders of one project, so that the compiler loads the libraries once.
+    beforeAll(() => {
+      folder = packed().newFolder('@types/node', 'cel-1', '@bufbuild/protobuf');
+      const files = filesOf('docs/guides/testing.md');
+      for (const [at, page] of PAGES.entries()) {
+        for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;
+        const ownKind = declarationsOf(page);
+        // Pages declare different kinds of one name, which cannot all extend the client's types.
+        files[`${at}/metad-kinds.ts`] = ownKind
+          ? generatedKinds(ownKind).replace(/^declare module .*/ms, '')
+          : `export * from '../metad-kinds.js';`;
+      }
+      build(folder, 'module', files);
+    });
+
+    // Every `console.log` of a page is followed by a comment with its output.
+    it.each([...PAGES.map((page) => [page, 'main']), ['docs/guides/node-client.md', 'pools']])(
+      'of %s compile, and %s prints what the page shows',
+      (page, name) => {
+        const main = filesOf(page)[`${name}.ts`] ?? '';
+        const shown = [...main.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
+        const program = `dist/${PAGES.indexOf(page)}/${name}.js`;
+        const printed = runIn(folder, process.execPath, [program], { NATS_URL: natsUrl() });
+        expect(printed.trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
+      },
+    );
+
+    it.each(['pools', 'lease'])('of the testing guide pass the %s test', (name) => {
+      const report = runIn(folder, process.execPath, ['--test', `dist/${name}.test.js`]);
+      expect(report).toMatch(/^. pass 1$/m);
+    });
+  });
+}

@@ -1,0 +1,107 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+import {
+  checkExpressions,
+  checkPrometheusConfig,
+  checkRules,
+  testRules,
+} from '../../deploy/promtool.js';
+import { describeWith, missingProgram } from '../../fixtures/needs.js';
+
+const deploy = join(import.meta.dirname, '../../../deploy');
+const alerts = join(deploy, 'prometheus/alerts.yml');
+const dashboard = JSON.parse(readFileSync(join(deploy, 'grafana/dashboards/metad.json'), 'utf8'));
+
+/** The queries of all panels, with values for Grafana's variables. */
+const queries: string[] = dashboard.panels
+  .flatMap((panel) => [panel, ...(panel.panels ?? [])])
+  .flatMap(({ targets = [] }) => targets)
+  .map(({ expr }) => expr.replaceAll('$__rate_interval', '5m').replaceAll('$cluster', 'east'));
+
+const selector = (labels: Record<string, string>) =>
+  `{${Object.entries(labels)
+    .map(([name, value]) => `${name}="${value}"`)
+    .join(',')}}`;
+
+describeWith(missingProgram('promtool'), 'promtool', () => {
+  it('accepts the configuration and the alerts', () => {
+    expect(checkPrometheusConfig(join(deploy, 'prometheus/prometheus.yml'))).toContain('SUCCESS');
+    expect(checkRules(alerts)).toContain('SUCCESS');
+  });
+
+  it('accepts the query of every panel', () => {
+    expect(queries.length).toBeGreaterThan(40);
+    expect(checkExpressions(queries)).toContain(`${queries.length} rules found`);
+    expect(() => checkExpressions(['rate(up)'])).toThrow('expected type range vector');
+  });
+
+  it.each([
+    ['a static target', { namespace: 'prod' }],
+    ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],
+  ])('names a reader that stays behind across a change of leader, under %s', (_, namespaces) => {
+    const labels = { cluster: 'east', kind: 'placement', reader: 'gateway', ...namespaces };
+    const series = (own) => `metad_reader_behind_seconds${selector({ ...labels, ...own })}`;
+    const firing = {
+      exp_labels: { ...labels, severity: 'ticket' },
+      exp_annotations: {
+        summary: 'The reader gateway of placement in the namespace prod stays behind or missing',
+        runbook: 'docs/operations/runbook.md#metadreaderbehind',
+      },
+    };
+    const alertname = 'MetadReaderBehind';
+    const result = testRules(alerts, {
+      interval: '1m',
+      input_series: [
+        { series: series({ node: 'n1' }), values: '0+60x3 stale' },
+        { series: series({ node: 'n2' }), values: '_x4 0+60x4 0+0x5' },
+        // A killed instance with a bound goes away by itself.
+        { series: series({ node: 'n1', reader: 'billing' }), values: '0 60 0+0x10' },
+      ],
+      alert_rule_test: [
+        { alertname, eval_time: '5m', exp_alerts: [] },
+        { alertname, eval_time: '6m', exp_alerts: [firing] },
+        { alertname, eval_time: '11m', exp_alerts: [] },
+      ],
+    });
+    expect(result).toContain('SUCCESS');
+  });
+
+  it.each([
+    ['a static target', { namespace: 'prod' }],
+    ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],
+  ])(
+    'names the namespace of refusals whose counter appears at 7,000, under %s',
+    (_, namespaces) => {
+      const refused = { share: 'commands', limit: 'rate' };
+      const labels = { cluster: 'east', ...refused, ...namespaces };
+      const firing = {
+        exp_labels: { ...labels, severity: 'ticket' },
+        exp_annotations: {
+          summary: 'The limit rate refused 7k commands of the namespace prod in five minutes',
+          runbook: 'docs/operations/runbook.md#metadrequestsrefused',
+        },
+      };
+      const alertname = 'MetadRequestsRefused';
+      const result = testRules(alerts, {
+        interval: '1m',
+        input_series: [
+          { series: `metad_refusals_total${selector(labels)}`, values: '_x10 7000+0x20' },
+        ],
+        alert_rule_test: [
+          { alertname, eval_time: '9m', exp_alerts: [] },
+          { alertname, eval_time: '12m', exp_alerts: [firing] },
+          { alertname, eval_time: '20m', exp_alerts: [] },
+        ],
+        promql_expr_test: [
+          {
+            expr: queries.find((query) => query.includes('metad_refusals_total')),
+            eval_time: '10m',
+            exp_samples: [{ labels: selector({ ...refused, namespace: 'prod' }), value: 7_000 }],
+          },
+        ],
+      });
+      expect(result).toContain('SUCCESS');
+    },
+  );
+});

@@ -1,0 +1,278 @@
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { packageRoot } from '../../../cluster/process/metad-node.js';
+import { bundleNodeProgram, type BundledProgram } from '../../../fixtures/bundle-node-program.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../../../fixtures/cluster/test-cluster.js';
+import { eventually, pause } from '../../../fixtures/eventually.js';
+import { tablesHolding } from '../../../fixtures/marked-value.js';
+
+// Jobs that share a replay on real nodes, while transactions run in a gathered and in a spread
+// namespace. The tests of a cluster run in order.
+
+const NAMESPACES = ['gathered', 'spread'];
+const PARTITIONS = 2;
+/** The projections that have rows. */
+const FILLED = ['history', 'tenant', 'disk', 'cell_load'];
+const except = (excluded, names = FILLED) => names.filter((name) => name !== excluded);
+const EQUAL = { state: 'done', report: { verification: { equal: true } } };
+const disk = { kind: 'disk', about: 'Disks', key: ['name'], fields: { gb: { type: 'integer' } } };
+
+/** While `held` has a row, rebuilds from the log must retry their batches. `retries` counts those. */
+const HOLD_SQL = `CREATE TABLE public.held (); CREATE SEQUENCE public.retries;
+  CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET search_path FROM CURRENT AS $$ BEGIN
+    IF NEW.index > 0 AND EXISTS (SELECT FROM public.held, projection_version v WHERE
+      (v.projection, v.version, v.state, v.source) = (NEW.projection, NEW.version, 'building', 'log'))
+    THEN PERFORM nextval('public.retries'); RAISE serialization_failure; END IF;
+    RETURN NEW;
+  END $$;
+  CREATE TRIGGER hold BEFORE INSERT OR UPDATE ON projection_checkpoint
+    FOR EACH ROW EXECUTE FUNCTION hold()`;
+
+let program: BundledProgram;
+beforeAll(async () => {
+  program = await bundleNodeProgram(join(packageRoot(), 'test/fixtures/projection-node.mjs'));
+});
+afterAll(() => program.remove());
+
+describe.each([
+  ['their own tables', 2, { METAD_TABLES: 'own' }],
+  ['shared tables and a replication factor', 4, { METAD_REPLICAS: '3' }],
+])('nodes with %s', (_, nodes, settings) => {
+  let cluster: TestCluster;
+  /** The node that runs the jobs. With a replication factor, it lacks the gathered namespace. */
+  let node: string;
+  let names: string[];
+  let written = 0;
+  const load = { isOver: false, ended: Promise.resolve() };
+
+  const sql = (text) => cluster.rows(node, text);
+
+  function write(namespace) {
+    written += 1;
+    const steps = [0, 1, 2].map((at) => ({
+      command: 'PlaceTenant',
+      data: { tenantId: `t${written % 100}-${at}`, cell: `c${written % 7}` },
+    }));
+    const put = { command: 'PutDisk', data: { name: `d${written % 100}`, gb: written } };
+    return cluster.client.in(namespace).transaction([...steps, put]);
+  }
+
+  beforeAll(async () => {
+    const env = {
+      ...FREQUENT_SNAPSHOTS,
+      ...settings,
+      METAD_GATHERED_NAMESPACES: 'gathered=1',
+    };
+    const options = { nodes, partitions: PARTITIONS, env, program: program.path };
+    cluster = await TestCluster.start({ ...options, database: true });
+    const { replicas } = await eventually('the placement has settled', async () => {
+      const { settled, items } = await cluster.admin('n1', 'cluster.replicas');
+      return settled && items.find(({ partition }) => partition === 1);
+    });
+    node = cluster.nodes.find((name) => !replicas.includes(name)) ?? 'n2';
+    await cluster.admin('_any', 'kind.apply', { written: disk });
+    for (const namespace of NAMESPACES) {
+      const client = cluster.client.in(namespace);
+      await client.command('PlaceTenant', { tenantId: 'gone', cell: `marked-${namespace}` });
+      await client.command('EvictTenant', { tenantId: 'gone' });
+    }
+    // The log of partition 1 is longer than the two batches that a held rebuild has read.
+    for (let round = 0; round < 20; round += 1)
+      await Promise.all(
+        Array.from({ length: 60 }, (_, at) => write(at < 56 ? 'gathered' : 'spread')),
+      );
+    await cluster.settled();
+    await cluster.jobsEnded();
+    names = (await cluster.admin(node, 'projection.list')).items.map(({ name }) => name);
+    expect(names).toHaveLength(9);
+    expect(
+      await sql(
+        `SELECT count(DISTINCT partition)::int FROM disk GROUP BY namespace ORDER BY namespace`,
+      ),
+    ).toEqual([{ count: 1 }, { count: PARTITIONS }]);
+    // After the restart, no node has the entries before its snapshots in memory.
+    await eventually('every replica has a snapshot', async () => {
+      await Promise.all(Array.from({ length: 10 }, () => write('spread')));
+      const saved = cluster.nodes.flatMap((name) => {
+        const files = readdirSync(join(cluster.disk(name), 'snapshots'));
+        return ['p1.', 'p2.'].filter((prefix) =>
+          files.some((file) => file.startsWith(prefix) && file.endsWith('.snap')),
+        );
+      });
+      return saved.length === PARTITIONS * replicas.length;
+    });
+    await cluster.settled();
+    await cluster.kill(...cluster.nodes);
+    await sql(HOLD_SQL);
+    await cluster.start(...cluster.nodes);
+    await cluster.settled();
+  });
+  afterAll(() => cluster.close());
+
+  beforeEach(() => {
+    load.isOver = false;
+    load.ended = (async () => {
+      while (!load.isOver) await Promise.all([...NAMESPACES.map(write), pause(400)]);
+    })();
+  });
+  afterEach(async () => {
+    load.isOver = true;
+    await load.ended;
+  });
+
+  async function countReplays(reader: string) {
+    let count = 0;
+    for (const name of cluster.nodes) {
+      const metrics = await (await fetch(`${cluster.httpOf(name)}/metrics`)).text();
+      count += Number(
+        new RegExp(`^metad_replays_total\\{reader="${reader}".* (\\d+)$`, 'm').exec(metrics)[1],
+      );
+    }
+    return count;
+  }
+
+  function expectEqual(jobs, wanted = FILLED) {
+    for (const projection of wanted) {
+      const job = jobs.find((one) => one.projection === projection);
+      expect({ reason: null, ...job }).toMatchObject({ ...EQUAL, projection, reason: null });
+      expect(job.report).not.toMatchObject({ equalsLive: false });
+    }
+  }
+
+  async function metactl(line: string) {
+    const { out } = await cluster.metactl(['projection', ...line.split(' '), '--node', node]);
+    return JSON.parse(out).jobs;
+  }
+
+  /** Runs jobs that must prove their tables equal, and returns the number of their replays. */
+  async function run(line: string, wanted = names) {
+    const reader = line.startsWith('rebuild') ? 'rebuild' : 'other';
+    const before = await countReplays(reader);
+    const jobs = await metactl(line);
+    expect(jobs).toHaveLength(wanted.length);
+    expectEqual(jobs, wanted);
+    return (await countReplays(reader)) - before;
+  }
+
+  /** Rebuilds `FILLED`, and returns the ended jobs. It polls them only after `meanwhile`. */
+  async function rebuildFilled(meanwhile?) {
+    const request = { name: 'history', with: except('history') };
+    const first = await cluster.admin(node, 'projection.rebuild', request);
+    const ids = [first, ...first.with].map(({ jobId }) => jobId);
+    expect(ids).not.toContain(undefined);
+    await meanwhile;
+    return eventually('the rebuilds have ended', async () => {
+      const { items } = await cluster.admin(node, 'job.list');
+      const jobs = items.filter(({ jobId }) => ids.includes(jobId));
+      return jobs.every(({ state }) => state !== 'running') && jobs;
+    });
+  }
+
+  /** Runs `action` while all the rebuilds of `start` are in their replay. Returns the ended jobs. */
+  async function duringReplay(action, start = rebuildFilled, count = FILLED.length) {
+    await sql(`INSERT INTO public.held DEFAULT VALUES; ALTER SEQUENCE public.retries RESTART`);
+    const act = async () => {
+      await eventually('a batch is held', async () => {
+        return (await sql('SELECT FROM public.retries WHERE is_called')).length > 0;
+      });
+      const running = `SELECT FROM projection_job WHERE kind = 'rebuild' AND state = 'running'`;
+      expect(await sql(running)).toHaveLength(count);
+      await action();
+    };
+    const acting = act().finally(() => sql('DELETE FROM public.held'));
+    const [jobs] = await Promise.all([start(acting), acting]);
+    return jobs;
+  }
+
+  const waitForTargets = (targets) =>
+    eventually('all nodes have complied', async () => {
+      const reply = await cluster.admin('_any', 'retention.check', { targets });
+      expect(reply).toMatchObject({ done: true });
+      return true;
+    });
+
+  // This test comes first, because a node without a replica caches the entries of an earlier job
+  // for some seconds, and then needs no replay at all.
+  it('replay each partition once', async () => {
+    expect(await run('rebuild --all')).toBe(PARTITIONS);
+    // A snapshot is restored once for its records, and once for the entries after it.
+    expect(await run('rebuild --current', except('history', names))).toBeLessThanOrEqual(
+      2 * PARTITIONS,
+    );
+    expect(await run('verify --all')).toBeLessThanOrEqual(PARTITIONS);
+  });
+
+  it('resume the rebuilds of a killed node', async () => {
+    const restart = () => cluster.kill(node).then(() => cluster.start(node));
+    expectEqual(await duringReplay(restart));
+    await cluster.settled();
+  });
+
+  it.each(NAMESPACES)(
+    'continue without a projection that throws in a %s namespace',
+    async (name) => {
+      const file = `${cluster.disk(node)}.rejected-cell`;
+      writeFileSync(file, `marked-${name}`);
+      const jobs = await rebuildFilled().finally(() => rmSync(file));
+      expectEqual(jobs, except('cell_load'));
+      expect(jobs.find(({ projection }) => projection === 'cell_load')).toMatchObject({
+        state: 'failed',
+        reason: expect.stringContaining(`no rows for marked-${name}`),
+      });
+    },
+  );
+
+  it('follow erasures and a change of a kind', async () => {
+    const findMarked = () => tablesHolding(cluster.database.url, 'metad%', 'marked');
+    expect(await findMarked()).not.toEqual([]);
+    const targets = [];
+    const jobs = await duringReplay(async () => {
+      for (const namespace of NAMESPACES) {
+        const erased = { namespace, kind: 'tenant', id: 'gone' };
+        targets.push(...(await cluster.admin('_any', 'record.erase', erased)).targets);
+      }
+      const fields = { ...disk.fields, zone: { type: 'text', optional: true } };
+      await cluster.admin('_any', 'kind.apply', { written: { ...disk, fields } });
+      for (const zone of NAMESPACES)
+        await cluster.client.in(zone).command('PutDisk', { name: 'zoned', gb: 1, zone });
+      await eventually('the kind has its column', async () => {
+        return (await sql('SELECT FROM disk WHERE zone = namespace')).length === NAMESPACES.length;
+      });
+    });
+    expectEqual(jobs, except('disk'));
+    // The job's node cancels it, unless a node that shares the tables has marked it as failed.
+    expect(jobs.find(({ projection }) => projection === 'disk').state).toMatch(/cancelled|failed/);
+    await waitForTargets(targets);
+    expect(await findMarked()).toEqual([]);
+    await cluster.jobsEnded();
+    await run('verify --all');
+  });
+
+  it('start again when a trim overtakes the rebuilds', async () => {
+    let targets;
+    const jobs = await duringReplay(async () => {
+      ({ targets } = await cluster.admin('_any', 'retention.trim', { before: 'now' }));
+      await eventually('the horizons have moved', async () => {
+        const { items } = await cluster.admin(node, 'retention.show');
+        return items.every(({ partition, horizon }) => partition === 0 || horizon > 0);
+      });
+    });
+    expectEqual(jobs);
+    await waitForTargets(targets);
+    await run('verify --all');
+  });
+
+  it('rebuild together under a throttle', async () => {
+    // With their own tables, the nodes rebuild one projection at a time for --all-nodes.
+    const line = `rebuild --all --throttle 2000${settings.METAD_TABLES ? '' : ' --all-nodes'}`;
+    expectEqual(
+      await duringReplay(
+        () => undefined,
+        () => metactl(line),
+        names.length,
+      ),
+      names,
+    );
+  });
+});
