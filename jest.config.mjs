@@ -1,25 +1,33 @@
 /**
  * The Jest configuration for all suites. `npm test` and `npm run test:system` each select a set
- * with METAD_TEST_SET (see jest.sets.mjs); `npm run jest -- <path>` runs any suite in full.
+ * with METAD_TEST_SET; `npm run jest -- <path>` runs any suite in full.
  */
-import { OUTSIDE_GATE, ROOTS, SHARED, SYSTEM_ONLY, WORKERS } from './jest.sets.mjs';
-
 const set = process.env.METAD_TEST_SET;
-const isGate = process.env.METAD_TEST_GATE === '1';
-const leftOut = { quick: SYSTEM_ONLY, system: isGate ? OUTSIDE_GATE : [] }[set] ?? [];
 
-const suitesIn = (path) => `<rootDir>/${path}${path.endsWith('/') ? '**/*.spec.ts' : ''}`;
+const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
+
+/** The suites that need more than Node, or take more than a few seconds. */
+const SYSTEM_ONLY = [
+  '<rootDir>/{test/system,examples}/**/*.spec.ts',
+  '**/*.{system,core,machine}.spec.ts',
+];
+const SETS = {
+  quick: ['**/*.spec.ts', ...SYSTEM_ONLY.map((pattern) => `!${pattern}`)],
+  system: [...SYSTEM_ONLY, '**/*.shared.spec.ts'],
+};
+
+/**
+ * The number of suites that run at once. System suites spend some of their time waiting, but three
+ * keep two cores busy. With more, the nodes starve and spend CPU time on elections and retries.
+ */
+const WORKERS = { quick: 2, system: 3 };
 
 export default {
   testEnvironment: '<rootDir>/test/jest/cpu-time-environment.mjs',
   extensionsToTreatAsEsm: ['.ts'],
   roots: ROOTS.map((folder) => `<rootDir>/${folder}`),
-  testMatch: set === 'system' ? [...SYSTEM_ONLY, ...SHARED].map(suitesIn) : ['**/*.spec.ts'],
-  testPathIgnorePatterns: [
-    '/node_modules/',
-    '<rootDir>/(.*/)?dist/',
-    ...leftOut.map((path) => `<rootDir>/${path}`),
-  ],
+  testMatch: SETS[set] ?? ['**/*.spec.ts'],
+  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/(.*/)?dist/'],
   transform: {
     '^.+\\.ts$': [
       '<rootDir>/test/jest/transform.mjs',

@@ -1,3 +1,4 @@
+// @covers ARCHITECTURE.md CONTRIBUTING.md test/README.md
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
@@ -63,7 +64,7 @@ describe('the repository', () => {
       /@ts-(ignore|nocheck)/,
       /\b(TO[D]O|FIX[M]E)\b/,
     ];
-    const checked = sources.filter((path) => !/(tidy.spec|fixtures\/needs)\.ts$/.test(path));
+    const checked = sources.filter((path) => !/(tidy.system.spec|fixtures\/needs)\.ts$/.test(path));
     expect(markers.flatMap((marker) => checked.filter(containing(marker)))).toEqual([]);
   });
 });

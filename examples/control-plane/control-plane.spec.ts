@@ -1,4 +1,5 @@
 // Types the commands of the README, with the example as this repository has built it.
+// @covers libs/client
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';

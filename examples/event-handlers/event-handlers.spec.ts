@@ -1,3 +1,4 @@
+// @covers src/application
 /**
  * All modules of docs/guides/server-modules.md in one application, built against the packed server.
  * The nodes have the least privileges in PostgreSQL and use three routed brokers.

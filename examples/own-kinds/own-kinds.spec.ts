@@ -1,3 +1,4 @@
+// @covers src/testing src/index.ts
 import { randomUUID } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @covers .ci/audit.mjs
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @covers libs/raft/src/storage
 import { describe, expect, it } from '@jest/globals';
 import {
   asLogIndex,

@@ -1,3 +1,4 @@
+// @covers libs/raft/src/storage libs/raft/src/node
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asNodeName, asPartitionId, asRaftTerm, seededRandom } from '@metad/foundation';
 import {

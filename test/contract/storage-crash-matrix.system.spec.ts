@@ -1,3 +1,4 @@
+// @covers libs/raft/src/storage
 import { describe, expect, it } from '@jest/globals';
 import { SimulatedDisk } from '@metad/raft/testing';
 import type { UnsyncedDataCrashPolicy } from '@metad/raft/testing';

@@ -1,3 +1,4 @@
+// @covers libs/raft/src/storage
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom, type Random } from '@metad/foundation';
 import { ArchiveCorruption, openArchive, openSnapshotStore, SnapshotCorruption } from '@metad/raft';

@@ -1,3 +1,4 @@
+// @covers libs/raft/src/storage libs/raft/src/node
 import { inflateRawSync } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom } from '@metad/foundation';

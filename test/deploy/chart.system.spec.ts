@@ -1,3 +1,4 @@
+// @covers deploy/helm deploy/kubernetes src/config
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,13 +7,12 @@ import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { parseConnectionTargets } from '../../libs/projection/src/postgres/connection-url.js';
 import { readConfiguration } from '../../src/config/configuration.js';
-import { describeWith } from '../fixtures/needs.js';
+import { describeWith, missingProgram } from '../fixtures/needs.js';
 import { manifestsIn, oneOf, type Manifest } from './kubernetes-shapes.js';
 
 const repository = join(import.meta.dirname, '../..');
 const chart = join(repository, 'deploy/helm/metad');
 const helm = process.env['HELM'] || 'helm';
-const isHere = spawnSync(helm, ['version'], { stdio: 'ignore' }).status === 0;
 
 /** Runs `helm template` and returns the manifests, or the error output if it fails. */
 function template(...values: string[]): string {
@@ -86,7 +86,7 @@ describe('the Helm chart', () => {
   });
 });
 
-describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'helm', () => {
+describeWith(missingProgram('helm', helm), 'helm', () => {
   it('generates exactly the manifests in deploy/kubernetes', () => {
     const folder = mkdtempSync(join(tmpdir(), 'metad-manifests-'));
     execFileSync(process.execPath, [join(repository, 'tools/packages/manifests.mjs'), folder]);

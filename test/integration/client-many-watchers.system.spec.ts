@@ -1,3 +1,4 @@
+// @covers libs/client/src/watch src/watch
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient, systemClock } from '@metad/client';

@@ -1,3 +1,4 @@
+// @covers src/consensus
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import {
   encodeCommandLogEntry,

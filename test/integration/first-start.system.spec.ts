@@ -1,3 +1,4 @@
+// @covers tools/dev-cluster src/cli/bin
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

@@ -1,3 +1,4 @@
+// @covers src/transport src/limits libs/contract
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ERROR_CODES } from '@metad/contract';
 import { seededRandom, type Random } from '@metad/foundation';

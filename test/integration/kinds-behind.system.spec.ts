@@ -1,3 +1,4 @@
+// @covers src/consensus
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TransactionDriver, encodeJsonLogEntry, type SystemCommand } from '@metad/state-machine';
 import type { NodeName, PartitionId } from '@metad/foundation';

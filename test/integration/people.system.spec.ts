@@ -1,3 +1,4 @@
+// @covers src/auth src/http
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';

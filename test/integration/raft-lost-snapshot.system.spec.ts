@@ -1,3 +1,4 @@
+// @covers libs/raft
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';

@@ -1,3 +1,4 @@
+// @covers libs/raft
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asNodeName } from '@metad/foundation';
 import type { MemoryNetwork } from '@metad/raft/testing';

@@ -1,3 +1,4 @@
+// @covers libs/kinds libs/state-machine libs/eventsourcing
 import { describe, expect, it } from '@jest/globals';
 import { BUILT_IN_KINDS, validateCommand } from '@metad/kinds/rules';
 import { StateMachineHarness } from '@metad/state-machine/testing';

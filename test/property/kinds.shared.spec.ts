@@ -1,3 +1,4 @@
+// @covers libs/kinds libs/state-machine libs/eventsourcing
 import { describe, it } from '@jest/globals';
 import fc from 'fast-check';
 import { dueRuns } from '../fixtures/share.js';

@@ -1,3 +1,4 @@
+// @covers libs/kinds libs/state-machine libs/eventsourcing src/backup/restore
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';

@@ -1,3 +1,4 @@
+// @covers libs/kinds libs/state-machine libs/eventsourcing
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';

@@ -1,3 +1,4 @@
+// @covers libs/kinds libs/state-machine libs/eventsourcing
 import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';

@@ -1,3 +1,4 @@
+// @covers libs/kinds libs/state-machine libs/eventsourcing src/cli/planner
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';

@@ -1,37 +1,79 @@
-import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { affectedSuites, SUITES_BY_FOLDER } from './affected-suites.js';
+import { affectedSuites } from './affected-suites.js';
+import { gateSecondsMax, selectForGate } from './gate.js';
+import { partOf } from './parts.js';
 
-const backup = 'test/system/backup/backup.core.spec.ts';
-const restore = 'test/system/backup/restore/restore.spec.ts';
-const verbs = 'test/system/cli/verbs.spec.ts';
-const start = 'test/system/node/start.core.spec.ts';
-const example = 'examples/own-kinds/own-kinds.spec.ts';
-const suites = [backup, restore, verbs, start, example];
+const suite = (path, more = {}) => ({ path, seconds: 10, covers: [], inputs: [], ...more });
+const pathsOf = (some) => some.map(({ path }) => path);
+
+const backup = suite('test/system/backup/s3.spec.ts', { inputs: ['test/fixtures/s3-server.ts'] });
+const restore = suite('test/system/backup/restore/twice.spec.ts', { seconds: 20 });
+const verbs = suite('test/system/cli/verbs.spec.ts', { covers: ['src/admin'] });
+const sql = suite('test/system/projection/sql.spec.ts', { inputs: ['docs/guides/sql.md'] });
+const cqrs = suite('libs/client/src/cqrs/checkpoint.system.spec.ts');
+const chart = suite('test/system/deploy/chart.spec.ts');
+const go = suite('test/system/go/writes.spec.ts');
+const example = suite('examples/own-kinds/own-kinds.spec.ts');
+const suites = [backup, restore, verbs, sql, cqrs, chart, go, example];
 
 describe('the system suites for a change', () => {
   it.each([
     ['src/backup/create/make-backup.ts', [backup, restore]],
-    [restore, [restore]],
+    ['src/backup/restore/restore.ts', [restore, backup]],
+    ['src/projection/projection-runtime.ts', [sql]],
+    ['libs/projection/src/rebuild/swap.ts', [sql]],
+    ['libs/client/src/index.ts', [cqrs]],
+    ['libs/go/cache.go', [go]],
+    ['deploy/helm/metad/values.yaml', [chart]],
+    ['src/admin/members/add.ts', [verbs]],
+    ['src/administration.ts', []],
+    [restore.path, [restore]],
     ['test/system/cli/verbs/nodes.ts', [verbs]],
+    ['test/fixtures/s3-server.ts', [backup]],
     ['examples/own-kinds/src/pool.ts', [example]],
-    ['src/app.module.ts', [start]],
+    ['docs/guides/sql.md', [sql]],
+    ['libs/client/README.md', []],
     ['src/backup/manifest.spec.ts', []],
     ['CHANGELOG.md', []],
   ])('are found for %s', (file, affected) => {
-    expect(affectedSuites([file], suites)).toEqual(affected);
+    expect(pathsOf(affectedSuites([[file]], suites))).toEqual(pathsOf(affected));
   });
 
-  it('are each named once', () => {
-    expect(affectedSuites([restore, 'src/backup/manifest.ts'], suites)).toEqual([backup, restore]);
+  it('are each named once, in the order of the newest change that affects them', () => {
+    const changes = [[], ['src/admin/add.ts', restore.path], ['README.md'], ['src/backup/s3.ts']];
+    expect(pathsOf(affectedSuites(changes, suites))).toEqual(pathsOf([restore, verbs, backup]));
   });
 
-  it.each(['src', 'libs', 'tools'])('are listed for every folder of %s', (parent) => {
-    const folders = readdirSync(join(import.meta.dirname, '../..', parent), { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map(({ name }) => `${parent}/${name}/`);
-    const listed = Object.keys(SUITES_BY_FOLDER).filter((path) => path.startsWith(`${parent}/`));
-    expect(listed.sort()).toEqual(folders.sort());
+  it('do not include the users of a fixture that most suites have', () => {
+    const inputs = ['test/fixtures/eventually.ts'];
+    const users = Array.from({ length: 31 }, (_, at) => suite(`test/${at}.spec.ts`, { inputs }));
+    expect(affectedSuites([inputs], users)).toEqual([]);
+    expect(affectedSuites([inputs], users.slice(1))).toHaveLength(30);
+  });
+});
+
+describe('the gate', () => {
+  const core = suite('test/system/node/start.core.spec.ts', { seconds: 100 });
+  const machine = suite('test/system/deploy/systemd.machine.spec.ts');
+  const select = (affected) => pathsOf(selectForGate([core, ...suites, machine], affected));
+
+  it('runs the core once, whether or not it is affected', () => {
+    expect(select([])).toEqual([core.path]);
+    expect(select([sql, core])).toEqual([core.path, sql.path]);
+  });
+
+  it('takes suites in order until the budget is spent, and passes over those that do not fit', () => {
+    const seconds = (gateSecondsMax - core.seconds - sql.seconds) / 5;
+    const long = Array.from({ length: 6 }, (_, at) => suite(`test/${at}.spec.ts`, { seconds }));
+    expect(select([...long, sql, verbs])).toEqual(pathsOf([core, ...long.slice(0, 5), sql]));
+  });
+
+  it('leaves out a suite that alone would outlast the budget of one worker', () => {
+    expect(select([{ ...sql, seconds: gateSecondsMax / 3 + 1 }])).toEqual([core.path]);
+  });
+
+  it('never selects a suite that boots machines, which is a part of its own', () => {
+    expect(select([machine])).toEqual([core.path]);
+    expect(partOf(machine)).toBe('systemd');
   });
 });

@@ -8,9 +8,12 @@ import { packageRoot } from '../cluster/process/metad-node.js';
 import { recordDurations } from './durations.js';
 import { runJest } from './jest.js';
 import { readOptions, type RunOptions } from './options.js';
+import { partsOf } from './parts.js';
+import { formatPlan, planRun } from './plan.js';
 import { repeatFailedSuites } from './repeat.js';
 import { startServers } from './servers.js';
 import { Staller } from './staller.js';
+import { readSystemSuites } from './suites.js';
 import { summarize, type RunSummary } from './summary.js';
 
 /**
@@ -19,11 +22,16 @@ import { summarize, type RunSummary } from './summary.js';
  *     main.js quick [options]     the quick set (`npm test`)
  *     main.js system [options]    the system set (`npm run test:system`)
  *     main.js report <file>...    prints one summary for runs that were saved with --keep
+ *     main.js parts               prints the parts of the system set
+ *     main.js programs [options]  prints the programs that the selected system suites need
  *
  *     --stall [seed]    suspends random test processes for a few seconds at a time
  *     --no-skips        counts a skipped test as a failure
- *     --gate            runs only the suites of the gate, and a failed suite once more, alone
+ *     --gate            selects system suites as the gate does, and repeats a failed suite alone
  *     --all             adds the tests that only a release has to pass
+ *     --part <name>     runs one part of the system set
+ *     --since <commit>  runs the core and the system suites that the later changes affect
+ *     --list            prints the selected system suites and runs nothing
  *     --keep <file>     saves the results for `main.js report`
  *     --record          saves the time of each suite, by which later runs are scheduled
  *
@@ -34,9 +42,12 @@ const root = packageRoot();
 const seed = Number(process.env['METAD_SEED'] ?? 1);
 const givenCompileCache = process.env['NODE_COMPILE_CACHE'];
 
+const print = (lines: readonly string[]): void =>
+  void process.stdout.write(`${lines.join('\n')}\n`);
+
 function report(runs: readonly RunSummary[]): void {
   const { lines, isGreen } = summarize(runs);
-  process.stdout.write(`\n${lines.join('\n')}\n`);
+  print(['', ...lines]);
   process.exitCode = isGreen ? 0 : 1;
 }
 
@@ -56,7 +67,7 @@ async function run(options: RunOptions): Promise<RunSummary> {
 
 /** Runs Jest with servers of its own, so that a repeated suite finds nothing of the first run. */
 async function runOnce(options: RunOptions): Promise<RunSummary> {
-  const { set, stallSeed, allowsSkips, isFull, isGate, jest } = options;
+  const { set, stallSeed, allowsSkips, isFull, jest } = options;
   const folder = mkdtempSync(join(tmpdir(), 'metad-test-run-'));
   chmodSync(folder, 0o711); // PostgreSQL runs as another user.
   // From Node 22 on, the many processes of a run share their compiled code through this folder.
@@ -68,7 +79,6 @@ async function runOnce(options: RunOptions): Promise<RunSummary> {
     METAD_TEST_SET: set,
     METAD_TEST_RUN_DIR: folder,
     ...(isFull && { METAD_TEST_ALL: '1' }),
-    ...(isGate && { METAD_TEST_GATE: '1' }),
   };
   const startedAt = performance.now();
   const staller = stallSeed === null ? null : new Staller(seededRandom(stallSeed));
@@ -109,6 +119,26 @@ function readSavedRun(file: string): RunSummary {
   }
 }
 
-const args = process.argv.slice(2);
-if (args[0] === 'report') report(args.slice(1).map(readSavedRun));
-else report([await run(readOptions(args, randomInt(1, 1_000_000)))]);
+async function runSet(options: RunOptions): Promise<void> {
+  const { set, isGate, part, since, listsOnly, jest } = options;
+  const isSelection = set === 'system' && (isGate || part !== null || since !== null || listsOnly);
+  if (!isSelection) return report([await run(options)]);
+  const plan = planRun(options, readSystemSuites());
+  print(formatPlan(plan));
+  if (listsOnly) return;
+  const paths = plan.selected.map(({ path }) => path);
+  report([await run({ ...options, jest: [...jest, '--runTestsByPath', ...paths] })]);
+}
+
+function listPrograms(options: RunOptions): string[] {
+  const { selected } = planRun(options, readSystemSuites(options.jest));
+  return [...new Set(selected.flatMap(({ programs }) => programs))].sort();
+}
+
+const [command = '', ...args] = process.argv.slice(2);
+const optionsFor = (set: string): RunOptions =>
+  readOptions([set, ...args], randomInt(1, 1_000_000));
+if (command === 'report') report(args.map(readSavedRun));
+else if (command === 'parts') print(partsOf(readSystemSuites()));
+else if (command === 'programs') print(listPrograms(optionsFor('system')));
+else await runSet(optionsFor(command));

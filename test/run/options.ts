@@ -5,8 +5,14 @@ export interface RunOptions {
   readonly allowsSkips: boolean;
   /** If true, the suites also run the tests that only a release has to pass. */
   readonly isFull: boolean;
-  /** If true, the suites outside the gate are left out, and a failed suite runs once more. */
+  /** If true, the system suites are selected within a budget, and a failed suite runs once more. */
   readonly isGate: boolean;
+  /** The only part of the system set that runs, or null for all parts. */
+  readonly part: string | null;
+  /** If not null, only the core and the system suites that the changes since this commit affect run. */
+  readonly since: string | null;
+  /** If true, the selected system suites are printed, and none runs. */
+  readonly listsOnly: boolean;
   /** The file in which the results are saved, or null. */
   readonly keep: string | null;
   /** If true, the times of the suites are saved in `durations.json`. */
@@ -30,12 +36,22 @@ export function readOptions([set, ...args]: readonly string[], randomSeed: numbe
   const isFull = take('--all') !== null;
   const isGate = take('--gate') !== null;
   if (isFull && isGate) throw new Error('--all and --gate exclude each other');
+  const part = take('--part', /^[^-]/);
+  const since = take('--since', /^[^-]/);
+  const listsOnly = take('--list') !== null;
+  if (part === '' || since === '') throw new Error('--part and --since need a value');
+  if (set === 'quick' && (part !== null || since !== null || listsOnly)) {
+    throw new Error('--part, --since and --list apply only to the system set');
+  }
   return {
     set,
     stallSeed: stall === null ? null : Number(stall || randomSeed),
     allowsSkips: take('--no-skips') === null,
     isFull,
     isGate,
+    part,
+    since,
+    listsOnly,
     keep: take('--keep', /./),
     recordsDurations: take('--record') !== null,
     jest,

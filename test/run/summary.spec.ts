@@ -141,6 +141,9 @@ describe('the options of a test run', () => {
       allowsSkips: false,
       isFull: true,
       isGate: false,
+      part: null,
+      since: null,
+      listsOnly: false,
       keep: 'f',
       recordsDurations: false,
       jest: ['test/a', '-t', 'one'],
@@ -149,5 +152,10 @@ describe('the options of a test run', () => {
     expect(() => readOptions(['all'], 1)).toThrow('quick or system');
     expect(readOptions(['quick', '--gate'], 42)).toMatchObject({ isGate: true, jest: [] });
     expect(() => readOptions(['quick', '--gate', '--all'], 1)).toThrow('exclude each other');
+    expect(readOptions(['system', '--part', 'reads', '--since', 'abc', '--list'], 1)).toMatchObject(
+      { part: 'reads', since: 'abc', listsOnly: true, jest: [] },
+    );
+    expect(() => readOptions(['system', '--part', '--all'], 1)).toThrow('need a value');
+    expect(() => readOptions(['quick', '--part', 'reads'], 1)).toThrow('only to the system set');
   });
 });

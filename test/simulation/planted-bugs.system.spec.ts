@@ -1,3 +1,4 @@
+// @covers libs/raft libs/foundation
 import { describe, expect, it } from '@jest/globals';
 import {
   generateSimulationPlan,

@@ -1,3 +1,4 @@
+// @covers libs/raft libs/foundation
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';

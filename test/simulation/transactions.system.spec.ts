@@ -1,3 +1,4 @@
+// @covers libs/state-machine/src/transactions
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
 import { runSchedule } from './transactions/run-schedule.js';

@@ -1,3 +1,4 @@
+// @covers libs/projection/src/cut libs/state-machine/src/transactions
 import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { LEVEL_OF, loadKeyHashFunction } from '@metad/contract';
 import { delay } from '@metad/foundation';

@@ -1,3 +1,4 @@
+// @covers src/command src/limits libs/client/src/call
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';

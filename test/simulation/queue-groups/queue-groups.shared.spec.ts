@@ -1,3 +1,4 @@
+// @covers src/transport/nats/queue-group
 import { describe, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
 import { due } from '../../fixtures/share.js';

@@ -1,3 +1,4 @@
+// @covers libs/state-machine/src/readers src/watch libs/client/src/watch
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { delay, seededRandom } from '@metad/foundation';
 import { NamedReader } from '../../../libs/client/src/watch/named-reader.js';

@@ -1,3 +1,4 @@
+// @covers libs/state-machine/src/transactions
 import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
 import { PLANTED_BUGS } from './planted-bugs.js';

@@ -1,3 +1,4 @@
+// @covers src/projection/erasure src/projection/history libs/projection/src/erasure libs/projection/src/trim
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { runMetactl } from '../../fixtures/cli/metactl.js';

@@ -1,3 +1,4 @@
+// @covers src/projection/erasure src/projection/history libs/projection/src/erasure libs/projection/src/trim
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually } from '../../fixtures/eventually.js';

@@ -1,3 +1,4 @@
+// @covers src/projection/erasure src/projection/history libs/projection/src/erasure libs/projection/src/trim libs/projection/src/rebuild
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { EraseReply, RetentionCheckReply, RetentionReply, TrimReply } from '@metad/client';

@@ -1,3 +1,4 @@
+// @covers src/events
 import 'reflect-metadata';
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

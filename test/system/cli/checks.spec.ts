@@ -1,3 +1,4 @@
+// @covers src/admin/projections
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { startBroker, type EmbeddedBroker } from '../../../tools/dev-cluster/index.js';

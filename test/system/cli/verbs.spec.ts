@@ -1,3 +1,4 @@
+// @covers src/admin
 import { afterAll, beforeAll } from '@jest/globals';
 import { kindsChapter } from './verbs/kinds.js';
 import { nodesChapter } from './verbs/nodes.js';

@@ -1,3 +1,4 @@
+// @covers src/command
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,3 +1,4 @@
+// @covers src/limits
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { MetadClient } from '@metad/client';

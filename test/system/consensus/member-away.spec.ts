@@ -1,3 +1,4 @@
+// @covers src/admin/members
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { eventually } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';

@@ -1,3 +1,4 @@
+// @covers src/backup
 import { readdirSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

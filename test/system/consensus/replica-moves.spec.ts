@@ -1,3 +1,4 @@
+// @covers libs/raft
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ClusterReplicasReply } from '@metad/client';

@@ -1,3 +1,4 @@
+// @covers src/query
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { GPU_POOL_TEST_KIND } from '../../../src/consensus/kinds/testing/applied.js';

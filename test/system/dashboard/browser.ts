@@ -1,12 +1,11 @@
-import { existsSync } from 'node:fs';
 import { afterAll } from '@jest/globals';
 import { chromium, type Browser, type BrowserContext, type Page } from 'playwright-core';
 import { patienceMs } from '../../fixtures/eventually.js';
+import { missingProgram } from '../../fixtures/needs.js';
 import { tokens } from './tokens.js';
 
 const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
-export const missingChromium = (): string | null =>
-  existsSync(executablePath) ? null : `no ${executablePath}; install it, or name one in CHROMIUM`;
+export const missingChromium = (): string | null => missingProgram('chromium', executablePath);
 
 const flags = [
   '--headless',

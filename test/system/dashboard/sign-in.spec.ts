@@ -1,3 +1,4 @@
+// @covers src/auth
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

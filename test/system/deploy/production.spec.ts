@@ -1,3 +1,4 @@
+// @covers src/cli/init
 import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
@@ -7,7 +8,12 @@ import { checkPrometheusConfig, checkRules } from '../../deploy/promtool.js';
 import { verifyUnits } from '../../deploy/systemd-analyze.js';
 import { normalizeOutput, parseGuideCommands } from '../../fixtures/cli/console-session.js';
 import { eventually } from '../../fixtures/eventually.js';
-import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
+import {
+  describeWith,
+  missingNatsServer,
+  missingPostgres,
+  missingProgram,
+} from '../../fixtures/needs.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { installTimeoutMs, repository } from '../../fixtures/packages.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
@@ -116,7 +122,12 @@ async function setGatewayUser(edit = (entry) => entry) {
   );
 }
 
-const missing = missingNatsServer() ?? missingGo() ?? (await missingPostgres());
+const missing =
+  missingNatsServer() ??
+  missingGo() ??
+  missingProgram('promtool') ??
+  missingProgram('systemd-analyze') ??
+  (await missingPostgres());
 
 describeWith(missing, 'the way to production', () => {
   beforeAll(async () => {

@@ -1,3 +1,4 @@
+// @covers src/cli
 import {
   appendFileSync,
   mkdtempSync,

@@ -1,3 +1,4 @@
+// @covers src/watch libs/client/src/watch
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

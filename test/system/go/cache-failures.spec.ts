@@ -1,3 +1,4 @@
+// @covers src/watch libs/client/src/watch
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

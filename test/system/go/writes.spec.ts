@@ -1,3 +1,4 @@
+// @covers libs/contract
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
-import { execFile, spawnSync } from 'node:child_process';
+// @covers libs/contract
+import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -7,7 +8,12 @@ import { GPU_POOL_TEST_KIND } from '../../../src/consensus/kinds/testing/applied
 import { Shell } from '../../fixtures/cli/console-session.js';
 import { expectGuideOutput } from '../../fixtures/cli/typed-guide.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
-import { describeWith, installFromCondaForge, missingMicromamba } from '../../fixtures/needs.js';
+import {
+  describeWith,
+  installFromCondaForge,
+  missingMicromamba,
+  missingProgram,
+} from '../../fixtures/needs.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import type { TestNode } from '../../fixtures/cluster/test-node.js';
 
@@ -105,10 +111,7 @@ describe('the parameter unions', () => {
 
 const LIBRARIES = ['python', 'urllib3', 'six', 'certifi', 'python-dateutil'];
 
-const missingJava = (): string | null =>
-  spawnSync('java', ['-version']).status === 0 ? null : 'no java here, which the generator needs';
-
-describeWith(missingJava() ?? missingMicromamba(), 'a client for Python', () => {
+describeWith(missingProgram('java') ?? missingMicromamba(), 'a client for Python', () => {
   it('is generated and works', async () => {
     const bin = await installFromCondaForge(join(cluster.folder, 'conda'), ...LIBRARIES);
     await typed('Python', [bin, process.env['PATH']].join(delimiter));

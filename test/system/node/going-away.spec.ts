@@ -1,3 +1,4 @@
+// @covers src/http
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { Agent, request } from 'node:http';

@@ -1,3 +1,4 @@
+// @covers package.json
 /** The root package, installed from a git URL and from `npm pack` as a user would install it. */
 import { execFile } from 'node:child_process';
 import {

@@ -1,3 +1,4 @@
+// @covers migrations
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @covers libs/projection/src/rebuild
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom } from '@metad/foundation';
 import { KnownKinds } from '../../../src/consensus/known-kinds.js';

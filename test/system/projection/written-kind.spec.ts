@@ -1,3 +1,4 @@
+// @covers libs/kinds
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { buildRecordPredicate, type KindDeclaration } from '@metad/kinds';

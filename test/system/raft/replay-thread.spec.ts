@@ -1,3 +1,4 @@
+// @covers src/consensus
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 

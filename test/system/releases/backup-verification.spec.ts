@@ -1,3 +1,4 @@
+// @covers src/backup
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { damageBackup } from '../../fixtures/damage-backup.js';

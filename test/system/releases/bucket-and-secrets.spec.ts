@@ -1,5 +1,6 @@
 // Upgrades three nodes of the newest release one by one and raises the feature level, while the release's
 // client and the current one write records that have a secret field and are copied into a KV bucket.
+// @covers src/bucket src/secrets
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { FEATURE_LEVELS } from '@metad/state-machine';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';

@@ -1,3 +1,4 @@
+// @covers test/cluster/process/release-builds.ts
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   existsSync,

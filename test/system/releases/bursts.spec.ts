@@ -1,5 +1,6 @@
 // Sends the same bursts of unawaited commands with the newest release's client and the current one, to
 // the nodes of each. The release passes the same assertions, so a program may depend on what they state.
+// @covers libs/client/src/call libs/client/src/wire src/command
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';

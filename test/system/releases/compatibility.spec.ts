@@ -1,3 +1,4 @@
+// @covers libs/contract libs/state-machine migrations
 import { randomUUID } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

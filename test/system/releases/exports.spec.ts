@@ -1,3 +1,4 @@
+// @covers libs/client libs/contract src/index.ts src/testing
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @covers libs/contract/src/partitioning
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeWith } from '../../fixtures/needs.js';
 import {

@@ -1,11 +1,17 @@
 // Runs the unchanged examples, guides, broker roles and alerts of the newest release against the current
 // build. The release's own suites run them, in a copy of this checkout that has the release's files.
+// @covers test/compatibility/releases.json
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
+import {
+  describeWith,
+  missingNatsServer,
+  missingPostgres,
+  missingProgram,
+} from '../../fixtures/needs.js';
 import {
   buildRelease,
   buildTimeoutMs,
@@ -15,7 +21,7 @@ import {
 } from '../../fixtures/releases.js';
 import { runJest } from '../../run/jest.js';
 
-/** The suites that use these files, each with a pattern for the names of the tests that do so. */
+/** The release's suites that use these files, each with a pattern for the names of the tests that do so. */
 const SUITES = {
   'test/system/guides.spec.ts': '.',
   'test/system/operations-guides.spec.ts': '.',
@@ -35,12 +41,12 @@ const RELEASED_PATHS = [
   ...['README.md', 'docs', 'examples', 'deploy'],
   // These fixtures depend on the text of the broker's configuration.
   'test/fixtures/secured',
-  ...Object.keys(SUITES),
+  'test/system',
 ];
 /** Jest compiles only the sources below its root, so links would not do for these. */
 const COPIED_PATHS = [
   ...['src', 'libs', 'migrations', 'tools', 'test', 'benchmark'],
-  ...['package.json', 'package-lock.json', 'tsconfig.json', 'jest.config.mjs', 'jest.sets.mjs'],
+  ...['package.json', 'package-lock.json', 'tsconfig.json', 'jest.config.mjs'],
 ];
 /** Through these links, the suites start and pack the current build instead of building the copy. */
 const LINKED_PATHS = ['dist', 'node_modules', 'tools/packages'];
@@ -55,7 +61,11 @@ function exampleSuites(): string[] {
   return (stdout ?? '').split('\n').filter((path) => path.endsWith('.spec.ts'));
 }
 
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing =
+  missingHistory(commit) ??
+  missingNatsServer() ??
+  missingProgram('minio') ??
+  (await missingPostgres());
 
 describeWith(missing, `the examples and guides of release ${name}`, () => {
   let root: string;

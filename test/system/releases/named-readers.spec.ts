@@ -1,3 +1,4 @@
+// @covers src/watch/readers
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';

@@ -1,3 +1,4 @@
+// @covers src/consensus/placement
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ClusterReplicasReply, MetadClient, WatchMessage } from '@metad/client';

@@ -1,3 +1,4 @@
+// @covers src/query
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { partitionWith, workload } from '@metad/state-machine/testing';
 import { KnownKinds } from '../../../src/consensus/known-kinds.js';

@@ -1,3 +1,4 @@
+// @covers libs/state-machine libs/raft/src/codec migrations
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';

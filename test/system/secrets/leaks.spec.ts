@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+// @covers src/cli
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { FREQUENT_SNAPSHOTS, type TestCluster } from '../../fixtures/cluster/tes
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { startEtcd } from '../../fixtures/key-stores.js';
 import { filesHolding, tablesHolding } from '../../fixtures/marked-value.js';
-import { describeWith } from '../../fixtures/needs.js';
+import { describeWith, missingProgram } from '../../fixtures/needs.js';
 
 // Writes marked secrets through every entry of a cluster, and then searches everything that the cluster
 // and its tools have stored, sent or printed. Each search must also find a planted mark, which is
@@ -423,9 +423,7 @@ describe.each(NAMESPACES)('the %s namespace', (namespace) => {
     await expectStored(customer('kept', 3), customer('deleted'));
   });
 
-  const missingEtcd =
-    spawnSync('etcd', ['--version']).status === 0 ? null : 'etcd is not installed';
-  describeWith(missingEtcd, 'a mirror', () => {
+  describeWith(missingProgram('etcd'), 'a mirror', () => {
     it('copies and compares secrets', async () => {
       const etcd = await startEtcd(process.env['PATH'], inputs);
       try {

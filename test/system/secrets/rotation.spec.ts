@@ -1,3 +1,4 @@
+// @covers src/cli
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { keyIdOfSealedText } from '@metad/kinds';

@@ -1,4 +1,5 @@
 // The suite has its own cluster, because it kills nodes and needs some that lack a partition.
+// @covers src/command
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { DEFAULT_API_LIMITS, parseLogPosition, type RecordBody } from '@metad/contract';

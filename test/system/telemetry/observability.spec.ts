@@ -1,3 +1,4 @@
+// @covers deploy/prometheus deploy/grafana
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';

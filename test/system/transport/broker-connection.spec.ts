@@ -1,3 +1,4 @@
+// @covers src/config libs/foundation
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @covers libs/client/src/watch
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';

@@ -1,6 +1,6 @@
 import { createCommandClass } from './classes.js';
 
-// Every built-in command has a class here. metadata-cqrs.module.spec.ts fails if one is missing.
+// Every built-in command has a class here. metadata-cqrs.module.system.spec.ts fails if one is missing.
 
 export class PlaceTenant extends createCommandClass('PlaceTenant') {}
 export class EvictTenant extends createCommandClass('EvictTenant') {}

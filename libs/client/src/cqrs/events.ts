@@ -1,6 +1,6 @@
 import { createEventClass } from './classes.js';
 
-// Every built-in event has a class here. metadata-cqrs.module.spec.ts fails if one is missing.
+// Every built-in event has a class here. metadata-cqrs.module.system.spec.ts fails if one is missing.
 
 export class TenantPlaced extends createEventClass('TenantPlaced') {}
 export class TenantEvicted extends createEventClass('TenantEvicted') {}

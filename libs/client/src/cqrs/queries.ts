@@ -1,6 +1,6 @@
 import { createQueryClass } from './classes.js';
 
-// Every built-in query has a class here. metadata-cqrs.module.spec.ts fails if one is missing.
+// Every built-in query has a class here. metadata-cqrs.module.system.spec.ts fails if one is missing.
 
 export class Browse extends createQueryClass('Browse') {}
 export class BatchesSince extends createQueryClass('BatchesSince') {}

@@ -11,7 +11,7 @@ import type { PackedClient } from './packed-client.js';
 
 // Compiles the TypeScript snippets of the client's pages against the packed client, with the
 // compiler options of `nest new`, and runs those that need no database. The Nest guide has its own
-// suite, client-package-application.spec.ts.
+// suite, package-application.spec.ts.
 
 const read = (page: string) => readFileSync(join(repository, page), 'utf8');
 

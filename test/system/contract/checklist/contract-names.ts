@@ -1,6 +1,6 @@
 /**
  * A second, independent list of the names in the public contract, so that changing the contract
- * without updating this file fails a test. `contract.spec.ts` must exercise every name here.
+ * without updating this file fails a test. `contract.core.spec.ts` must exercise every name here.
  */
 
 /** Parameters of each query. `?` marks an optional parameter. */

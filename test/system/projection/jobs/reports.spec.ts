@@ -1,3 +1,4 @@
+// @covers libs/projection/src/rebuild
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { fromLog, ProjectedNode } from '../../../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';

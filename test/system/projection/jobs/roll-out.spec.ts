@@ -1,3 +1,4 @@
+// @covers libs/projection/src/rebuild src/admin/projections
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import type { Job, ProjectionJobOptions } from '../../../../src/projection/jobs/job-store.js';

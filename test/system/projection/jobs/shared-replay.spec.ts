@@ -1,3 +1,4 @@
+// @covers libs/projection/src/rebuild
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { compileKinds, defineProjection } from '@metad/kinds/custom';

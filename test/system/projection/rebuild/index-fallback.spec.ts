@@ -1,3 +1,4 @@
+// @covers src/projection/jobs
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { describeWith } from '../../../fixtures/needs.js';
 import { missingPgBouncer, PgBouncer } from '../../../fixtures/projection/pg-bouncer.js';

@@ -1,3 +1,4 @@
+// @covers src/projection/jobs
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Client } from 'pg';
 import { eventually } from '../../../fixtures/eventually.js';

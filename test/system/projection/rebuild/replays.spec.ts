@@ -1,3 +1,4 @@
+// @covers src/projection/jobs
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { PgDatabase } from '@metad/projection';
 import { PlacedLog, type PlacedNode } from '../../../fixtures/projection/placed-log.js';

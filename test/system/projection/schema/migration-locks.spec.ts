@@ -1,3 +1,4 @@
+// @covers migrations
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { Client } from 'pg';
 import { MIGRATION_LOCK } from '../../../../src/projection/schema/read-model-schema.js';

@@ -1,3 +1,4 @@
+// @covers migrations
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
 import { generateSchemaSetupScript } from '../../../../src/projection/schema/schema-script.js';
