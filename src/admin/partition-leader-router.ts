@@ -1,8 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
-import { ConsensusService } from '../consensus/consensus.service.js';
+import { LeaderRouter } from '../command/leader-router.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
 import { mapInGroups } from './map-in-groups.js';
 
@@ -10,9 +9,8 @@ import { mapInGroups } from './map-in-groups.js';
 @Injectable()
 export class PartitionLeaderRouter {
   constructor(
-    private readonly consensus: ConsensusService,
     private readonly peers: PeerAdminClient,
-    private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly leaderRouter: LeaderRouter,
   ) {}
 
   /**
@@ -25,16 +23,17 @@ export class PartitionLeaderRouter {
     timeoutMs: number,
     act: (body: Body) => Promise<Reply>,
   ): Promise<Map<PartitionId, Reply>> {
-    const send = (body: Body): Promise<Reply> => {
-      const leader = this.consensus.leaderOf(body.partition);
-      if (leader === null || leader === this.consensus.node.self) return act(body);
-      return this.peers.ask<Reply>(leader, noun, verb, body, timeoutMs);
-    };
+    const runOnLeader = (body: Body): Promise<Reply> =>
+      this.leaderRouter.run(() => ({
+        partition: body.partition,
+        runLocally: () => act(body),
+        sendTo: (leader) => this.peers.ask<Reply>(leader, noun, verb, body, timeoutMs),
+      }));
     const results = new Map<PartitionId, Reply>();
     const errors = new Map<PartitionId, MetadError>();
     await mapInGroups(bodies, async (body) => {
       try {
-        results.set(body.partition, await this.leaderWaitQueue.withRetries(() => send(body)));
+        results.set(body.partition, await runOnLeader(body));
       } catch (error) {
         if (!(error instanceof MetadError)) throw error;
         errors.set(body.partition, error);

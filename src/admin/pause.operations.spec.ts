@@ -8,6 +8,7 @@ import {
   put,
   transaction,
 } from '../../test/fixtures/transacting-nodes.js';
+import { LeaderRouter } from '../command/leader-router.js';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { PauseProposer } from '../consensus/log/pause-proposer.js';
 import { findPauseWarnings } from './health/pause-status.js';
@@ -45,7 +46,8 @@ function createCluster() {
       debug: () => undefined,
     });
     proposer.start();
-    const leaders = new PartitionLeaderRouter(consensus, peers, new LeaderWaitQueue(clock));
+    const leaderRouter = new LeaderRouter(consensus, new LeaderWaitQueue(clock));
+    const leaders = new PartitionLeaderRouter(peers, leaderRouter);
     const provider = new PauseOperations(directory, membership, systemLeader, leaders, proposer);
     router.register(provider);
     return provider;

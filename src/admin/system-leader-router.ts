@@ -1,4 +1,5 @@
 import { Injectable } from '@nestjs/common';
+import { LeaderRouter } from '../command/leader-router.js';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
@@ -20,6 +21,7 @@ export class SystemLeaderRouter {
     private readonly consensus: ConsensusService,
     private readonly peers: PeerAdminClient,
     private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly leaderRouter: LeaderRouter,
   ) {}
 
   /**
@@ -28,8 +30,9 @@ export class SystemLeaderRouter {
    * POSITION_NOT_REACHED.
    */
   async caughtUp(): Promise<void> {
-    const { consensus, leaderWaitQueue: searches } = this;
-    await searches.withRetries(() => consensus.linearize(SYSTEM_PARTITION, catchUpMs));
+    await this.leaderWaitQueue.withRetries(() =>
+      this.consensus.linearize(SYSTEM_PARTITION, catchUpMs),
+    );
   }
 
   /** Runs `act` if this node leads partition 0, and throws NOT_LEADER otherwise. */
@@ -48,11 +51,10 @@ export class SystemLeaderRouter {
     timeoutMs: number,
     act: () => Promise<Reply>,
   ): Promise<Reply> {
-    const { consensus, peers, leaderWaitQueue: searches } = this;
-    return searches.withRetries(() => {
-      const leader = consensus.leaderOf(SYSTEM_PARTITION);
-      if (leader === null || leader === consensus.node.self) return this.runIfLeader(act);
-      return peers.ask<Reply>(leader, noun, verb, body, timeoutMs);
-    });
+    return this.leaderRouter.run(() => ({
+      partition: SYSTEM_PARTITION,
+      runLocally: () => this.runIfLeader(act),
+      sendTo: (leader) => this.peers.ask<Reply>(leader, noun, verb, body, timeoutMs),
+    }));
   }
 }

@@ -10,6 +10,7 @@ import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
 import { DiskReserveGuard } from './admission/disk-reserve-guard.js';
 import { FairQueue } from './admission/fair-queue.js';
+import { LeaderRouter } from './leader-router.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { LockQueueService } from './lock-queue.service.js';
 import { PartAdmission } from './admission/part-admission.js';
@@ -43,6 +44,7 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
     PartAdmission,
     DiskReserveGuard,
     RejectedBytesQuota,
+    LeaderRouter,
     LeaderWaitQueue,
     FairQueue,
     WorkQueue,
@@ -54,6 +56,7 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
   exports: [
     SetRecordService,
     CommandForwarder,
+    LeaderRouter,
     LeaderWaitQueue,
     CommandRejectionEmitter,
     RecentRejections,

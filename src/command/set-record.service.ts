@@ -1,6 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type CommandReply, type NatsSubjectBuilders } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
+import type { NodeName, PartitionId } from '@metad/foundation';
 import {
   sealRequest,
   SET_RECORD_COMMAND_NAME,
@@ -14,7 +15,7 @@ import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
-import { LeaderWaitQueue } from './leader-wait-queue.js';
+import { LeaderRouter } from './leader-router.js';
 import { CommandSealing } from '../secrets/command-sealing.js';
 import { FieldKeyStore } from '../secrets/field-key-store.js';
 
@@ -29,7 +30,7 @@ export class SetRecordService {
     private readonly consensus: ConsensusService,
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
-    private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly leaderRouter: LeaderRouter,
     private readonly keys: FieldKeyStore,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
   ) {}
@@ -39,20 +40,31 @@ export class SetRecordService {
    * as any command.
    */
   set(given: SetRecordRequest, provedBy: string | null): Promise<CommandReply> {
-    return this.leaderWaitQueue.withRetries(async () => {
+    return this.leaderRouter.run(() => {
       const setting = this.seal(given, (...request) => sealRequest(...request, this.keys));
       const { partition } = this.router.routeSetting(setting);
-      const leader = this.consensus.leaderOf(partition);
-      if (leader === null || leader === this.consensus.node.self)
-        return this.executeAsLeader(setting, provedBy);
-      const subject = this.subjects.peer(leader, 'record', 'change');
-      const body = Buffer.from(
-        JSON.stringify({ ...setting, ...(provedBy !== null && { provedBy }) }),
-      );
-      const reply = await this.forwarder.sendToLeader(partition, subject, body);
-      if (reply instanceof MetadError) throw reply;
-      return JSON.parse(Buffer.from(reply).toString()) as CommandReply;
+      return {
+        partition,
+        runLocally: () => this.executeAsLeader(setting, provedBy),
+        sendTo: (leader) => this.forward(leader, partition, setting, provedBy),
+      };
     });
+  }
+
+  /** Uses `CommandForwarder`, which reports a lost reply as OUTCOME_UNKNOWN, as for any command. */
+  private async forward(
+    leader: NodeName,
+    partition: PartitionId,
+    setting: SetRecordRequest,
+    provedBy: string | null,
+  ): Promise<CommandReply> {
+    const subject = this.subjects.peer(leader, 'record', 'change');
+    const body = Buffer.from(
+      JSON.stringify({ ...setting, ...(provedBy !== null && { provedBy }) }),
+    );
+    const reply = await this.forwarder.sendToLeader(partition, subject, body);
+    if (reply instanceof MetadError) throw reply;
+    return JSON.parse(Buffer.from(reply).toString()) as CommandReply;
   }
 
   /**

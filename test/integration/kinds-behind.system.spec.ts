@@ -7,6 +7,7 @@ import type { MemoryNetwork } from '@metad/raft/testing';
 import { ClusterRecords } from '../../src/admin/cluster-records.js';
 import { KindAdministration } from '../../src/admin/kind-administration.js';
 import { SystemLeaderRouter } from '../../src/admin/system-leader-router.js';
+import { LeaderRouter } from '../../src/command/leader-router.js';
 import { LeaderWaitQueue } from '../../src/command/leader-wait-queue.js';
 import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
@@ -124,7 +125,13 @@ describe('a node that was stalled while a kind changed', () => {
       askOrNull: (peer: NodeName, _noun: string, verb: string, body: KindCheckRequest) =>
         verb === 'check' ? checkOn(peer, body) : of(peer).administration.known(body.generation),
     } as unknown as PeerAdminClient;
-    const leader = new SystemLeaderRouter(consensus, peers, new LeaderWaitQueue(clock));
+    const queue = new LeaderWaitQueue(clock);
+    const leader = new SystemLeaderRouter(
+      consensus,
+      peers,
+      queue,
+      new LeaderRouter(consensus, queue),
+    );
     const changes = new KindChangeCoordinator(
       consensus,
       kinds,

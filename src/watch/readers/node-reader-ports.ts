@@ -12,7 +12,7 @@ import {
   type ReadersEntryPayload,
   type ReaderTable,
 } from '@metad/state-machine';
-import { LeaderWaitQueue } from '../../command/leader-wait-queue.js';
+import { LeaderRouter } from '../../command/leader-router.js';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
@@ -44,7 +44,7 @@ export class NodeReaderPorts implements ReaderPorts {
     private readonly directory: PartitionDirectory,
     private readonly kinds: KnownKinds,
     private readonly peers: PeerAdminClient,
-    private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly leaderRouter: LeaderRouter,
     private readonly leaseExpiryProposer: LeaseExpiryProposer,
     private readonly snapshotBarrier: SnapshotBarrier,
     private readonly sessions: WatchSessions,
@@ -132,18 +132,11 @@ export class NodeReaderPorts implements ReaderPorts {
     request: ReaderCalls[Call][0],
     local: ReaderCallHandlers[Call],
   ): Promise<ReaderCalls[Call][1]> {
-    const { consensus } = this;
-    return this.leaderWaitQueue.withRetries(() => {
-      const leader = consensus.leaderOf(this.partitionOf(request.namespace));
-      if (leader === null || leader === consensus.node.self) return local(request);
-      return this.peers.ask<ReaderCalls[Call][1]>(
-        leader,
-        'reader',
-        call,
-        request,
-        TIMEOUT_MS[call],
-      );
-    });
+    return this.leaderRouter.run<ReaderCalls[Call][1]>(() => ({
+      partition: this.partitionOf(request.namespace),
+      runLocally: () => local(request),
+      sendTo: (leader) => this.peers.ask(leader, 'reader', call, request, TIMEOUT_MS[call]),
+    }));
   }
 
   async askMembers<Call extends 'survey' | 'led'>(
