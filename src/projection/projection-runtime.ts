@@ -1,31 +1,13 @@
-import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { PartitionId, PeriodicTask } from '@metad/foundation';
-import {
-  DatabaseWentBack,
-  DeadLetterManager,
-  startProjectionLagReporting,
-  openLiveProjectionVersions,
-  retireForeignVersions,
-  ProjectionProcessor,
-  RemoteLagMonitor,
-  type ProjectionVersion,
-  type ProjectionJobThrottle,
-} from '@metad/projection';
-import { applyMissedErasures } from './erasure/missed-erasures.js';
-import { PositionCompacted } from '../events/event-source.js';
-import { HistoryRetention } from './history/history-retention.js';
-import { KindTableSynchronizer } from './kind-table-synchronizer.js';
-import { ProjectionJobRunner } from './jobs/projection-job-runner.js';
+import type { DeadLetterManager, ProjectionProcessor, RemoteLagMonitor } from '@metad/projection';
+import type { HistoryRetention } from './history/history-retention.js';
+import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
+import type { KindTableSynchronizer } from './kind-table-synchronizer.js';
+import { ProjectionComponentFactory } from './projection-component-factory.js';
 import type { ProjectionSet, ProjectionEngineDependencies } from './projection-ports.js';
+import type { ProjectionSupervisor } from './projection-supervisor.js';
 import type { ReadModelPools } from './read-model-connection.js';
-import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
-import { SchemaMembership, type ClusterLogIdentity } from './schema/schema-membership.js';
-import {
-  tablesMatchDeclarations,
-  isCompiledInProjection,
-  OPERATOR_PAUSE_STOP_REASON,
-  ProjectionSupervisor,
-} from './projection-supervisor.js';
+import type { SchemaMembership, ClusterLogIdentity } from './schema/schema-membership.js';
 
 /**
  * Signals once that the database has changed unexpectedly and must be reopened. The signal carries
@@ -106,125 +88,31 @@ export class ProjectionRuntime {
     ports: ProjectionEngineDependencies,
     isWithdrawn: () => boolean,
   ): Promise<ProjectionRuntime> {
-    const { database } = open;
-    const { source, clock, placement } = ports;
     const loss = new ReopenSignal();
-    const leaderOf = (partition: PartitionId) => ports.leaderOf(partition);
-    const definitions = () => projected().definitions;
-    const opened = definitions().filter(isCompiledInProjection);
-    let onWritersChanged = (): void => undefined;
-    const membership = await SchemaMembership.join(database, schema, history, {
-      node: ports.node,
-      clock,
-      leaderOf,
-      placement,
-      onLost: loss.declare,
-      isWithdrawn,
-      canTakeOver: () => ports.canTakeOver?.() !== false,
-      onWritersChanged: () => onWritersChanged(),
-      onSoleWriterRequested: () => ports.hints?.publish({ what: 'linked', partitions: [] }),
-      onTrouble: (reason, error) => ports.onTrouble(reason, error),
-      brings: opened.map(({ name }) => name),
-    });
-    const { incarnation, former = [], formerLayouts = [], forks = [] } = history;
-    await retireForeignVersions(database, incarnation);
-    const supervisor = new ProjectionSupervisor(ports, incarnation, database, membership);
-    const shared = {
-      source,
-      eventBus: ports.eventBus,
-      clock,
-      database,
-      incarnation,
-      former,
-      formerLayouts,
-      forks,
-      node: ports.node,
-      leaderOf,
-      ...(ports.hints && { hints: ports.hints }),
-      ...(ports.erasures && { erasures: ports.erasures }),
-      writes: (partition: PartitionId) => membership.writes(partition),
-      partitions: () => ports.partitions(),
-      committed: (partition: PartitionId) => ports.committed(partition),
-      present: (partition: PartitionId, kind: string | null) => ports.present(partition, kind),
-      isRemote: (partition: PartitionId) => placement?.isLocal(partition) === false,
-      hasHistory: (partition: PartitionId) => placement?.hasHistory(partition) !== false,
-      isUnreachable: (error: unknown) =>
-        error instanceof MetadError && ERROR_CODES[error.code].retryable,
-      isCompacted: (error: unknown) => error instanceof PositionCompacted,
-      onTrouble: (reason: string, error: unknown) => {
-        ports.onTrouble(reason, error);
-        if (error instanceof DatabaseWentBack || isMissingSchemaObjectError(error))
-          loss.declare(reason);
-      },
-    };
-    const versions = await openLiveProjectionVersions(database, opened);
-    await membership.publishMatch(tablesMatchDeclarations(opened, versions));
-    const pause = (version: ProjectionVersion): void => {
-      if (membership.isPaused(version.name)) version.fault ??= OPERATOR_PAUSE_STOP_REASON;
-    };
-    versions.forEach(pause);
-    const processor = new ProjectionProcessor(
-      {
-        ...shared,
-        source: placement?.localSource ?? source,
-        ...(ports.onWritten && { onWritten: ports.onWritten }),
-        ...(ports.wholeReads && {
-          wholeReads: {
-            ...ports.wholeReads,
-            source,
-            isUnreachable: shared.isUnreachable,
-            isSoleWriter: () => membership.isSoleWriter,
-            requestSoleWriter: () => membership.requestSoleWriter(),
-          },
-        }),
-        inspect: (version, incarnations) => supervisor.inspect(version, incarnations),
-      },
-      versions,
-    );
-    onWritersChanged = () => processor.followWriters();
-    const { peers, publicName, mayDeferIndexes } = ports;
-    const built = {
-      ...shared,
-      processor,
-      definitions,
-      sharing: () => membership.nodes,
-      applyMissedErasures: (throttle: ProjectionJobThrottle) =>
-        applyMissedErasures({ ...shared, processor }, throttle),
-    };
-    const jobs = new ProjectionJobRunner({
-      ...built,
-      ...(peers && { peers }),
-      ...(publicName && { publicName }),
-      ...(mayDeferIndexes && { mayDeferIndexes }),
-    });
-    const letters = new DeadLetterManager({ ...shared, processor });
+    const { database } = open;
+    const opening = { database, schema, history, projected, isWithdrawn, onLost: loss.declare };
+    const factory = await ProjectionComponentFactory.joinSchema(ports, opening);
+    const versions = await factory.openLiveTables();
+
+    const { membership } = factory;
+    const supervisor = factory.createSupervisor();
+    const processor = factory.createProcessor(versions, supervisor);
+    const jobs = factory.createJobRunner(processor);
+    const letters = factory.createDeadLetterManager(processor);
+    // This is the last step that can reject, so no other component is left running if it does.
     await jobs.start();
     processor.start();
     letters.start();
     membership.start();
-    const needed = () => membership.needed;
-    const followed = { ...shared, projected, processor, jobs, supervisor, needed, pause };
-    const kinds = new KindTableSynchronizer(followed, opened);
+
+    const kinds = factory.createKindTableSynchronizer(processor, jobs, supervisor);
+    const definitions = () => projected().definitions;
     supervisor.start(processor, jobs, definitions, (definition) => kinds.open(definition));
-    const remoteLag = new RemoteLagMonitor({
-      ...shared,
-      processor,
-      // A local replica that is being moved away may already receive no entries.
-      partitions: () =>
-        placement
-          ? ports.partitions().filter((one) => !placement.isLocal(one) || placement.isMoving(one))
-          : [],
-    });
-    const freshness = startProjectionLagReporting({ ...shared, processor, remoteLag });
-    const retention = new HistoryRetention({
-      ...shared,
-      processor,
-      jobs,
-      // The sole writer gets the base of a partition that it lacks from a complete replica.
-      hasHistory: (partition) => shared.isRemote(partition) || shared.hasHistory(partition),
-      ...(ports.trimPoint && { trimPoint: ports.trimPoint }),
-    });
+    const remoteLag = factory.createRemoteLagMonitor(processor);
+    const freshness = factory.startLagReporting(processor, remoteLag);
+    const retention = factory.createHistoryRetention(processor, jobs);
     retention.start();
+
     const monitors = { supervisor, freshness, membership, retention };
     return new ProjectionRuntime(processor, jobs, letters, kinds, remoteLag, monitors, loss);
   }
