@@ -29,6 +29,13 @@ export interface RetryingCallerOptions {
   readonly onRetry: ((report: RetryReport) => void) | null;
 }
 
+interface WindowEntry {
+  readonly window: SendWindow;
+  readonly at: number;
+  /** The duration of the window's latest attempt at that time. */
+  readonly precedingMs: number;
+}
+
 /** The retry state of one call. */
 interface Progress {
   readonly startedAt: number;
@@ -40,8 +47,8 @@ interface Progress {
   inDoubt: boolean;
   /** True if the next attempt is sent to any node, for example because calling the leader failed. */
   avoidsLeader: boolean;
-  /** The time at which the current attempt took room in a send window, or null if it has taken none. */
-  enteredAt: number | null;
+  /** Null unless the current attempt has taken room in a send window. */
+  entry: WindowEntry | null;
 }
 
 type LeaderSubjects = Readonly<Record<SerializedRequest['kind'], string>>;
@@ -50,7 +57,7 @@ const DISCONNECTED: RequestOutcome = { kind: 'noResponders', reason: 'disconnect
 const CLOSED: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
 const FULL = { kind: 'noResponders', reason: 'full' } satisfies RequestOutcome;
 
-/** A call that has waited in a send window is sent if it still has the time for this many average attempts. */
+/** A call that has waited in a send window is sent if it still has the time for this many usual attempts. */
 const reservedAttempts = 4;
 
 /**
@@ -103,7 +110,7 @@ export class RetryingCaller {
       partition: null,
       inDoubt: call.isInDoubt === true,
       avoidsLeader: false,
-      enteredAt: null,
+      entry: null,
     };
     this.calls += 1;
     try {
@@ -123,7 +130,7 @@ export class RetryingCaller {
       if (call.signal?.aborted) throw abortReason(call.signal);
       const window =
         windowKey === null ? undefined : this.windows.find(windowKey, this.parts.requester.size);
-      let outcome: RequestOutcome;
+      let outcome: RequestOutcome | undefined;
       let reply: ParsedReplyBody | MetadError | undefined;
       try {
         outcome = await (window === undefined
@@ -135,9 +142,9 @@ export class RetryingCaller {
             : this.unanswered(call, outcome, progress);
       } finally {
         const isRefused = reply instanceof MetadError && isRefusalOfExcess(reply);
-        const { enteredAt } = progress;
-        progress.enteredAt = null;
-        if (enteredAt !== null) window?.leave(isRefused, this.parts.clock.monotonic() - enteredAt);
+        const { entry, dueAt } = progress;
+        progress.entry = null;
+        if (entry !== null) this.leaveWindow(entry, dueAt, outcome, isRefused);
         else if (isRefused && windowKey !== null) this.windows.open(windowKey);
       }
       if (!(reply instanceof MetadError)) {
@@ -181,12 +188,12 @@ export class RetryingCaller {
     const send = (): Promise<RequestOutcome> | null => {
       const now = clock.monotonic();
       // In a long queue, every call would otherwise be sent just as its time ends, and be in vain.
-      const reservedMs = Math.min(reservedMsMax, reservedAttempts * window.attemptMs);
+      const reservedMs = Math.min(reservedMsMax, reservedAttempts * window.durations.usualMs);
       if (progress.dueAt - now < reservedMs) return null;
       // A claim that the leader may park takes no room, which it would keep while it is parked.
       if (parkedMsMax === 0) {
         window.enter();
-        progress.enteredAt = now;
+        progress.entry = { window, at: now, precedingMs: window.durations.latestMs };
       }
       return this.attempt(call, progress);
     };
@@ -195,6 +202,24 @@ export class RetryingCaller {
     if (signal?.aborted) throw abortReason(signal);
     const error = this.unanswered(call, FULL, progress);
     throw errorAfterLastAttempt(error, progress.inDoubt, progress.attempts);
+  }
+
+  /**
+   * An attempt that times out after the whole `attemptTimeoutMs` says nothing about the usual duration,
+   * because a long stall ends several such attempts in a row. One that the call's own timeout cuts short
+   * counts, because it shows that the call was sent with too little time.
+   */
+  private leaveWindow(
+    { window, at, precedingMs }: WindowEntry,
+    dueAt: number,
+    outcome: RequestOutcome | undefined,
+    isRefused: boolean,
+  ): void {
+    const tookMs = this.parts.clock.monotonic() - at;
+    const isFullTimeout =
+      outcome?.kind === 'timeout' && dueAt - at >= this.options.attemptTimeoutMs;
+    if (!isRefused && !isFullTimeout) window.durations.record(tookMs, precedingMs);
+    window.leave(isRefused, tookMs);
   }
 
   /**

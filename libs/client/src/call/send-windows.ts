@@ -1,5 +1,6 @@
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
+import { AttemptDurations } from './attempt-durations.js';
 
 /** After a refusal, a window opens with this many attempts in flight. It never allows fewer. */
 const sizeMin = 64;
@@ -13,8 +14,6 @@ const attemptsPerStep = 8;
 const slowAttemptMs = 1_000;
 /** A window is removed once no call waits for it and none has been refused for this long. */
 const keptMs = 10_000;
-/** The weight of the latest attempt in the moving average of the attempts' durations. */
-const latestWeight = 1 / 16;
 
 /** The limits against which sending less does not help: waits for locked keys and for locks, and a pause. */
 const LIMITS_WITHOUT_EXCESS: ReadonlySet<unknown> = new Set([
@@ -31,8 +30,7 @@ export const isRefusalOfExcess = ({ code, details }: MetadError): boolean =>
 
 /** Limits the attempts in flight. Further attempts wait in order. */
 export class SendWindow {
-  /** The average duration of recent attempts that were not refused. */
-  attemptMs = 0;
+  readonly durations = new AttemptDurations();
   private inFlight = 0;
   private refusedAt: number;
   private readonly waiting = new Set<() => void>();
@@ -90,7 +88,6 @@ export class SendWindow {
       this.refusedAt = this.clock.monotonic();
       this.clock.after(refusedPauseMs, () => this.freeRoom());
     } else {
-      this.attemptMs += (tookMs - this.attemptMs) * latestWeight;
       if (this.waiting.size > 0 && tookMs < slowAttemptMs) this.size += 1 / attemptsPerStep;
       this.freeRoom();
     }
