@@ -82,8 +82,9 @@ type CacheConfig[T any] struct {
 	OnOpen func(node, from string)
 
 	// OnError receives the reason for each interruption of the watch, including denials by the
-	// broker, and the errors of the file and of decoding. An error is not repeated while it lasts.
-	// The calls are made one at a time. By default, the errors go to the standard logger.
+	// broker, a missing route between accounts, and the errors of the file and of decoding. An error is
+	// not repeated while it lasts. The calls are made one at a time. By default, the errors go to
+	// the standard logger.
 	OnError func(error)
 }
 

@@ -13,6 +13,9 @@ const (
 	// silentWatchesMax is the number of consecutive watches without any message after which the
 	// broker, and not a stalled node, is taken for the cause.
 	silentWatchesMax = 3
+	// A node pauses a watch while this many messages or bytes are not acknowledged.
+	windowMessagesMax = 256
+	windowBytesMax    = 256 * 1024
 )
 
 // The broker reports no denial if it has no route between two accounts.

@@ -1,6 +1,9 @@
 package metad
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestAcknowledgementsLackARouteOnlyIfNoneWasDelivered(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -14,5 +17,28 @@ func TestAcknowledgementsLackARouteOnlyIfNoneWasDelivered(t *testing.T) {
 		"one was delivered":       {ackCounter{sent: 3, sentAtHeartbeat: 3, undelivered: 2}, true, false},
 	} {
 		t.Run(name, func(t *testing.T) { equal(t, c.acks.recordHeartbeat(c.previous), c.want) })
+	}
+}
+
+func TestCacheWithoutARouteIsLiveUntilItsWindowIsFull(t *testing.T) {
+	for name, fill := range map[string]func(c *testCache){
+		"by messages": func(c *testCache) {
+			for c.stream.received < windowMessagesMax {
+				equal(t, c.Status().Live, true)
+				must(t, c.send(progress(c.stream.received, "")))
+			}
+		},
+		"by bytes": func(c *testCache) {
+			must(t, c.send(change("a", strings.Repeat("x", windowBytesMax), 10, 11, "")))
+		},
+	} {
+		t.Log(name)
+		c := newTestCache(t, CacheConfig[site]{})
+		c.load(record("a", "eu"))
+		c.stream.lacksRoute = true
+		must(t, c.send(`{"event":"heartbeat"}`))
+		equal(t, c.Status().Live, true)
+		fill(c)
+		equal(t, c.Status().Live, false)
 	}
 }

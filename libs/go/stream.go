@@ -59,8 +59,11 @@ type stream[T any] struct {
 	defaults kindDefaults
 	// silenceMax is the time without a message after which the cache is no longer live.
 	silenceMax time.Duration
-	// mayBeLive is false while the broker is suspected of denying or dropping the watch's acknowledgements.
+	// mayBeLive is false while the broker is suspected of denying the watch's acknowledgements.
 	mayBeLive bool
+	// lacksRoute is true while no acknowledgement reaches the node. The node then still sends one
+	// flow-control window, and resets the watch after 15 s.
+	lacksRoute bool
 
 	// snapshot holds the records of an incomplete snapshot, and is nil otherwise.
 	snapshot map[string]*entry[T]
@@ -69,8 +72,8 @@ type stream[T any] struct {
 	// held are the changes of an incomplete log entry, whose position is heldPosition.
 	held         []entryChange[T]
 	heldPosition position
-	// received counts the messages other than heartbeats.
-	received int
+	// received and receivedBytes count the messages other than heartbeats and resets.
+	received, receivedBytes int
 	// lastEvent is the type of the latest message, or "" before the first.
 	lastEvent string
 	// toReport is the position that the latest message asks the cache to report, and is otherwise empty.
@@ -115,8 +118,9 @@ func (s *stream[T]) accept(data []byte) error {
 		return errMessageLost
 	}
 	s.lastEvent, s.toReport = m.Event, position{}
-	if m.Event != "heartbeat" {
+	if m.Event != "heartbeat" && m.Event != "reset" {
 		s.received++
+		s.receivedBytes += len(data)
 	}
 	if err := s.handle(&m); err != nil {
 		return err
@@ -269,9 +273,14 @@ func (s *stream[T]) recordStaleness(staleMs *float64) {
 	}
 }
 
+// isStalled reports whether the node holds back messages until it gets an acknowledgement, which has no route.
+func (s *stream[T]) isStalled() bool {
+	return s.lacksRoute && (s.received >= windowMessagesMax || s.receivedBytes >= windowBytesMax)
+}
+
 // liveFor returns the time for which the cache is live without a further message.
 func (s *stream[T]) liveFor() time.Duration {
-	if s.isCurrent && s.mayBeLive {
+	if s.isCurrent && s.mayBeLive && !s.isStalled() {
 		return s.silenceMax
 	}
 	return 0

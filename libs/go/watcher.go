@@ -63,6 +63,9 @@ type watcher[T any] struct {
 	isDenied bool
 	// lacksRoute is true while the node's heartbeats arrive, but no acknowledgement reaches it.
 	lacksRoute bool
+	// staysLive is true if the latest watch was live until the node reset it for its lost
+	// acknowledgements. That is no interruption, because the next watch resumes at once.
+	staysLive bool
 	// silentWatches counts the watches that nodes have accepted since the latest message.
 	silentWatches int
 	// The following fields count from the last time at which the cache was live.
@@ -104,7 +107,9 @@ func (w *watcher[T]) run(ctx context.Context) error {
 		}
 		err = fmt.Errorf("the watch ended: %w%s", err, w.cache.client.watchSubjectHint(err))
 		mayRetry := w.prepareRetry(err)
-		w.recordFailure(w.findCause(err))
+		if !w.staysLive {
+			w.recordFailure(w.findCause(err))
+		}
 		if !mayRetry {
 			return err
 		}
@@ -117,7 +122,8 @@ func (w *watcher[T]) run(ctx context.Context) error {
 // recordFailure makes the cache not live, and reports err unless it repeats the previous report.
 func (w *watcher[T]) recordFailure(err error) {
 	w.cache.update(func() { w.cache.watchErr, w.cache.liveFor = err, 0 })
-	if err.Error() != w.lastReport {
+	// The missing route was reported when it was found.
+	if err != errNoRouteToNode && err.Error() != w.lastReport {
 		w.lastReport = err.Error()
 		w.cache.report(err)
 	}
@@ -125,14 +131,18 @@ func (w *watcher[T]) recordFailure(err error) {
 
 // findCause returns the missing route that has ended a watch with err, or else err.
 func (w *watcher[T]) findCause(err error) error {
-	var reset *resetError
 	switch {
-	case w.lacksRoute && errors.As(err, &reset) && reset.reason == "SLOW_CONSUMER":
+	case w.isResetForLostAcks(err):
 		return errNoRouteToNode
 	case w.silentWatches >= silentWatchesMax && errors.Is(err, errNodeSilent):
 		return errNoRouteToInbox
 	}
 	return err
+}
+
+func (w *watcher[T]) isResetForLostAcks(err error) bool {
+	var reset *resetError
+	return w.lacksRoute && errors.As(err, &reset) && reset.reason == "SLOW_CONSUMER"
 }
 
 // prepareRetry decides how the next watch starts. It returns false if there is to be none.
@@ -168,6 +178,8 @@ func (w *watcher[T]) prepareRetry(err error) bool {
 
 // watch opens a watch on a new inbox, and consumes it until it fails.
 func (w *watcher[T]) watch(ctx context.Context) error {
+	wasLive := w.staysLive
+	w.staysLive = false
 	conn := w.transport.conn
 	open := &openWatch{
 		inbox:      w.transport.newInbox(),
@@ -203,10 +215,15 @@ func (w *watcher[T]) watch(ctx context.Context) error {
 		from = "snapshot"
 		w.snapshots++
 	}
+	stream.isCurrent = wasLive && !stream.isLoading() && !stream.isStale
+	stream.lacksRoute = w.lacksRoute
 	if onOpen := w.cache.config.OnOpen; onOpen != nil {
 		onOpen(reply.Node, from)
 	}
-	return w.consume(ctx, open, stream)
+	err = w.consume(ctx, open, stream)
+	// A watch without a message of its own has not shown that the node still serves the cache.
+	w.staysLive = w.isResetForLostAcks(err) && stream.received > 0 && stream.liveFor() > 0
+	return err
 }
 
 func (w *watcher[T]) open(ctx context.Context, inbox, from string) (reply openReply, err error) {
@@ -303,7 +320,7 @@ func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *strea
 		if w.isDenied && !open.firstAckAt.IsZero() && time.Since(open.firstAckAt) > denialDelay {
 			w.isDenied = false
 		}
-		stream.mayBeLive = !w.isDenied && !w.lacksRoute
+		stream.mayBeLive = !w.isDenied
 		// The acknowledgement comes first, so that the node encodes further messages meanwhile.
 		if err := open.acknowledge(msg); err != nil {
 			return err
@@ -322,13 +339,25 @@ func (w *watcher[T]) consume(ctx context.Context, open *openWatch, stream *strea
 			w.failures, w.compactions, w.snapshots, w.lastReport = 0, 0, 0, ""
 		}
 		if stream.lastEvent == "heartbeat" {
-			if w.lacksRoute = open.acks.recordHeartbeat(w.lacksRoute); w.lacksRoute {
-				w.recordFailure(errNoRouteToNode)
-			}
+			w.checkRoute(open, stream)
 		}
 		if stream.isStale && w.findCurrentNode(ctx, open.node) {
 			return errNodeStale
 		}
+	}
+}
+
+// checkRoute reports a missing route once, and makes the cache not live while the watch is stalled.
+// Call it after each heartbeat.
+func (w *watcher[T]) checkRoute(open *openWatch, stream *stream[T]) {
+	wasKnown := w.lacksRoute
+	w.lacksRoute = open.acks.recordHeartbeat(wasKnown)
+	stream.lacksRoute = w.lacksRoute
+	if stream.isStalled() {
+		w.recordFailure(errNoRouteToNode)
+	}
+	if w.lacksRoute && !wasKnown {
+		w.cache.report(errNoRouteToNode)
 	}
 }
 

@@ -3,6 +3,7 @@ import {
   MAX_FIELD_ERRORS,
   READER_LIMITS,
   type ErrorCode,
+  WATCH_WINDOW,
 } from '@metad/contract';
 import {
   DELETION_FIELDS,
@@ -537,8 +538,7 @@ function kindRows(): Row[] {
 
 function readRows(): Row[] {
   const counts = 'libs/kinds/src/queries/search/counts.ts';
-  const window = 'src/watch/session/flow-control-window.ts';
-  const unanswered = count(sourceConstant(window, 'messagesMax'));
+  const unanswered = count(WATCH_WINDOW.messagesMax);
   const silenceMs = sourceConstant('src/watch/session/watch-sessions.ts', 'silenceMs');
   const nextPage = 'The page ends with a `cursor`';
   return [
@@ -634,7 +634,7 @@ function readRows(): Row[] {
     ['Readers in a list', count(READER_LIMITS.listedMax), 'Those furthest behind are listed'],
     [
       'Unacknowledged messages of a watch',
-      `${unanswered}, or ${bytes(sourceConstant(window, 'bytesMax'))}`,
+      `${unanswered}, or ${bytes(WATCH_WINDOW.bytesMax)}`,
       `Delivery pauses; after ${seconds(silenceMs)} the watch is reset with \`SLOW_CONSUMER\``,
     ],
   ];

@@ -64,7 +64,7 @@ export {
   formatIdentity,
 } from './identity.js';
 export { replaceInexactIntegers, parseJsonLosslessly } from './exact-json.js';
-export { DEFAULT_API_LIMITS } from './limits.js';
+export { DEFAULT_API_LIMITS, WATCH_WINDOW } from './limits.js';
 export { startsWithJsonArray, splitJsonArray } from './list-elements.js';
 export { chooseVoters } from './partitioning/choose-voters.js';
 export type { VoterCandidate } from './partitioning/choose-voters.js';

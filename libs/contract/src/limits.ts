@@ -18,3 +18,6 @@ export const DEFAULT_API_LIMITS = {
   pageBytesMax: 512 * 1024,
   deduplicationWindowMs: 24 * 3_600_000,
 } as const;
+
+/** A node pauses a watch while this many of its messages or bytes are not acknowledged. */
+export const WATCH_WINDOW = { messagesMax: 256, bytesMax: 256 * 1024 };

@@ -1,5 +1,6 @@
-/** Default limits on the messages and bytes that a watcher has not yet acknowledged. */
-export const defaultFlowControlLimits = { messagesMax: 256, bytesMax: 256 * 1024 };
+import { WATCH_WINDOW } from '@metad/contract';
+
+export const defaultFlowControlLimits = WATCH_WINDOW;
 export type FlowControlLimits = Readonly<typeof defaultFlowControlLimits>;
 
 /**

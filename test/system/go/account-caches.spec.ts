@@ -28,15 +28,18 @@ const account = (name: string, imports = '', exports = '') => `${name} {
   imports: [ { service: { account: METAD, subject: "metad.v1.watch.${name}" } }, ${imports} ]
   exports: [ ${exports} ]
 }`;
+const STREAM_ACCOUNTS = ['stream', 'small'];
+const streamAccount = (name: string) =>
+  account(name, `{ stream: { account: METAD, subject: "_INBOX.${name}.>" } }`);
 const ACCOUNTS = `no_auth_user: node
 accounts {
   METAD {
     users: [ { user: node, password: secret } ]
-    exports: [ { service: "metad.v1.watch.*" }, { stream: "_INBOX.stream.>" } ]
+    exports: [ { service: "metad.v1.watch.*" }, ${STREAM_ACCOUNTS.map((name) => `{ stream: "_INBOX.${name}.>" }`)} ]
     imports: [ { service: { account: service, subject: "_INBOX.service.>" } } ]
   }
   ${account('service', '', '{ service: "_INBOX.service.>", accounts: [METAD] }')}
-  ${account('stream', '{ stream: { account: METAD, subject: "_INBOX.stream.>" } }')}
+  ${STREAM_ACCOUNTS.map(streamAccount).join('\n')}
   ${account('none')}
 }`;
 
@@ -45,28 +48,33 @@ let broker: NatsServer;
 let cluster: TestCluster;
 const closers: (() => unknown)[] = [];
 
-async function fill(namespace: string) {
+async function fill(namespace: string, length = RECORDS) {
   const writer = await MetadClient.over(cluster.nats, { namespace, timeoutMs: patienceMs });
   closers.push(() => writer.close());
   const placements = writer.kind(PLACEMENT_KIND);
   const put = (_, at) => placements.put({ name: `c${at}`, cell: 'x'.repeat(250) });
-  await Promise.all(Array.from({ length: RECORDS }, put));
+  await Promise.all(Array.from({ length }, put));
   return placements;
 }
 
-async function openCaches(namespace: string) {
+async function openCaches(namespace: string, { isNamed = false } = {}) {
   const warnings = [];
   const connection = await connectTo(broker.url, { user: namespace, pass: 'secret' });
   const onWarning = ({ message }) => warnings.push(message);
   const client = await MetadClient.over(connection, { namespace, onWarning });
   const url = broker.url.replace('//', `//${namespace}:secret@`);
-  const go = new GoProbe(folder, url, ['-max-stale=3s', namespace]);
+  const go = new GoProbe(folder, url, [
+    '-max-stale=3s',
+    ...(isNamed ? ['-instance=go'] : []),
+    namespace,
+  ]);
   closers.push(
     () => go.kill(),
     () => client.close(),
     () => connection.close(),
   );
-  return { cache: client.kind(PLACEMENT_KIND).cache({ maxStaleMs: 3_000 }), go, warnings };
+  const options = { maxStaleMs: 3_000, ...(isNamed && { reader: 'node' }) };
+  return { cache: client.kind(PLACEMENT_KIND).cache(options), go, warnings };
 }
 
 async function countWatches(): Promise<number> {
@@ -122,6 +130,52 @@ describeWith(missingGo() ?? missingNatsServer(), 'Go and Node caches in another 
     expect(await countWatches()).toBeGreaterThan(0);
     await Promise.all([cache.close(), go.kill()]);
     await eventually('the nodes have no watches', async () => (await countWatches()) === 0);
+  });
+
+  it('are live with a stream import, except while a burst stalls them', async () => {
+    const placements = await fill('small', 10);
+    const { cache, go, warnings } = await openCaches('small', { isNamed: true });
+    const writer = cluster.client.in('small');
+    const readLive = async () => [
+      cache.standing().live,
+      (await go.read('small/plain')).live,
+      (await go.read('small/bounded')).live,
+    ];
+    const untilLive = (live: boolean) =>
+      eventually(`live is ${live}`, async () => (await readLive()).every((one) => one === live));
+    const expectToFollow = async (cell: string) => {
+      const { position } = await placements.put({ name: 'c0', cell });
+      await writer.waitForReaders('placement', {
+        position,
+        expect: ['node', 'plain', 'bounded'],
+        timeoutMs: patienceMs,
+      });
+      await eventually(`the bounded caches have the cell ${cell}`, async () => {
+        const { records } = await go.read('small/bounded');
+        return cache.get('c0').data.cell === cell && records.c0.data.cell === cell;
+      });
+    };
+    const countInGo = (text: string) => go.text.split(text).length - 1;
+    const countWarnings = () => [warnings.length, countInGo('acknowledgements to its node')];
+
+    await eventually('each cache has warned', () => countWarnings().join() === '1,2');
+    await untilLive(true);
+    await expectToFollow('first');
+    await eventually('the nodes have reset the watches', () => countInGo('watching on') >= 4);
+    await untilLive(true);
+    await expectToFollow('second');
+    expect([countWarnings(), go.text.includes('SLOW_CONSUMER')]).toEqual([[1, 2], false]);
+
+    // Each of these changes is a message, so they fill one window and a part of the next.
+    for (let at = 0; at < 300; at += 1) await placements.put({ name: `b${at}`, cell: 'x' });
+    await untilLive(false);
+    await eventually('the bounds have expired', async () => {
+      expect(() => cache.size).toThrow('maxStaleMs');
+      return (await go.read('small/bounded')).error === 'ErrStale';
+    });
+    await untilLive(true);
+    await expectToFollow('third');
+    expect([cache.size, countWarnings()]).toEqual([310, [1, 2]]);
   });
 
   it('report the cause if their inboxes are imported as a stream, or not at all', async () => {

@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { MetadError, WATCH_WINDOW } from '@metad/contract';
 import type { WatchTransport } from './watch-types.js';
 
 /** The broker gives this prefix to a reply subject that it maps to another account. */
@@ -17,6 +17,9 @@ const createStream = () => ({
   sent: 0,
   sentAtHeartbeat: 0,
   undelivered: 0,
+  /** What the node counts against its flow-control window. */
+  messages: 0,
+  bytes: 0,
 });
 
 /**
@@ -26,6 +29,9 @@ const createStream = () => ({
  * An acknowledgement has the watch's inbox as its reply subject, where the broker reports "no
  * responders". A node that has died or a link that was interrupted causes such reports too, so they
  * count only if a heartbeat follows and no acknowledgement of the stream has been delivered.
+ *
+ * Without acknowledgements, the node still sends one flow-control window on each stream, and resets the
+ * stream after 15 s. A watch that needs no more than that keeps following.
  */
 export class DeliveryMonitor {
   /** Set while the node's heartbeats arrive, but no acknowledgement reaches it. */
@@ -37,8 +43,15 @@ export class DeliveryMonitor {
 
   constructor(private readonly transport: Pick<WatchTransport, 'clock' | 'warnOfNoRoute'>) {}
 
+  /** True if the node holds back messages until it gets an acknowledgement, which has no route. */
+  get isStalled(): boolean {
+    const { messages, bytes } = this.stream;
+    const isWindowFull = messages >= WATCH_WINDOW.messagesMax || bytes >= WATCH_WINDOW.bytesMax;
+    return this.acknowledgementError !== null && isWindowFull;
+  }
+
   get isBlocked(): boolean {
-    return this.acknowledgementError !== null || (this.silence?.streams ?? 0) > 1;
+    return this.isStalled || (this.silence?.streams ?? 0) > 1;
   }
 
   recordOpened(): void {
@@ -50,6 +63,12 @@ export class DeliveryMonitor {
     this.stream.hasMessage = true;
     this.silence = null;
     if (reply !== '') this.stream.replySubjects.add(reply);
+  }
+
+  /** Counts a message that is subject to flow control, which heartbeats and resets are not. */
+  countInWindow(bytes: number): void {
+    this.stream.messages += 1;
+    this.stream.bytes += bytes;
   }
 
   /** Returns true if the acknowledgement needs the watch's inbox as its reply subject. */

@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { invalidFieldError, MetadError } from '@metad/contract';
+import { invalidFieldError, MetadError, WATCH_WINDOW } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryBroker } from '../testing/index.js';
 
 const position = 'm1.aa.1.10';
 const NO_KIND = invalidFieldError('filter.kind', 'is not a kind');
 
-let clock, node, connection, client, inbox, refuse, warnings: string[];
+let clock, broker, node, connection, client, inbox, refuse, warnings: string[];
 
 beforeEach(async () => {
-  const broker = new MemoryBroker();
+  broker = new MemoryBroker();
   clock = new ManualClock();
   warnings = [];
   refuse = () => null;
@@ -44,7 +44,7 @@ const failureOf = (cache) => cache.ready().catch(({ code, message }) => `${code}
 
 describe('acknowledgements without a route', () => {
   async function stall(cache) {
-    await sendRecord('a', 'lost.1');
+    await sendRecord('a'.repeat(WATCH_WINDOW.bytesMax), 'lost.1');
     await send('heartbeat');
     expect(cache.standing().live).toBe(false);
     expect(warnings).toEqual([expect.stringMatching(/^BROKER_DENIED .*acknowledgements/)]);
@@ -67,12 +67,53 @@ describe('acknowledgements without a route', () => {
     expect(cache.standing()).toMatchObject({ ready: true, live: true });
   });
 
-  it('do not end a loaded cache', async () => {
+  async function loadSmallCache() {
     const cache = client.cache('placement');
     await sendSnapshot('a', 'lost.1');
     await send('heartbeat');
+    return cache;
+  }
+
+  /** Resets the watch, and leaves the request to reopen it unanswered. */
+  async function resetAndFallSilent() {
+    node.close();
+    const silent = broker.connect();
+    silent.subscribe('metad.v1.watch.*');
+    silent.publish(inbox, JSON.stringify({ event: 'reset', reason: 'SLOW_CONSUMER' }));
+    await clock.advance(1);
+  }
+
+  it('cause one warning, and leave a small cache live through its resets', async () => {
+    const cache = await loadSmallCache();
+    for (let stream = 0; stream < 3; stream += 1) {
+      for (let sent = 0; sent < 200; sent += 1) await send('progress', {}, `lost.${sent}`);
+      await send('heartbeat');
+      expect(cache.standing().live).toBe(true);
+      await send('reset', { reason: 'SLOW_CONSUMER' });
+      expect(cache.standing().live).toBe(true);
+    }
+    expect(warnings).toEqual([expect.stringMatching(/^BROKER_DENIED .*acknowledgements/)]);
+  });
+
+  it('leave a cache live for only a second while it reopens its watch', async () => {
+    const cache = await loadSmallCache();
+    await resetAndFallSilent();
+    expect([cache.isConnected, cache.standing().live]).toEqual([false, true]);
+    await clock.advance(1_000);
+    expect(cache.standing().live).toBe(false);
+  });
+
+  it('end live from a full window until the cache has caught up', async () => {
+    const cache = await loadSmallCache();
+    for (let sent = 2; sent < WATCH_WINDOW.messagesMax - 1; sent += 1) await send('progress');
+    expect(cache.standing().live).toBe(true);
+    await send('progress');
+    expect(cache.standing().live).toBe(false);
     await send('reset', { reason: 'SLOW_CONSUMER' });
+    await send('progress', { behind: true });
     expect([cache.isConnected, cache.standing().live]).toEqual([true, false]);
+    await send('progress');
+    expect(cache.standing().live).toBe(true);
   });
 
   it('are not assumed after an interrupted link', async () => {

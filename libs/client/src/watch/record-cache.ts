@@ -93,7 +93,7 @@ export interface CacheStatus {
   readonly ready: boolean;
   /**
    * True while the cache is receiving changes from a current node whose heartbeats arrive on time,
-   * and can acknowledge them. While false, the cache keeps its records, but may miss changes.
+   * and is not stalled by the broker. While false, the cache keeps its records, but may miss changes.
    */
   readonly live: boolean;
   /**

@@ -36,6 +36,8 @@ const bufferMax = 8_192;
  */
 const silenceMs = 15_000;
 const checkMs = 1_000;
+/** A watch that is reset only for its lost acknowledgements stays live for this long while it reopens. */
+const resumeMsMax = 1_000;
 /** Interval at which a watch without heartbeats looks for a node that sends them. */
 const upgradeCheckMs = 30_000;
 
@@ -136,6 +138,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
    * or null.
    */
   private blockedSince: number | null = null;
+  /** Until this time, the watch counts as live although it is being reopened. See `resumeMsMax`. */
+  private resumesUntil = -Infinity;
   private retriesLargeMessages = false;
   private from: string;
   private cancelCheck: (() => void) | null = null;
@@ -181,7 +185,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const { currentAt } = this.stalenessTracker;
     const staleMs = currentAt === null ? heardMs : Math.max(now - currentAt, heardMs ?? 0);
     const isBlocked = this.acknowledgementMonitor.isDenied || this.deliveryMonitor.isBlocked;
-    const live = this.isConnected && currentAt === null && !isBlocked;
+    const isFollowing = this.isConnected || now < this.resumesUntil;
+    const live = isFollowing && currentAt === null && !isBlocked;
     return { live, heardMs, staleMs, position: this.cursor.position() };
   }
 
@@ -304,6 +309,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private onAnswerDenied(): void {
     this.acknowledgementMonitor.recordDenial();
     this.stalenessTracker.currentAt ??= this.heardAt;
+  }
+
+  /** Keeps a stalled watch from being live again before a later stream has caught up. */
+  private markStaleIfStalled(): void {
+    if (this.deliveryMonitor.isStalled) this.stalenessTracker.currentAt ??= this.heardAt;
   }
 
   private start(node?: string): void {
@@ -513,8 +523,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.hasWorked ||= !this.inSnapshot || wire.event === 'snapshot-end';
     if (wire.event === 'heartbeat') {
       this.deliveryMonitor.recordHeartbeat();
+      this.markStaleIfStalled();
       return this.stalenessTracker.recordReport(wire['staleMs']);
     }
+    if (wire.event === 'reset') this.markStaleIfStalled();
+    else this.deliveryMonitor.countInWindow(data.length);
     this.heardAt = now;
     // If the node has counted other messages than the client, one was lost.
     const { messages } = wire;
@@ -631,7 +644,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
 
   /** Handles the end of a stream. No node serves a position that is behind a retention horizon. */
   private onReset(reason: string, isBehindHorizon: boolean): void {
-    if (reason === 'SLOW_CONSUMER') this.failIfUnusable(this.deliveryMonitor.acknowledgementError);
+    const routeError =
+      reason === 'SLOW_CONSUMER' ? this.deliveryMonitor.acknowledgementError : null;
+    this.failIfUnusable(routeError);
     if (this.ended) return;
     if (reason === 'MESSAGE_TOO_LARGE') {
       this.blockedSince ??= this.ports.clock.monotonic();
@@ -642,6 +657,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       }
     }
     this.endSession();
+    if (routeError !== null) this.resumesUntil = this.ports.clock.monotonic() + resumeMsMax;
     this.reopened += 1;
     if (isBehindHorizon || this.isLost(reason)) this.restart(reason);
     // If messages are still buffered, the watch is reopened only after the consumer has read them.
@@ -690,6 +706,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private endSession(): void {
     const { session } = this;
     this.session = null;
+    this.resumesUntil = -Infinity;
     this.heartbeatMonitor?.stop();
     this.heartbeatMonitor = null;
     this.stalenessTracker.closed();
