@@ -1,6 +1,7 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, type CommandReply } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
+import { commandMayRemoveSecrets, secretsRemovedIn } from '@metad/kinds/rules';
 import { isLockCommand, replyOutcomeName } from '@metad/state-machine';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
@@ -54,13 +55,25 @@ export class CommandDispatcher {
       submission.outcome = reply.outcome;
       return withWarnings(JSON.stringify(reply), routed);
     }
+    let removedSecrets: CommandReply['removedSecrets'];
+    if (request.listRemovedSecrets === true) {
+      removedSecrets = [];
+      if (commandMayRemoveSecrets(this.router.registry, command, request)) {
+        // The command itself decides the outcome, so a rejected dry run only leaves the list unknown.
+        removedSecrets = await this.proposer.dryRun(routed).then(secretsRemovedIn, () => undefined);
+        routed = this.router.routeAgain(routed);
+      }
+    }
     const encoder = new CommandReplyEncoder(this.proposer.scopeOf(routed), request.brief === true);
     submission.replyEncoder = encoder;
     const proposer = isLockCommand(command) ? this.lockQueueService : this.proposer;
     const result = await proposer.propose(routed, submission, ticket);
     const { outcome, duplicate } = result;
     if (outcome.accepted) submission.outcome = replyOutcomeName(outcome, duplicate);
-    return withWarnings(encoder.encode(result), routed);
+    return withWarnings(
+      withField(encoder.encode(result), 'removedSecrets', removedSecrets),
+      routed,
+    );
   }
 
   async forward(
@@ -89,6 +102,8 @@ export class CommandDispatcher {
  * so they are not stored with the result, and a duplicate gets them too.
  */
 function withWarnings(json: string, { checked: { warnings } }: RoutedCommand): PreEncodedJsonReply {
-  if (warnings === undefined) return new PreEncodedJsonReply(json);
-  return new PreEncodedJsonReply(`${json.slice(0, -1)},"warnings":${JSON.stringify(warnings)}}`);
+  return new PreEncodedJsonReply(withField(json, 'warnings', warnings));
 }
+
+const withField = (json: string, name: keyof CommandReply, value: object | undefined): string =>
+  value === undefined ? json : `${json.slice(0, -1)},"${name}":${JSON.stringify(value)}}`;

@@ -108,6 +108,8 @@ export interface CommandOptions {
   readonly dryRun?: boolean;
   /** If true, the reply has no events and no record, which saves time with large records. */
   readonly brief?: boolean;
+  /** If true, the reply has `removedSecrets`. A later command may overtake this one. Needs metad 0.9. */
+  readonly listRemovedSecrets?: boolean;
   /** Only for `_AcquireLock`, which `lock` and `elect` send. The wait extends `timeoutMs`. */
   readonly wait?: LockWait;
   readonly timeoutMs?: number;

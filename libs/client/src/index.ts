@@ -156,6 +156,7 @@ export type {
   CommandWarning,
   ErrorCode,
   RecordBody,
+  RemovedSecrets,
 } from '@metad/contract';
 export { NatsRequester } from './wire/nats-requester.js';
 export type { RequestOutcome, RequesterOptions, UnsentReason } from './wire/nats-requester.js';

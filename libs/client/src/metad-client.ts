@@ -622,6 +622,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       ...(meta !== undefined && { meta }),
       ...(dryRun !== undefined && { dryRun }),
       ...(brief && { brief }),
+      ...(options.listRemovedSecrets === true && { listRemovedSecrets: true }),
       ...(wait !== undefined && { wait }),
     };
     return {

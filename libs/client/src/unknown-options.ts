@@ -61,6 +61,7 @@ export const OPTION_NAMES = {
     meta: true,
     dryRun: true,
     brief: true,
+    listRemovedSecrets: true,
     wait: true,
     timeoutMs: true,
     signal: true,

@@ -37,6 +37,8 @@ export interface CommandRequest<Data = Record<string, unknown>> {
   readonly dryRun?: boolean;
   /** If true, the reply omits the events and the record. A dry run ignores this field. */
   readonly brief?: boolean;
+  /** If true, the reply has `removedSecrets`. A dry run ignores this field, and nodes before 0.9 reject it. */
+  readonly listRemovedSecrets?: boolean;
   /** Only for `_AcquireLock`. */
   readonly wait?: LockWait;
   readonly namespace?: string;
@@ -66,6 +68,14 @@ export interface CommandWarning {
   readonly message: string;
 }
 
+/** The secret fields whose values a command has removed from a record that still exists. */
+export interface RemovedSecrets {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly id: string;
+  readonly fields: readonly string[];
+}
+
 /** The reply to an accepted command. */
 export interface CommandReply {
   readonly outcome: 'applied' | 'noop' | 'duplicate';
@@ -86,6 +96,8 @@ export interface CommandReply {
   readonly reads?: readonly (RecordBody | null)[];
   /** Problems with the command that did not prevent it. Absent if there are none. */
   readonly warnings?: readonly CommandWarning[];
+  /** Only with `listRemovedSecrets`. Absent if the leader cannot tell, as for a retry. */
+  readonly removedSecrets?: readonly RemovedSecrets[];
 }
 
 /**

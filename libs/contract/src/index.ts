@@ -32,6 +32,7 @@ export type {
   CommandWarning,
   EventBody,
   RecordBody,
+  RemovedSecrets,
   QueryRequest,
   QueryReply,
   ReadConsistencyLevel,

@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { parseWithSchema } from '@metad/contract';
+import { commandEnvelopeSchema } from '@metad/contract/requests';
 import { canonicalJson } from '@metad/foundation';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { MirrorTarget } from '../../../test/fixtures/mirror-target.js';
@@ -273,24 +275,35 @@ it('salts the hash of a mirrored batch, and still recognizes the hash of release
 describe('an import', () => {
   const put = (data) => ({ command: 'PutCustomer', data: { ...first, ...data } });
   const plain = { command: 'PatchCustomer', data: { name, plan: 'paid' } };
+  const envelopeOf08 = commandEnvelopeSchema.omit({ listRemovedSecrets: true });
   const textOf = (line) => (typeof line === 'string' ? line : JSON.stringify(line));
 
   async function runImport(
     lines,
-    { salt = 'salt', isDenied = false, saved = null, keepSecrets = false } = {},
+    {
+      salt = 'salt',
+      isDenied = false,
+      saved = null,
+      keepSecrets = false,
+      isOld = false,
+      dryRun = false,
+    } = {},
   ) {
     const kinds = new KindDeclarationResolver(async (verb) => {
       if (isDenied) throw new NotPermitted('denied');
       return verb === 'list' ? { items: [kind] } : { declaration: kind };
     });
-    const [ids, rejected, states, warnings] = [[], [], [], []];
-    const command = (_namespace, command, { data, ...request }) => {
+    const [requests, ids, rejected, states, warnings] = [[], [], [], [], []];
+    const command = async (_namespace, command, { data, ...request }) => {
+      if (isOld) parseWithSchema(envelopeOf08, { data, ...request });
+      // The detector of secret lines asks once about each field, without a key.
+      if (data.name === name || data.commands) requests.push(request);
       if (!request.dryRun) ids.push(request.commandId);
       return client.command(command, data, request);
     };
     const warn = (text) => warnings.push(text);
-    const guard = new SecretGuard({ command }, kinds, { keepSecrets, dryRun: false, warn });
-    const sender = new LineSender(guard, kinds, { label: '', salt, dryRun: false });
+    const guard = new SecretGuard({ command }, kinds, { keepSecrets, dryRun, warn });
+    const sender = new LineSender(guard, kinds, { label: '', salt, dryRun });
     const secrets = new SecretLineDetector(kinds, { command });
     const events = {
       onRejected: (line) => rejected.push(line),
@@ -304,6 +317,7 @@ describe('an import', () => {
     const importer = new Importer(sender, kinds, { concurrency: 1, secrets, salt }, events, saved);
     return {
       state: await importer.run(input()),
+      requests,
       ids,
       rejected,
       states,
@@ -345,6 +359,18 @@ describe('an import', () => {
         expect([counts.duplicate, warnings]).toEqual([1, []]);
       },
     );
+
+    it.each([false, true])('sends one request per line, with dryRun: %s', async (dryRun) => {
+      const lines = [put({ plan: 'trial' }), omitting];
+      const { requests, warnings } = await runImport(lines, { isDenied, dryRun });
+      expect([requests.length, warnings]).toEqual([2, [removal]]);
+    });
+
+    it('finds a removal by a dry run on release 0.8, and recognizes the line later', async () => {
+      expect((await runImport([omitting], { isDenied, isOld: true })).warnings).toEqual([removal]);
+      const { counts, warnings } = await runImport([omitting], { isDenied });
+      expect([counts.duplicate, warnings]).toEqual([1, []]);
+    });
 
     it.each([
       [put({}), true],

@@ -57,6 +57,12 @@ export const commandReplySchema = (record: object, properties: object = {}) => (
     },
     events: { type: 'array', items: reference('CommandEvent') },
     record: { ...record, nullable: true },
+    removedSecrets: {
+      type: 'array',
+      description:
+        'With listRemovedSecrets: the secret fields that each record has lost. Absent if the leader cannot tell, as for a retry',
+      items: reference('Removed_Secrets'),
+    },
     dryRun: { type: 'boolean' },
     changes: {
       type: 'array',
@@ -116,6 +122,11 @@ export const SHARED_OPENAPI_SCHEMAS = {
       before: { ...ANY_OBJECT, nullable: true },
       after: { ...ANY_OBJECT, nullable: true },
     },
+  },
+  Removed_Secrets: {
+    type: 'object',
+    required: ['kind', 'namespace', 'id', 'fields'],
+    properties: { kind: TEXT, namespace: TEXT, id: TEXT, fields: { type: 'array', items: TEXT } },
   },
   BatchData: {
     type: 'object',

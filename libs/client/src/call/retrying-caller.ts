@@ -239,7 +239,13 @@ export class RetryingCaller {
     progress.avoidsLeader = true;
     const outcome = await this.attempt(call, progress);
     const full = outcome.kind === 'reply' ? readReply(outcome.message.data) : cut;
-    return full instanceof MetadError ? cut : { ...full, outcome: cut['outcome'] };
+    if (full instanceof MetadError) return cut;
+    const { removedSecrets } = cut;
+    return {
+      ...full,
+      outcome: cut['outcome'],
+      ...(removedSecrets !== undefined && { removedSecrets }),
+    };
   }
 
   private attempt(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {

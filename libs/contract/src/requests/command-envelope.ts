@@ -62,6 +62,7 @@ export const commandEnvelopeSchema = z.strictObject({
     .optional(),
   dryRun: z.boolean().optional(),
   brief: z.boolean().describe('If true, the reply omits the events and the record.').optional(),
+  listRemovedSecrets: z.boolean().describe('If true, the reply has removedSecrets.').optional(),
   namespace: z.string().min(1).optional(),
   command: z.string().min(1).optional(),
 });
@@ -113,7 +114,7 @@ function mayHoldZero(envelope: unknown): boolean {
  * `commands`, the `SetRecord` steps of a transaction.
  */
 export const setRecordSchema = commandEnvelopeSchema
-  .omit({ command: true, brief: true, knownFields: true, ifExists: true })
+  .omit({ command: true, brief: true, listRemovedSecrets: true, knownFields: true, ifExists: true })
   .extend({
     namespace: z
       .string()
@@ -145,9 +146,9 @@ const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[1-8][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-
 
 /**
  * A fast check for the most common valid command request, which has only a command id, a data
- * object, a namespace, a command name and `brief`. The names were validated earlier. If this check
- * returns false, the caller must validate the request with the zod schema, which is ten times
- * slower.
+ * object, a namespace, a command name, `brief` and `listRemovedSecrets`. The names were validated
+ * earlier. If this check returns false, the caller must validate the request with the zod schema,
+ * which is ten times slower.
  */
 function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolean {
   const { commandId, data } = value;
@@ -155,7 +156,7 @@ function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolea
   if (!isObject(data)) return false;
   for (const name in value) {
     if (name === 'commandId' || name === 'data') continue;
-    if (name === 'brief' && value[name] === true) continue;
+    if ((name === 'brief' || name === 'listRemovedSecrets') && value[name] === true) continue;
     if (name !== 'namespace' && name !== 'command') return false;
   }
   return true;

@@ -167,5 +167,12 @@ export {
   revealRecordData,
   secretKeyMissingError,
 } from './secrets/reveal-record.js';
+export {
+  commandMayRemoveSecrets,
+  mayRemoveSecrets,
+  omittedSecretsOf,
+  secretsRemovedFrom,
+  secretsRemovedIn,
+} from './secrets/removed-secrets.js';
 export { isResealing, RESEALING_REASON, toResealingCommandId } from './secrets/resealing.js';
 export { sealRequest, writesSecrets } from './secrets/seal-request.js';

@@ -1,6 +1,6 @@
 // The secret fields of a document. metactl has no key, so it learns from a dry run whether a clear
 // value equals the stored one. A `RecordChange` is printed, so its `after` never has a clear value.
-import type { RecordBody } from '@metad/contract';
+import type { RecordBody, RemovedSecrets } from '@metad/contract';
 import {
   isSealedText,
   isSecretField,
@@ -8,7 +8,7 @@ import {
   secretFieldNames,
   type KindDeclaration,
 } from '@metad/kinds';
-import { computedFieldsOf } from '@metad/kinds/rules';
+import { computedFieldsOf, secretsRemovedFrom } from '@metad/kinds/rules';
 import type { RecordCommand } from '../import/record-commands.js';
 import type { RecordData } from './record-document.js';
 
@@ -43,13 +43,13 @@ export function withStoredSecrets(
 }
 
 /** Returns the part of a warning that names the secrets that a record loses, or null. */
-export function describeRemovedSecrets(
-  { kind, namespace, id, data }: RecordBody,
-  after: RecordData,
-): string | null {
-  const names = Object.keys(data).filter((name) => isSealedText(data[name]) && !(name in after));
-  if (names.length === 0) return null;
-  const secrets = `${names.length === 1 ? 'secret' : 'secrets'} ${names.join(', ')}`;
+export function describeRemovedSecrets(before: RecordBody, after: RecordData): string | null {
+  const removed = secretsRemovedFrom(before, after);
+  return removed && formatRemovedSecrets(removed);
+}
+
+export function formatRemovedSecrets({ kind, namespace, id, fields }: RemovedSecrets): string {
+  const secrets = `${fields.length === 1 ? 'secret' : 'secrets'} ${fields.join(', ')}`;
   return `removes the ${secrets} of ${kind} ${namespace}/${id}, which undo cannot restore`;
 }
 

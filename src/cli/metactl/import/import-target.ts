@@ -9,7 +9,7 @@ import {
 import type { KindDeclaration } from '@metad/kinds';
 import type { RecordReader } from '../../planner/trades.js';
 import { readStoredRecord } from '../declarative/stored-record.js';
-import { toCliError } from '../sending/send.js';
+import { isRequestTooLarge, toCliError } from '../sending/send.js';
 import { isBuiltInKind, isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { sendSetRecord } from '../session/send-set-record.js';
@@ -81,6 +81,3 @@ export function readerUntilDenied(session: MetactlSession): RecordReader {
     }
   };
 }
-
-const isRequestTooLarge = ({ details: { limit } }: MetadError): boolean =>
-  limit === 'requestBytesMax' || limit === 'max_payload';

@@ -1,6 +1,6 @@
 import type { CommandReply } from '@metad/contract';
 import { FILE_WARNINGS_MAX } from '../../../files/file-warning.js';
-import { keepOmittedSecrets, sendReportingRemovals } from '../sending/secret-removals.js';
+import { keepOmittedSecrets, SecretRemovalReporter } from '../sending/secret-removals.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import type { ImportRequest, ImportTarget } from './import-target.js';
 
@@ -13,12 +13,15 @@ interface SecretGuardOptions {
 /** A target that keeps the secrets that a line omits, or else warns of their removal. */
 export class SecretGuard implements ImportTarget {
   private removals = 0;
+  private readonly reporter: SecretRemovalReporter;
 
   constructor(
     private readonly target: ImportTarget,
     private readonly kinds: KindDeclarationResolver,
     private readonly options: SecretGuardOptions,
-  ) {}
+  ) {
+    this.reporter = new SecretRemovalReporter(kinds, (removal) => this.report(removal));
+  }
 
   async command(namespace: string, command: string, given: ImportRequest): Promise<CommandReply> {
     const request = this.options.keepSecrets ? await this.keepSecrets(command, given) : given;
@@ -26,7 +29,7 @@ export class SecretGuard implements ImportTarget {
       this.target.command(namespace, command, sent);
     // An import probes a deferred line before it sends the line again.
     if (request.dryRun === true && !this.options.dryRun) return send(request);
-    return sendReportingRemovals(this.kinds, command, request, send, (text) => this.report(text));
+    return this.reporter.send(command, request, send);
   }
 
   /** An import sets only absent records, which have no secret to lose. */

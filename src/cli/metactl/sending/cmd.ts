@@ -15,7 +15,7 @@ import { keyValueFlag, stringFlag, booleanFlag, type FlagValues } from '../flags
 import { parseKeyValueArguments, parseCommandPreconditions } from '../input/assignments.js';
 import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import { toNestedRecord, type KindDeclaration } from '@metad/kinds';
-import { sendReportingRemovals } from './secret-removals.js';
+import { SecretRemovalReporter } from './secret-removals.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS, historyMetadataOf, sendCommand } from './send.js';
 
 const FLAGS = {
@@ -55,13 +55,11 @@ const action = subcommandWithClusterConnection(FLAGS, async (session, values, co
     command === 'CreateShardMap'
       ? (await import('./equal-shards.js')).expandEqualShards(request.data)
       : request.data;
-  const reply = await sendReportingRemovals(
-    session.kinds,
-    command,
-    { ...request, data },
-    (sent) => sendCommand(client, command, sent, values.timeout),
-    (removal) =>
-      printer.note(`warning: the command ${removal}; a patch keeps the secrets that it omits`),
+  const reporter = new SecretRemovalReporter(session.kinds, (removal) =>
+    printer.note(`warning: the command ${removal}; a patch keeps the secrets that it omits`),
+  );
+  const reply = await reporter.send(command, { ...request, data }, (sent) =>
+    sendCommand(client, command, sent, values.timeout),
   );
   if (printer.format === 'table') printer.text(summaryOf(reply, values.dryRun === true));
   else printer.value(reply);

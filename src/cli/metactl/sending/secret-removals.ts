@@ -1,18 +1,22 @@
 // A put replaces the whole record, but its writer cannot see the secrets that it omits. `import` and
-// `cmd` therefore report the secrets that a command removes. A dry run finds them, because it needs no
-// permission beyond that of the command.
+// `cmd` therefore report the secrets that a command removes. They ask the leader to list them in its
+// reply, which needs no further request and no permission beyond that of the command.
 import { uuidV7 } from '@metad/client';
-import type { CommandReply, CommandRequest, RecordBody } from '@metad/contract';
+import {
+  MetadError,
+  type CommandReply,
+  type CommandRequest,
+  type FieldError,
+} from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { secretFieldNames, type KindDeclaration } from '@metad/kinds';
+import { mayRemoveSecrets, omittedSecretsOf, secretsRemovedIn } from '@metad/kinds/rules';
 import { NoRespondersError, NotPermitted, UsageError } from '../../errors.js';
-import { describeRemovedSecrets, withFieldsKept } from '../declarative/secret-values.js';
+import { formatRemovedSecrets, withFieldsKept } from '../declarative/secret-values.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
+import { isRequestTooLarge } from './send.js';
 
-interface DryRunReply extends CommandReply {
-  readonly changes: readonly Readonly<Record<'before' | 'after', RecordBody | null>>[];
-}
+type Send = (request: CommandRequest) => Promise<CommandReply>;
 
 /** The commands of applied kinds, for a user who may not read their declarations. */
 const PUT = /^Put[A-Z]/;
@@ -25,15 +29,6 @@ const isCommand = (step: unknown): step is RecordCommand =>
 function stepsOf({ command, data: { commands } }: RecordCommand): RecordCommand[] | null {
   const hasSteps = command === 'Batch' || command === 'Transaction';
   return hasSteps && Array.isArray(commands) && commands.every(isCommand) ? commands : null;
-}
-
-/** Returns the secret fields that a put replaces without giving them. */
-function omittedSecretsOf(kind: KindDeclaration, put: RecordCommand): string[] {
-  const { command, data, knownFields } = put;
-  if (kind.commands[command] !== 'put') return [];
-  const omitted = secretFieldNames(kind).filter((name) => !(name in data));
-  if (knownFields === undefined || knownFields === null) return omitted;
-  return omitted.filter((name) => Array.isArray(knownFields) && knownFields.includes(name));
 }
 
 /** Makes a put, or each put step, keep the stored secrets that it omits. */
@@ -54,43 +49,67 @@ export async function keepOmittedSecrets(
   return { ...write, data: { ...write.data, commands: await Promise.all(steps.map(keep)) } };
 }
 
-/** Sends a command, and passes to `report` a description of each record that loses secrets. */
-export async function sendReportingRemovals(
-  kinds: KindDeclarationResolver,
-  command: string,
-  request: CommandRequest,
-  send: (request: CommandRequest) => Promise<CommandReply>,
-  report: (removal: string) => void,
-): Promise<CommandReply> {
-  const write = { ...request, command } as RecordCommand;
-  const steps = stepsOf(write) ?? [write];
-  const risks = await Promise.all(steps.map((step) => mayRemoveSecrets(kinds, step)));
-  if (!risks.includes(true)) return send(request);
+/** Sends commands, and passes to `report` a description of each record that loses secrets. */
+export class SecretRemovalReporter {
+  /** False once a node before release 0.9 has rejected `listRemovedSecrets`. */
+  private canLeaderList = true;
+
+  constructor(
+    private readonly kinds: KindDeclarationResolver,
+    private readonly report: (removal: string) => void,
+  ) {}
+
+  async send(command: string, request: CommandRequest, send: Send): Promise<CommandReply> {
+    const write = { ...request, command } as RecordCommand;
+    const risks = await Promise.all((stepsOf(write) ?? [write]).map((one) => this.mayRemove(one)));
+    if (!risks.includes(true)) return send(request);
+    const { removedSecrets, ...reply } = await this.sendListing(request, send);
+    if (reply.outcome !== 'applied' && reply.resent !== true) return reply;
+    if (removedSecrets === undefined)
+      this.report(`could not check whether ${command} removes a secret`);
+    for (const removed of removedSecrets ?? []) this.report(formatRemovedSecrets(removed));
+    return reply;
+  }
+
+  private async sendListing(request: CommandRequest, send: Send): Promise<CommandReply> {
+    if (request.dryRun === true) {
+      const reply = await send(request);
+      return withRemovalsOf(reply, reply);
+    }
+    try {
+      if (this.canLeaderList) return await send({ ...request, listRemovedSecrets: true });
+    } catch (error) {
+      if (!(error instanceof MetadError)) throw error;
+      // A request that is too large may fit without the field.
+      if (rejectsListing(error)) this.canLeaderList = false;
+      else if (!isRequestTooLarge(error)) throw error;
+    }
+    const dryRun = await tryDryRun(request, send);
+    return withRemovalsOf(dryRun, await send(request));
+  }
+
+  private async mayRemove(step: RecordCommand): Promise<boolean> {
+    const { command, data } = step;
+    // The command is retried while no node is running, so a failed lookup must not stop it.
+    const kind = await this.kinds.ofCommand(command).catch(() => null);
+    if (kind !== null) return mayRemoveSecrets(kind, step);
+    return PUT.test(command) || (PATCH.test(command) && Object.values(data).includes(null));
+  }
+}
+
+const rejectsListing = ({ details: { faults = [] } }: MetadError): boolean =>
+  (faults as FieldError[]).some(({ field }) => field === 'listRemovedSecrets');
+
+function tryDryRun(request: CommandRequest, send: Send): Promise<CommandReply | null> {
   const dryRun = { ...request, commandId: uuidV7(Date.now()), dryRun: true, brief: false };
-  const trial = (await send(dryRun).catch((error: unknown) => {
+  return send(dryRun).catch((error: unknown) => {
     if (error instanceof NoRespondersError || error instanceof NotPermitted) throw error;
     // The command decides the outcome: it may be a duplicate although its dry run is rejected.
     return null;
-  })) as DryRunReply | null;
-  const reply = await send(request);
-  if (reply.outcome !== 'applied' && reply.resent !== true) return reply;
-  if (trial === null) report(`could not check whether ${command} removes a secret`);
-  for (const { before, after } of trial?.changes ?? []) {
-    const removal = before && after && describeRemovedSecrets(before, after.data);
-    if (removal !== null) report(removal);
-  }
-  return reply;
+  });
 }
 
-async function mayRemoveSecrets(
-  kinds: KindDeclarationResolver,
-  step: RecordCommand,
-): Promise<boolean> {
-  const { command, data } = step;
-  // The command is retried while no node is running, so a failed lookup must not stop it.
-  const kind = await kinds.ofCommand(command).catch(() => null);
-  if (kind === null)
-    return PUT.test(command) || (PATCH.test(command) && Object.values(data).includes(null));
-  const hasNull = secretFieldNames(kind).some((name) => data[name] === null);
-  return hasNull || omittedSecretsOf(kind, step).length > 0;
+function withRemovalsOf(dryRun: CommandReply | null, reply: CommandReply): CommandReply {
+  const removedSecrets = dryRun && secretsRemovedIn(dryRun);
+  return removedSecrets ? { ...reply, removedSecrets } : reply;
 }

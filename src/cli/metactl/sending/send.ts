@@ -76,3 +76,6 @@ export function toCliError(error: MetadError, commandId: string): Error {
   }
   return error;
 }
+
+export const isRequestTooLarge = ({ details: { limit } }: MetadError): boolean =>
+  limit === 'requestBytesMax' || limit === 'max_payload';

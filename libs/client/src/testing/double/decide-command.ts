@@ -17,7 +17,13 @@ import {
   type ApplyResult,
   type RenewalResult,
 } from '@metad/state-machine';
-import { hasSteps, sealRequest, validateCommand } from '@metad/kinds/rules';
+import {
+  commandMayRemoveSecrets,
+  hasSteps,
+  sealRequest,
+  secretsRemovedIn,
+  validateCommand,
+} from '@metad/kinds/rules';
 import { asPartitionId } from '@metad/foundation';
 import type { MemoryPartitions } from './memory-partitions.js';
 
@@ -60,10 +66,14 @@ export async function decideCommand(
   }
   const { transactionDriver } = partitions;
   const driven = { partition, namespace, command, request, parts, provedBy };
-  if (request.dryRun === true) {
-    const result = await transactionDriver.dryRun(driven);
-    return { ...dryRunReply(result, scope), ...(warnings && { warnings }) };
-  }
+  const dryRun = async (): Promise<CommandReply> =>
+    dryRunReply(await transactionDriver.dryRun(driven), scope);
+  if (request.dryRun === true) return { ...(await dryRun()), ...(warnings && { warnings }) };
+  const removedSecrets =
+    request.listRemovedSecrets === true &&
+    (commandMayRemoveSecrets(registry, command, request)
+      ? await dryRun().then(secretsRemovedIn, () => undefined)
+      : []);
   const renew = (): Promise<RenewalResult> => {
     const requests = [{ namespace, body: Buffer.from(body).toString() }];
     const entry = encodeJsonLogEntry('renewals', partitions.stamp(), { command, requests });
@@ -84,5 +94,9 @@ export async function decideCommand(
         onParked,
       })
     : await propose();
-  return { ...toCommandReply(result, scope, request.brief), ...(warnings && { warnings }) };
+  return {
+    ...toCommandReply(result, scope, request.brief),
+    ...(removedSecrets && { removedSecrets }),
+    ...(warnings && { warnings }),
+  };
 }

@@ -1,0 +1,126 @@
+// An import by the user `app` of the broker's file of `metad init`, who may not read declarations.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { connectTo } from '../../fixtures/broker/test-broker.js';
+import { runMetactl } from '../../fixtures/cli/metactl.js';
+import { generateFieldKey } from '../../fixtures/cluster/field-keys.js';
+import { TestNode } from '../../fixtures/cluster/test-node.js';
+import { patienceMs } from '../../fixtures/eventually.js';
+import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
+import { startGeneratedBroker } from '../../fixtures/secured/generated-broker.js';
+
+const LINES = 20;
+const text = { type: 'text', optional: true };
+const KINDS = [
+  { kind: 'plain', about: 'No secret', key: ['name'], fields: { password: text } },
+  {
+    kind: 'account',
+    about: 'A secret',
+    key: ['name'],
+    fields: { password: { ...text, secret: true } },
+  },
+];
+
+let folder, broker, node, witness;
+let requests = [];
+let files = 0;
+
+/** Returns the warnings of a run, and the commands that reached the nodes' account. */
+async function runAsApp(...args) {
+  requests = [];
+  const url = broker.server.url.replace('//', '//app:app-password@');
+  const { code, err } = await runMetactl(url, [...args, '-n', 'prod']);
+  expect({ code, err }).toEqual({ code: 0, err });
+  await witness.flush();
+  // An import also asks once about each field of a command, with a dry run that has no key.
+  const sent = requests.filter(
+    ({ data }) => data.password !== 'sealed:' && data.name !== 'sealed:',
+  );
+  return {
+    warnings: err.match(/^warning: .*/gm) ?? [],
+    sent,
+    probes: requests.length - sent.length,
+  };
+}
+
+function importLines(lines, ...flags) {
+  const path = join(folder, `${(files += 1)}.ndjson`);
+  writeFileSync(path, lines.map((line) => JSON.stringify(line)).join('\n'));
+  return runAsApp('import', path, '--label', String(files), ...flags);
+}
+
+const puts = (command, data = {}) =>
+  Array.from({ length: LINES }, (_, at) => ({ command, data: { name: `r${at}`, ...data } }));
+const removalOf = (id) =>
+  expect.stringContaining(`removes the secret password of account prod/${id},`);
+
+describeWith(missingNatsServer(), 'the service role', () => {
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'metad-service-role-'));
+    broker = await startGeneratedBroker(folder);
+    const { server, seedFile, login } = broker;
+    writeFileSync(join(folder, 'keys'), generateFieldKey().line);
+    node = await TestNode.start(folder, {
+      NATS_URL: server.url,
+      NATS_NKEY: seedFile('node'),
+      METAD_INBOX_PREFIX: '_INBOX.{namespace}',
+      METAD_FIELD_KEYS_FILE: join(folder, 'keys'),
+    });
+    const admin = await connectTo(server.url, login('admin'));
+    for (const written of KINDS) {
+      const body = JSON.stringify({ written });
+      const reply = await admin.request('metad.v1.admin._any.kind.apply', body, {
+        timeout: patienceMs,
+      });
+      expect(reply.json()).toMatchObject({ outcome: 'created' });
+    }
+    await admin.close();
+    witness = await connectTo(server.url, login('node'));
+    witness.subscribe('metad.v1.cmd.*.*', {
+      callback: (_, message) => requests.push(message.json()),
+    });
+    await witness.flush();
+  });
+
+  afterAll(async () => {
+    await witness?.close();
+    await node?.stop();
+    await broker?.server.stop();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  it.each(['PutPlain', 'PutAccount'])('imports %s with one request per line', async (command) => {
+    for (const lines of [puts(command), puts(command, { password: 'first' })]) {
+      const { warnings, sent, probes } = await importLines(lines);
+      expect([sent.length, warnings]).toEqual([LINES, []]);
+      expect(probes).toBeLessThanOrEqual(2);
+    }
+  });
+
+  it.each([[['--dry-run']], [['--brief']]])(
+    'warns of each removed secret with %j',
+    async (flags) => {
+      const [first, second, third, fourth] = puts('PutAccount');
+      const { warnings, sent } = await importLines(
+        [
+          first,
+          { command: 'PatchAccount', data: { ...second.data, password: null } },
+          { command: 'Transaction', data: { commands: [third, fourth] } },
+          { command: 'PutPlain', data: first.data },
+        ],
+        ...flags,
+      );
+      expect([sent.length, warnings.sort()]).toEqual([4, ['r0', 'r1', 'r2', 'r3'].map(removalOf)]);
+    },
+  );
+
+  it('sends one request for cmd, which warns only when it is applied', async () => {
+    const args = 'cmd PutAccount --set name=r9 --command-id 01990000-0000-7000-8000-000000000001';
+    for (const expected of [[removalOf('r9')], []]) {
+      const { warnings, sent } = await runAsApp(...args.split(' '));
+      expect([sent.length, warnings]).toEqual([1, expected]);
+    }
+  });
+});
