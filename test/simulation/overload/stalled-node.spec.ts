@@ -73,20 +73,20 @@ describe.each(Object.entries(CALLS))('a burst of %s', (_, call) => {
 });
 
 it('leaves waiting calls enough time when an overloaded node becomes much slower', async () => {
-  const client = await connect({ timeoutMs: 8_000, attemptTimeoutMs: 8_000 });
-  const run = async (ms) => {
-    for (let left = ms; left > 0; left -= 100) {
-      start(60, () => CALLS.lookups(client));
+  const client = await connect({ timeoutMs: 30_000, attemptTimeoutMs: 30_000 });
+  const run = async (seconds, callsPerSecond) => {
+    for (let step = 0; step < seconds * 10; step += 1) {
+      start(callsPerSecond / 10, () => CALLS.lookups(client));
       await clock.advance(100);
     }
   };
   repliesPerSecond = 400;
-  start(2_000, () => CALLS.lookups(client));
-  await run(6_000);
-  repliesPerSecond = 200;
-  await run(10_000);
+  start(12_000, () => CALLS.lookups(client));
+  await run(30, 500);
+  repliesPerSecond = 50;
+  await run(60, 200);
   results = {};
-  await run(2_000);
+  await run(10, 200);
   expect(Object.keys(results).sort()).toEqual(['OVERLOADED', 'answered']);
-  expect(results.answered).toBeGreaterThan(0.95 * 2 * 200);
+  expect(results.answered).toBeGreaterThan(0.95 * 10 * 50);
 });
