@@ -55,6 +55,18 @@ export class BucketIndex {
     this.messages -= 1;
   }
 
+  /** Records that the stream has lost all of its entries. Yields between steps of the scan. */
+  *loseAllKeys(): Generator<void> {
+    this.messages = 0;
+    this.newestRevision = 0;
+    this.markers.clear();
+    let scanned = 0;
+    for (const key of this.entries.keys()) {
+      this.addLostKey(key);
+      if (++scanned % SCAN_STEP === 0) yield;
+    }
+  }
+
   /**
    * Adds the keys of an earlier pass that the stream no longer has. A running watcher may still hold
    * their values, so each needs a value or a delete marker. Yields between steps of the scan.
@@ -62,8 +74,7 @@ export class BucketIndex {
   *addLostKeys(earlier: BucketIndex, includesMarkers: boolean): Generator<void> {
     let scanned = 0;
     for (const [key, { hash }] of earlier.entries) {
-      if ((hash !== null || includesMarkers) && !this.entries.has(key))
-        this.entries.set(key, { revision: 0, hash: LOST_HASH, isLeftover: true });
+      if ((hash !== null || includesMarkers) && !this.entries.has(key)) this.addLostKey(key);
       if (++scanned % SCAN_STEP === 0) yield;
     }
   }
@@ -92,5 +103,9 @@ export class BucketIndex {
       if (this.entries.get(key)?.revision !== this.newestRevision) keys.push(key);
     }
     return keys;
+  }
+
+  private addLostKey(key: string): void {
+    this.entries.set(key, { revision: 0, hash: LOST_HASH, isLeftover: true });
   }
 }

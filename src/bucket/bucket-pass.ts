@@ -5,13 +5,16 @@ import { batchKeysMax, type BucketFeed, type Confirmation } from './bucket-feed.
 import { BucketIndex } from './bucket-index.js';
 import { hashStoredValue, hashValue } from './bucket-mapping.js';
 import type { BucketPorts, BucketStream, StreamState, WriterSettings } from './bucket-ports.js';
-import { BucketStatusKey } from './bucket-status-key.js';
+import { BucketStatusKey, knownRevisionsOf } from './bucket-status-key.js';
 import { BulkWork } from './bulk-work.js';
 import { MarkerPurger, purgesMax } from './marker-purger.js';
-import { prepareStream, RESERVED_REVISIONS } from './prepare-stream.js';
+import {
+  prepareStream,
+  regainedSequencesMax,
+  RESERVED_REVISIONS,
+  type PreparedStream,
+} from './prepare-stream.js';
 
-/** If the stream has lost at most this many sequences, keys are rewritten until it is past them. */
-const regainedSequencesMax = 100_000;
 /** The writer retries at most this many rejected values. One more fails its pass over the bucket. */
 const rejectedValuesMax = 256;
 
@@ -70,7 +73,7 @@ export class BucketPass {
 
   private constructor(
     private readonly stream: BucketStream,
-    private readonly initialState: StreamState,
+    private readonly initialState: PreparedStream,
     private readonly statusKey: BucketStatusKey,
     private readonly history: PassHistory,
     private readonly ports: BucketPorts,
@@ -92,10 +95,17 @@ export class BucketPass {
   ): Promise<BucketPass> {
     const statusKey = await BucketStatusKey.open(name, ports);
     const stream = await ports.openStream(name);
-    const statusReplicas = (await stream.inspect())?.replicas ?? replicas;
-    const status = await statusKey.claim(statusReplicas, false, history.statusRevision);
+    const existing = await stream.inspect();
+    const status = await statusKey.claim(
+      existing?.replicas ?? replicas,
+      false,
+      history.statusRevision,
+    );
     history.confirmedAt ??= (status && Date.parse(status.confirmedAt)) || null;
-    history.highestSequence = Math.max(history.highestSequence, status?.revision ?? 0);
+    // A writer that has read the bucket knows its revisions more exactly than the status does.
+    const used =
+      history.index === null ? knownRevisionsOf(status, existing).used : status?.revision;
+    history.highestSequence = Math.max(history.highestSequence, used ?? 0);
     signal.throwIfAborted();
     const known = { used: history.highestSequence, reserved: status?.reservedRevision };
     const state = await prepareStream(stream, replicas, ports.clock, known);
@@ -139,6 +149,7 @@ export class BucketPass {
     // A rebuild writes the remaining markers again, which restarts their age.
     if (history.isRebuildDue) await this.purgeMarkers();
     this.lastSequence = Math.max(this.lastSequence, index.newestRevision);
+    await this.jumpIfDue();
     const lostSequences = history.highestSequence - this.lastSequence;
     this.planRewrite(lostSequences);
     // A missing marker was purged on purpose, unless the stream has lost other entries too.
@@ -159,6 +170,16 @@ export class BucketPass {
       await this.bulkWork.pause(index.size);
     }
     return true;
+  }
+
+  /** The jump follows the read, because a watcher may have received the entries that it removes. */
+  private async jumpIfDue(): Promise<void> {
+    const { dueSequence } = this.initialState;
+    if (dueSequence === null || dueSequence <= this.lastSequence) return;
+    this.signal.throwIfAborted();
+    await this.stream.startAt(dueSequence + 1);
+    this.lastSequence = dueSequence;
+    for (const _ of this.index.loseAllKeys()) await this.pause();
   }
 
   /**
@@ -291,7 +312,7 @@ export class BucketPass {
   /** Sends writes of distinct keys together, and waits for all of their outcomes. */
   private async writeRound(writes: readonly Write[]): Promise<void> {
     const { index, history, rejected } = this;
-    await this.writeStatus(() => this.statusKey.reserve(this.lastSequence + writes.length));
+    await this.writeStatus(() => this.statusKey.reserve(history.highestSequence, writes.length));
     this.signal.throwIfAborted();
     const outcomes = await Promise.allSettled(
       writes.map(({ key, value }) => this.stream.put(key, value, index.get(key)?.revision ?? 0)),

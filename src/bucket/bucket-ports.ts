@@ -1,9 +1,11 @@
 import type { Clock } from '@metad/foundation';
+import type { DeclaredBuckets } from '@metad/state-machine';
 import type { BucketFeed } from './bucket-feed.js';
 
 export interface StreamState {
   /** The creation time, which tells a stream from an earlier one of the same name. */
   readonly created: string;
+  readonly firstSequence: number;
   readonly lastSequence: number;
   readonly messages: number;
   readonly replicas: number;
@@ -30,7 +32,7 @@ export interface BucketStream {
   /** Returns null if the stream does not exist. Throws if its settings do not suit a writer. */
   inspect(): Promise<StreamState | null>;
   create(replicas: number): Promise<StreamState>;
-  /** Makes `sequence` the next revision of an empty stream. */
+  /** Removes the entries below `sequence`, and makes it the next revision if it is still unused. */
   startAt(sequence: number): Promise<void>;
   /** Lists the mirrors in the same account and domain that may follow a jump one sequence at a time. */
   findSteppingMirrors(): Promise<Mirror[]>;
@@ -58,6 +60,7 @@ export interface BucketPorts {
   readonly clock: Clock;
   /** The cluster's current incarnation. */
   readonly incarnation: string;
+  declaredBuckets(): DeclaredBuckets;
   openStream(bucket: string): Promise<BucketStream>;
   /** Opens a feed that begins with every write that was acknowledged before the call. */
   openFeed(): Promise<BucketFeed>;

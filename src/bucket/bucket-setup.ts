@@ -3,7 +3,7 @@ import type { BucketSettings } from '@metad/contract';
 import type { BucketDeclaration } from '@metad/state-machine';
 import { BucketError } from './bucket-error.js';
 import type { BucketPorts } from './bucket-ports.js';
-import { BucketStatusKey, STATUS_BUCKET } from './bucket-status-key.js';
+import { BucketStatusKey, knownRevisionsOf, STATUS_BUCKET } from './bucket-status-key.js';
 import { prepareStream } from './prepare-stream.js';
 
 /**
@@ -37,12 +37,19 @@ export async function createStreams(
   ports: BucketPorts,
 ): Promise<void> {
   const [stream, statuses] = [await ports.openStream(name), await ports.openStream(STATUS_BUCKET)];
-  const status = await (await BucketStatusKey.open(name, ports)).read();
-  const known = { used: status?.revision ?? 0, reserved: status?.reservedRevision, isUndeclared };
+  const statusKey = await BucketStatusKey.open(name, ports);
+  const status = await statusKey.read();
+  const isFirstUse = isUndeclared && (await statusKey.provesFirstUse());
+  const known = { ...knownRevisionsOf(status, await stream.inspect()), isUndeclared, isFirstUse };
   const state = await prepareStream(stream, replicas, ports.clock, known);
   await stream.checkWriteAccess();
-  await prepareStream(statuses, state.replicas, ports.clock, { used: 0, isUndeclared });
+  const ofStatuses = { used: 0, isUndeclared, isFirstUse: ports.declaredBuckets().revision === 0 };
+  await prepareStream(statuses, state.replicas, ports.clock, ofStatuses);
   await statuses.checkWriteAccess();
   await stream.checkReadAccess();
   await statuses.get(name);
+  if (!isFirstUse) return;
+  // Without a reservation, the writer would take another program's stream for a recreated one.
+  await statusKey.claim(state.replicas, false);
+  await statusKey.reserve(state.lastSequence, 1);
 }

@@ -1,10 +1,16 @@
 import { z } from 'zod';
+import type { DeclaredBuckets } from '@metad/state-machine';
 import { BucketError } from './bucket-error.js';
-import type { BucketPorts, BucketStream } from './bucket-ports.js';
-import { prepareStream, RESERVED_REVISIONS } from './prepare-stream.js';
+import type { BucketPorts, BucketStream, StreamState } from './bucket-ports.js';
+import { prepareStream, RESERVED_REVISIONS, type KnownRevisions } from './prepare-stream.js';
 
 /** The bucket that holds the status of each other bucket, under that bucket's name. */
 export const STATUS_BUCKET = 'metad_status';
+/**
+ * A status outlives its declaration, and is the only record that a removed bucket has had revisions.
+ * This key says that such records may have been lost. No bucket can have its name.
+ */
+const LOSS_KEY = STATUS_BUCKET;
 /** The `confirmedAt` of a bucket that its owner has not confirmed yet. */
 const NEVER = new Date(0).toISOString();
 const claimAttemptsMax = 5;
@@ -26,6 +32,30 @@ const UNCONFIRMED = { epoch: '', revision: 0, confirmedAt: NEVER };
 /** Stands for a value that metad cannot have written, and that therefore has another owner. */
 const UNREADABLE: BucketStatus = { incarnation: '?', ...UNCONFIRMED };
 
+/** Returns what a status says about the revisions of its bucket, whose stream now has `state`. */
+export function knownRevisionsOf(
+  status: BucketStatus | null,
+  state: StreamState | null,
+): KnownRevisions {
+  const { revision, confirmedAt, reservedRevision: reserved } = status ?? UNREADABLE;
+  // A reservation begins at a revision that the stream has reached.
+  const reached = Math.max(revision, (reserved ?? 0) - RESERVED_REVISIONS);
+  const isIntact =
+    state !== null &&
+    state.lastSequence >= reached &&
+    (confirmedAt === NEVER || Date.parse(state.created) <= Date.parse(confirmedAt));
+  // Any reserved revision may be among the lost ones.
+  return { used: isIntact ? reached : Math.max(reached, reserved ?? 0), reserved };
+}
+
+/** A removed bucket accounts for two changes and no declaration, as do two changes of other buckets. */
+const mayHaveRemovedBucket = ({ revision, items }: DeclaredBuckets): boolean =>
+  revision - items.length >= 2;
+
+/** Returns true unless the stream has entries from after a jump, which precedes the first status. */
+const isNew = (state: StreamState | null): boolean =>
+  state === null || state.messages === 0 || state.lastSequence <= RESERVED_REVISIONS;
+
 /** Reads and writes one bucket's entry in `metad_status`, which names the owning incarnation. */
 export class BucketStatusKey {
   /** The revision of the key when this object last read or wrote it. */
@@ -36,7 +66,7 @@ export class BucketStatusKey {
   private constructor(
     private readonly stream: BucketStream,
     private readonly bucket: string,
-    private readonly ports: Pick<BucketPorts, 'incarnation' | 'clock'>,
+    private readonly ports: Pick<BucketPorts, 'incarnation' | 'clock' | 'declaredBuckets'>,
   ) {}
 
   static async open(bucket: string, ports: BucketPorts): Promise<BucketStatusKey> {
@@ -55,16 +85,24 @@ export class BucketStatusKey {
     }
   }
 
+  /** Returns true if the missing status of an undeclared bucket proves that it was never declared. */
+  async provesFirstUse(): Promise<boolean> {
+    if (this.revision > 0) return false;
+    if (!mayHaveRemovedBucket(this.ports.declaredBuckets())) return true;
+    const state = await this.stream.inspect();
+    const loss = state && (await this.stream.get(LOSS_KEY));
+    return loss === null ? !isNew(state) : loss.value === null;
+  }
+
   /** Throws if anyone else has written the key since this object last read or wrote it. */
   async write(status: Omit<BucketStatus, 'incarnation'>): Promise<void> {
-    const value = JSON.stringify({ incarnation: this.ports.incarnation, ...status });
-    this.revision = await this.stream.put(this.bucket, value, this.revision);
+    this.revision = await this.stream.put(this.bucket, this.format(status), this.revision);
     this.owned = status;
   }
 
-  /** Must be called before the bucket gets an entry with this revision. Confirms nothing. */
-  async reserve(revision: number): Promise<void> {
-    if (revision > (this.owned.reservedRevision ?? 0))
+  /** Must be called before the bucket gets `count` entries after `revision`. Confirms nothing. */
+  async reserve(revision: number, count: number): Promise<void> {
+    if (revision + count > (this.owned.reservedRevision ?? 0))
       await this.write({ ...this.owned, reservedRevision: revision + RESERVED_REVISIONS });
   }
 
@@ -101,7 +139,8 @@ export class BucketStatusKey {
         return status;
       }
       try {
-        await prepareStream(this.stream, replicas, this.ports.clock, { used: usedRevision });
+        const known = { used: usedRevision };
+        await this.recordLoss(await prepareStream(this.stream, replicas, this.ports.clock, known));
         const { revision = 0, reservedRevision } = status ?? {};
         await this.write({ ...UNCONFIRMED, revision, reservedRevision });
         return status;
@@ -110,5 +149,16 @@ export class BucketStatusKey {
         if (!isConflict || attempt === claimAttemptsMax) throw error;
       }
     }
+  }
+
+  /** Must precede the first status in a stream, after which the stream no longer looks new. */
+  private async recordLoss(state: StreamState): Promise<void> {
+    if (!isNew(state) || !mayHaveRemovedBucket(this.ports.declaredBuckets())) return;
+    if ((await this.stream.get(LOSS_KEY)) === null)
+      await this.stream.put(LOSS_KEY, this.format(UNCONFIRMED), 0);
+  }
+
+  private format(status: Omit<BucketStatus, 'incarnation'>): string {
+    return JSON.stringify({ incarnation: this.ports.incarnation, ...status });
   }
 }

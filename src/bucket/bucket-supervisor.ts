@@ -69,6 +69,7 @@ export class BucketSupervisor implements OnModuleInit {
     return {
       clock: this.clock,
       incarnation: this.directory.cluster().incarnation,
+      declaredBuckets: () => declaredBucketsOf(this.directory.cluster()),
       openStream: (name) => this.connector.openStream(name),
       openFeed: () => this.feeds.open(bucket),
       isMemoryFull: () => this.memory.isFull(),

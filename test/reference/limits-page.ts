@@ -77,13 +77,13 @@ function bucketRows(): Row[] {
     ],
     [
       'Lost revisions that the writer regains',
-      count(constant('bucket-pass', 'regainedSequencesMax')),
-      'Only readers that follow `epoch` receive the repair',
+      count(constant('prepare-stream', 'regainedSequencesMax')),
+      'The writer empties the bucket, and fills it again',
     ],
     [
       'Jump of the revisions under a mirror',
       count(constant('prepare-stream', 'mirrorJumpMax')),
-      'The bucket is `failing` until the mirror is deleted',
+      'An empty bucket is `failing` until the mirror is deleted',
     ],
     [
       'Wait for an answer from JetStream',

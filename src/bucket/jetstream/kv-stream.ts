@@ -278,8 +278,8 @@ export class KvStream implements BucketStream {
         `the stream ${this.name} has ${unsuitable.join(', ')}; ${advice}`,
       );
     }
-    const { last_seq: lastSequence, messages } = state;
-    return { created, lastSequence, messages, replicas: config.num_replicas };
+    const { first_seq: firstSequence, last_seq: lastSequence, messages } = state;
+    return { created, firstSequence, lastSequence, messages, replicas: config.num_replicas };
   }
 
   private readonly fail = (error: unknown): never => {

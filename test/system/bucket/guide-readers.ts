@@ -21,9 +21,9 @@ export const missingGo = (): string | null =>
 export const codeOf = (language: string): string =>
   new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, 'm').exec(GUIDE)[1];
 
-/** Builds the guide's Go program without a network. Returns its path, and what gofmt would change. */
-export async function buildGoReader(folder: string) {
-  writeFileSync(join(folder, 'reader.go'), codeOf('go'));
+/** Builds a Go program without a network. Returns its path, and what gofmt would change. */
+export async function buildGoReader(folder: string, source = codeOf('go')) {
+  writeFileSync(join(folder, 'reader.go'), source);
   const env = { ...process.env, GOPATH, GO111MODULE: 'off', CGO_ENABLED: '0' };
   const run = (program: string, ...args: string[]) =>
     promisify(execFile)(program, args, { cwd: folder, env });

@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Kvm } from '@nats-io/kv';
-import { createStreams } from '../../../src/bucket/bucket-setup.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { JetStreamBrokers } from './jetstream-brokers.js';
@@ -15,9 +14,6 @@ let rig: WriterRig;
 const create = (bucket, replicas = 3) => new Kvm(brokers.nats).create(bucket, { replicas });
 const inspect = (bucket) => brokers.manager.streams.info(`KV_${bucket}`);
 const lastSequence = async (bucket) => (await inspect(bucket)).state.last_seq;
-/** Does what the first `bucket set` does in JetStream. */
-const declare = (replicas?) =>
-  createStreams({ name: rig.name, replicas }, true, rig.portsFor({}, 'aa'));
 
 const addMirror = (bucket) =>
   brokers.manager.streams.add({
@@ -48,7 +44,7 @@ describeWith(missingNatsServer(), 'a replicated bucket', () => {
   it('that was taken over continues when the broker that leads its status dies', async () => {
     await create(rig.name);
     await brokers.put(rig.name, 'o.a', { cell: 'theirs' });
-    await declare();
+    await rig.declare();
     await fill(rig, { 'o/a': 'x' }, { replicas: undefined });
     const { config, cluster } = await inspect('metad_status');
     expect([config.num_replicas, rig.writer.report().warning]).toEqual([3, undefined]);
@@ -60,7 +56,7 @@ describeWith(missingNatsServer(), 'a replicated bucket', () => {
 
   it('has a warning while its status has fewer replicas', async () => {
     await create('metad_status', 1);
-    await declare(3);
+    await rig.declare(3);
     await fill(rig, { 'o/a': 'x' });
     expect(rig.writer.report().warning).toMatch(/has 1, .* edit KV_metad_status --replicas 3$/);
     await brokers.manager.streams.update('KV_metad_status', { num_replicas: 3 });
@@ -71,7 +67,7 @@ describeWith(missingNatsServer(), 'a replicated bucket', () => {
   it('and its status are followed by mirrors that they had while they were empty', async () => {
     const buckets = [rig.name, 'metad_status'];
     for (const bucket of buckets) await create(bucket).then(() => addMirror(bucket));
-    await declare();
+    await rig.declare();
     for (const bucket of buckets) expect(await lastSequence(bucket)).toBe(10_000);
     await fill(rig, { 'o/a': 'x' });
     expect(await lastSequence(rig.name)).toBe(10_001);
@@ -80,7 +76,7 @@ describeWith(missingNatsServer(), 'a replicated bucket', () => {
 
   it('is followed by its mirror after it was deleted', async () => {
     await create(rig.name);
-    await declare();
+    await rig.declare();
     await fill(rig, { 'o/a': 'x' });
     await addMirror(rig.name);
     await mirrored(rig.name);
@@ -91,6 +87,24 @@ describeWith(missingNatsServer(), 'a replicated bucket', () => {
     await fill(rig, { 'o/a': null, 'o/b': 'y' });
     expect((await lastSequence(rig.name)) - before).toBe(10_001);
     await mirrored(rig.name);
+  });
+
+  it('that is set again with new streams and a mirror makes no long jump', async () => {
+    rig.declared = { revision: 2, items: [] };
+    await create(rig.name);
+    await addMirror(rig.name);
+    await rig.declare();
+    await fill(rig, { 'o/a': 'x' });
+    expect(await lastSequence(rig.name)).toBe(10_001);
+    await mirrored(rig.name);
+  });
+
+  it('with keys and a mirror keeps its revisions when its status is lost', async () => {
+    await create(rig.name);
+    await brokers.put(rig.name, 'o.a', { cell: 'x' });
+    await addMirror(rig.name);
+    await fill(rig, { 'o/a': 'x' });
+    expect(await lastSequence(rig.name)).toBe(1);
   });
 
   it('whose earlier revisions are unknown makes no long jump under a mirror', async () => {

@@ -107,6 +107,7 @@ export const SCENARIOS: readonly Scenario[] = [
       // After a jump of the sequence, nats-server 2.9 would reject every write of the second bug.
       await new Kvm(rig.brokers.nats).create(rig.name, { replicas: rig.brokers.servers.length });
       await rig.brokers.put(rig.name, 'o.a', {});
+      await rig.declare();
       await fill(rig, { 'o/a': 'first', 'o/b': 'first' });
       const writing = rig.hold('put');
       rig.place({ 'o/a': 'old', 'o/b': 'old' });
@@ -277,6 +278,7 @@ export const SCENARIOS: readonly Scenario[] = [
       };
       for (const [key, value] of Object.entries(theirs))
         await rig.brokers.put(rig.name, key, value);
+      await rig.declare();
       rig.place({ 'o/same': 'x', 'o/other': 'y', 'o/text': 'z', 'o/new': 'w' });
       rig.start({ fields: ['cell', 'org'] });
       await rig.confirmed();

@@ -7,6 +7,7 @@ import {
   type BucketPorts,
   type BucketStream,
 } from '../../../src/bucket/bucket-ports.js';
+import { createStreams } from '../../../src/bucket/bucket-setup.js';
 import { BucketWriter } from '../../../src/bucket/bucket-writer.js';
 import { compareBucket } from '../../../src/bucket/compare-bucket.js';
 import { FakeSites } from '../../../src/bucket/testing/fake-sites.js';
@@ -32,6 +33,8 @@ export class WriterRig {
   isMemoryFull = false;
   /** Lets the writer purge markers on a server on which a restart would make that unsafe. */
   alwaysPurges = false;
+  /** What partition 0 holds about the buckets of the cluster. */
+  declared = { revision: 0, items: [] };
   private readonly connector: BucketConnector;
   private readonly gates = new Map<Method, { opened: Promise<void>; waiting: number }>();
   private readonly releases: (() => void)[] = [];
@@ -42,6 +45,11 @@ export class WriterRig {
   ) {
     const configuration = readConfiguration({ METAD_NODE: 'n1', NATS_URL: brokers.url, ...env });
     this.connector = new BucketConnector(configuration, logger);
+  }
+
+  /** Does what `bucket set` does in JetStream for a bucket that is not declared. */
+  declare(replicas?: number): Promise<void> {
+    return createStreams({ name: this.name, replicas }, true, this.portsFor({}, 'aa'));
   }
 
   /** Starts a writer that knows nothing of the previous one. Values have only `cell` by default. */
@@ -141,6 +149,7 @@ export class WriterRig {
       incarnation,
       isMemoryFull: () => this.isMemoryFull,
       appliedCount: () => 0,
+      declaredBuckets: () => this.declared,
       openFeed: async () => (this.feed = await this.sites.feeds.open(declaration)),
       openStream: async (name) => {
         const stream = await this.connector.openStream(name);
