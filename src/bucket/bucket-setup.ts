@@ -4,7 +4,7 @@ import type { BucketDeclaration } from '@metad/state-machine';
 import { BucketError } from './bucket-error.js';
 import type { BucketPorts } from './bucket-ports.js';
 import { BucketStatusKey, knownRevisionsOf, STATUS_BUCKET } from './bucket-status-key.js';
-import { prepareStream } from './prepare-stream.js';
+import { prepareStream, RESERVED_REVISIONS } from './prepare-stream.js';
 
 /**
  * Returns the reason why a declaration needs `--take-over`, or null if it does not. `declared` is the
@@ -48,7 +48,8 @@ export async function createStreams(
   await statuses.checkWriteAccess();
   await stream.checkReadAccess();
   await statuses.get(name);
-  if (!isFirstUse) return;
+  const hasJumped = state.messages === 0 && state.lastSequence >= RESERVED_REVISIONS;
+  if (!isFirstUse || hasJumped) return;
   // Without a reservation, the writer would take another program's stream for a recreated one.
   await statusKey.claim(state.replicas, false);
   await statusKey.reserve(state.lastSequence, 1);

@@ -193,6 +193,8 @@ describeWith(missingNatsServer(), 'a bucket', () => {
 
     it('if it is new, and another bucket was removed', async () => {
       await other.declare();
+      await fill(other, {});
+      other.writer.stop();
       setDeclarations(2, 0);
       await expectLowStart();
     });

@@ -11,7 +11,7 @@ import { buildGoReader, missingGo } from './guide-readers.js';
 import { JetStreamBrokers } from './jetstream-brokers.js';
 
 // The stock watchers of three clients keep running while an operator recreates their buckets. A watcher
-// needs several heartbeats to notice that, so all buckets are recreated together.
+// needs up to 90 seconds to notice that, so all buckets are recreated together.
 
 const SITE = { kind: 'site', key: ['org', 'name'], fields: { cell: { type: 'text' } } };
 /** The number of keys that another program puts into each recreated bucket. */
