@@ -99,7 +99,7 @@ export {
   type NamespaceLayout,
 } from './records/constraint-violations.js';
 export { declaredBucketsOf } from './system/bucket-rules.js';
-export type { BucketDeclaration } from './system/bucket-rules.js';
+export type { BucketDeclaration, DeclaredBuckets } from './system/bucket-rules.js';
 export { decideKindCommand } from './system/kind-rules.js';
 export { withBackupVerification } from './system/backup-verification-rules.js';
 export { decideSystemCommand, newestBackupTime } from './system/system-rules.js';

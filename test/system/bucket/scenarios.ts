@@ -180,6 +180,7 @@ export const SCENARIOS: readonly Scenario[] = [
     },
     bugs: {
       '5: a recreated stream starts at 1': () => {
+        patch(BucketPass, 'jumpIfDue', () => undefined);
         const started = new Set();
         patch(KvStream, 'startAt', (self, startAt, sequence) => {
           if (started.has(self.name)) return undefined;
