@@ -9,7 +9,12 @@ import {
 } from '@metad/kinds/resolution';
 import { copyData, copyRecord, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
-import type { CacheOptions, CacheStatus, RecordCache } from '../watch/record-cache.js';
+import type {
+  CacheOptions,
+  CacheStatus,
+  OnChangeResult,
+  RecordCache,
+} from '../watch/record-cache.js';
 import {
   boolean,
   checkArgument,
@@ -25,7 +30,7 @@ export interface RouterOptions extends Pick<
   'reader' | 'instance' | 'maxStaleMs'
 > {
   /** Called after a ready router's shard map or routing table was created, changed or removed. */
-  readonly onChange?: () => unknown;
+  readonly onChange?: () => OnChangeResult;
   /**
    * Receives the errors of `onChange`, and an error that ends the watch of a ready router. Default:
    * `process.emitWarning`.

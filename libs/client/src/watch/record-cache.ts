@@ -48,6 +48,13 @@ interface CacheContext {
   readonly reader?: NamedReader | undefined;
 }
 
+/**
+ * The result of `onChange`. Programs pass it on as `void`, and also test it for a promise. Only `any`
+ * allows both.
+ */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any
+export type OnChangeResult = any;
+
 export interface CacheOptions<R extends RecordBody>
   extends ReaderOptions, Pick<WatchOptions, 'consistency' | 'retryDenied'> {
   /** Caches only the records that match this watch filter. */
@@ -73,7 +80,7 @@ export interface CacheOptions<R extends RecordBody>
    * Called after each change to a ready cache. After the cache has reloaded all records, the
    * function is called for every record that was added, changed or removed in the meantime.
    */
-  readonly onChange?: (record: R | null, before: R | null) => unknown;
+  readonly onChange?: (record: R | null, before: R | null) => OnChangeResult;
   /**
    * Lets a cache that resumes far behind reload all records, instead of receiving each missed change.
    * Default: false with `onChange`, and otherwise true.
