@@ -160,6 +160,7 @@ describe('a summary', () => {
 
   it('marks every row if even the newest is of an earlier release', () => {
     expect(render({}, '0.9.0').match(/<sup>\(1\)/g)).toHaveLength(2);
+    expect(render({}, '0.9.0')).not.toContain('metad 0.9.0');
   });
 });
 

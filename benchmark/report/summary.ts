@@ -36,6 +36,9 @@ export function renderSummary(
     .reduce((one, other) => (other.date > one.date ? other : one));
   const current = describeRun({ ...newest, metad: release });
   const notes: string[] = [];
+  const hasCurrentRow = rows.some(
+    ({ what }) => describeRun(results.report(what).machine) === current,
+  );
   const lines = rows.map(({ what, cells }) => {
     const { machine } = results.report(what);
     const line = cells({
@@ -55,9 +58,8 @@ export function renderSummary(
   });
   const footnotes = notes.map((note, at) => `${at + 1}. ${note}`).join('\n');
   const subject = notes.length === 0 ? 'All rows' : 'Rows without a note';
-  return [table(head, lines), `${subject} were measured with ${current}.`, footnotes]
-    .join('\n\n')
-    .trim();
+  const origin = hasCurrentRow ? [`${subject} were measured with ${current}.`] : [];
+  return [table(head, lines), ...origin, footnotes].join('\n\n').trim();
 }
 
 function describeRun({ metad, processors, programs }: Machine): string {
