@@ -79,6 +79,11 @@ export abstract class IncomingRequest {
     return false;
   }
 
+  /** @deprecated Use `travelsWithRenewal`. */
+  mayDelayRenewal(): boolean {
+    return this.travelsWithRenewal();
+  }
+
   /** Returns the value of a header, or an empty string if the request does not have it. */
   abstract header(name: string): string;
 

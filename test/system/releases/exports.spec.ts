@@ -12,6 +12,7 @@ import {
   currentBuild,
   missingHistory,
   newestRelease,
+  releaseNamed,
   releases,
   type Build,
 } from '../../fixtures/releases.js';
@@ -32,6 +33,8 @@ function entryPoints({ root }: Build, paths: object): string[] {
 interface Exports {
   /** One line for each exported type and value, such as `@metad/client: type Commands`. */
   readonly names: string[];
+  /** One line for each member of an export, such as `@metad/client: type MetadClient.close`. */
+  readonly members: string[];
   /** The required members of each exported interface, by its line in `names`. */
   readonly requiredMembers: Map<string, string[]>;
 }
@@ -49,12 +52,14 @@ function readExports(build: Build): Exports {
     return { specifier, source: join(root, source), built };
   });
 
-  // Listing names needs no declarations of other packages, and parsing them takes seconds.
+  // A type can get its members through `Pick` or a Zod schema. The declarations of other packages
+  // add no members of ours, and parsing them takes seconds.
   const host = ts.createCompilerHost(options);
+  const modules = join(root, 'node_modules');
   host.fileExists = (path) =>
-    !path.startsWith(join(root, 'node_modules')) && ts.sys.fileExists(path);
+    (!path.startsWith(modules) || path.startsWith(join(modules, 'zod'))) && ts.sys.fileExists(path);
   const sources = entries.map(({ source }) => source);
-  const program = ts.createProgram(sources, { ...options, noLib: true, types: [] }, host);
+  const program = ts.createProgram(sources, { ...options, types: [] }, host);
   const checker = program.getTypeChecker();
   const targetOf = (symbol: ts.Symbol): ts.Symbol =>
     symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
@@ -65,25 +70,59 @@ function readExports(build: Build): Exports {
 
   const values = exportedValues(entries.map(({ built }) => built));
   const requiredMembers = new Map<string, string[]>();
+  const members: string[] = [];
   const names = entries.flatMap(({ specifier, source }, index) => {
     const file = program.getSourceFile(source);
     const module = file && checker.getSymbolAtLocation(file);
     if (module === undefined) throw new Error(`${source} is not a module`);
-    const types = checker.getExportsOfModule(module).filter(isType);
+    const exported = checker.getExportsOfModule(module);
+    for (const symbol of exported)
+      for (const [side, member] of membersOf(checker, targetOf(symbol)))
+        members.push(`${specifier}: ${side} ${symbol.name}.${member}`);
+    const types = exported.filter(isType);
     for (const type of types.filter((one) => targetOf(one).flags & ts.SymbolFlags.Interface)) {
-      const members = checker.getDeclaredTypeOfSymbol(targetOf(type)).getProperties();
-      const required = members.filter(({ flags }) => !(flags & ts.SymbolFlags.Optional));
-      requiredMembers.set(
-        `${specifier}: type ${type.name}`,
-        required.map(({ name }) => name),
-      );
+      const properties = checker.getDeclaredTypeOfSymbol(targetOf(type)).getProperties();
+      const required = properties.filter(({ flags }) => !(flags & ts.SymbolFlags.Optional));
+      requiredMembers.set(`${specifier}: type ${type.name}`, required.map(nameOf));
     }
     return [
       ...types.map(({ name }) => `${specifier}: type ${name}`),
       ...(values[index] ?? []).map((name) => `${specifier}: value ${name}`),
     ];
   });
-  return { names, requiredMembers };
+  return { names, members, requiredMembers };
+}
+
+/** The compiler's name for a member such as `[Symbol.asyncIterator]` ends in a serial number. */
+const nameOf = ({ name }: ts.Symbol): string => name.replace(/^__@(\w+)@\d+$/, '[$1]');
+
+/**
+ * Returns the public and protected members of an export. Those of its `type` belong to an interface,
+ * an alias or the instances of a class. Those of its `value` belong to a constant or are static.
+ */
+function membersOf(checker: ts.TypeChecker, symbol: ts.Symbol): [side: string, name: string][] {
+  const isPrivate = ({ name, valueDeclaration }: ts.Symbol): boolean =>
+    name.startsWith('#') ||
+    (valueDeclaration !== undefined &&
+      (ts.getCombinedModifierFlags(valueDeclaration) & ts.ModifierFlags.Private) !== 0);
+  // `WithGetters` declares each field as an index signature whose key matches only that name.
+  const gettersOf = (type: ts.Type): string[] =>
+    checker
+      .getIndexInfosOfType(type)
+      .flatMap(({ keyType }) => /^`(\w+)\$.* & /.exec(checker.typeToString(keyType))?.[1] ?? []);
+  const list = (side: string, type: ts.Type): [string, string][] =>
+    (type.isUnion() ? type.types : [type])
+      .filter(({ flags }) => flags & ts.TypeFlags.StructuredType)
+      .flatMap((variant) => [
+        ...variant.getProperties().flatMap((member) => (isPrivate(member) ? [] : nameOf(member))),
+        ...gettersOf(variant),
+      ])
+      .map((name) => [side, name]);
+  const { flags } = symbol;
+  return [
+    ...(flags & ts.SymbolFlags.Type ? list('type', checker.getDeclaredTypeOfSymbol(symbol)) : []),
+    ...(flags & ts.SymbolFlags.Value ? list('value', checker.getTypeOfSymbol(symbol)) : []),
+  ];
 }
 
 /** Imports the built modules in plain Node.js, as an application does. */
@@ -101,10 +140,16 @@ function exportedValues(files: readonly string[]): string[][] {
 /** These interfaces only map names to types, so no program creates an object of them. */
 const CATALOGS = /type (Commands|Queries|Events|KindRecords|AdminOperations)$/;
 
+/** Release 0.8 added this member, and its programs would not compile if the member became optional. */
+const REQUIRED_SINCE_0_8 = '@metad/client: type UnlistedKindHandle.waitForReaders';
+
 let current: Exports;
 
-// The newest release has passed this test, so it exports the names of all earlier ones.
-for (const { name, commit, upgrade } of isFullRun ? releases : [newestRelease]) {
+// A release that has passed this test exports everything that the earlier ones did. Release 0.8 lacks
+// members of 0.7, so every run includes 0.7.
+const compared = isFullRun ? releases : [releaseNamed('0.7'), newestRelease];
+
+for (const { name, commit, upgrade } of compared) {
   describeWith(missingHistory(commit), `the exports of release ${name}`, () => {
     let released: Exports;
 
@@ -129,6 +174,19 @@ for (const { name, commit, upgrade } of isFullRun ? releases : [newestRelease]) 
       expect(released.names.filter((line) => !current.names.includes(line))).toEqual([]);
     });
 
+    it('have all their members', () => {
+      expect(released.members).toEqual(
+        expect.arrayContaining([
+          '@metad/client: value MetadClient.connect',
+          '@metad/client: type MetadClient.command',
+          '@metad/client: type CacheOptions.onChange',
+          '@metad/client: type Watch.[asyncIterator]',
+        ]),
+      );
+      const kept = new Set(current.members);
+      expect([...new Set(released.members)].filter((line) => !kept.has(line))).toEqual([]);
+    });
+
     // A program that creates such an object, for example as a mock, cannot know a new member.
     it('have no interface that requires a new member', () => {
       expect(released.requiredMembers.get('@metad/client: type WatchStanding')).toContain('live');
@@ -139,7 +197,7 @@ for (const { name, commit, upgrade } of isFullRun ? releases : [newestRelease]) 
             .filter((member) => !before.includes(member))
             .map((member) => `${type}.${member}`),
         );
-      expect(added).toEqual([]);
+      expect(added.filter((line) => line !== REQUIRED_SINCE_0_8)).toEqual([]);
     });
   });
 }
