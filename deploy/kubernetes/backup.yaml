@@ -46,7 +46,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: metad:0.8.0
+              image: metad:0.9.0
               imagePullPolicy: IfNotPresent
               command: [sh, -c, 'metactl backup create && metactl backup verify']
               env:

@@ -135,7 +135,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
       containers:
         - name: metad
-          image: metad:0.8.0
+          image: metad:0.9.0
           imagePullPolicy: IfNotPresent
           ports:
             - { name: http, containerPort: 8080 }
