@@ -90,6 +90,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
   const hasLevel4 = Number(featureLevel) >= 4;
   const hasLevel5 = Number(featureLevel) >= 5;
   const hasLevel7 = Number(featureLevel) >= 7;
+  const hasLevel8 = Number(featureLevel) >= 8;
   const missing = missingHistory(commit) ?? missingServers;
 
   describeWith(missing, `after an upgrade from release ${releaseName}`, () => {
@@ -221,7 +222,10 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
     });
 
     beforeAll(async () => {
-      oldCache = oldClient.cache('resource', { indexes: { node: ({ data }) => data.node } });
+      oldCache = oldClient.cache('resource', {
+        indexes: { node: ({ data }) => data.node },
+        ...(hasLevel8 && { reader: 'owners' }),
+      });
       await oldCache.ready();
       await waitForTables(data.position);
       if (hasLevel7) expect(await waitForBucket()).toEqual(['ann', 'bob']);
@@ -416,6 +420,10 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         const { items } = await client.query('ListResources', {});
         const cached = [...oldCache.all()].sort((a, b) => a.id.localeCompare(b.id));
         expect(cached).toEqual(withoutAllowedChanges(items, cached));
+        if (hasLevel8)
+          expect(await client.waitForReaders('resource', { expect: ['owners'] })).toMatchObject({
+            covered: [{ answered: 1 }],
+          });
         await oldCache.close();
       });
     });
@@ -534,6 +542,17 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
           keys: [{ values: 0 }, { values: 2 }],
         });
         expect(await waitForBucket()).toEqual(['ann', 'cy']);
+      });
+
+    if (hasLevel8)
+      it('still enforces the conditions of references and the checks that bind secrets', async () => {
+        const gathered = oldClient.in('gathered');
+        await expect(
+          gathered.command('PutContract', { name: 'new', cell: 'small', signed: false }),
+        ).rejects.toThrow('cell-is-large');
+        await expect(
+          gathered.command('PatchContract', { name: 'final', terms: 'changed' }),
+        ).rejects.toThrow('signed-is-final');
       });
 
     if (!hasLevel4)

@@ -168,6 +168,21 @@ export const accountKind = {
   fields: { cell: { type: 'id' }, email: { type: 'text', secret: true } },
 };
 
+const contractKind = {
+  kind: 'contract',
+  about: 'Contracts for a cell',
+  key: ['name'],
+  references: [
+    { kind: 'cell', by: ['cell'], whenSet: { 'cell-is-large': { rule: 'target.slots > 1' } } },
+  ],
+  fields: {
+    cell: { type: 'id' },
+    signed: { type: 'boolean' },
+    terms: { type: 'text', secret: true, optional: true },
+  },
+  checks: { 'signed-is-final': { rule: '!oldSelf.signed', bindsSecrets: true } },
+};
+
 const keyFileOf = (cluster: Cluster): string => join(cluster.nodes.folder, 'field-keys');
 const addFieldKey = (cluster: Cluster): void =>
   appendFileSync(keyFileOf(cluster), `${generateFieldKey().line}\n`);
@@ -236,6 +251,11 @@ export async function storeDataSet(
     await cluster.nodes.settled();
     await storeLevel7Records(cluster, release, sendIn('gathered'));
   }
+  if (featureLevel >= 8) {
+    await applyKind(contractKind);
+    await cluster.nodes.settled();
+    await storeLevel8Records(cluster, release, sendIn('gathered'));
+  }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
   await storeRecords(prod);
@@ -267,6 +287,7 @@ export async function storeDataSet(
   expect(job).toMatchObject({ state: 'done' });
   await storeRecords(sendIn('staging'));
   await cluster.metactl(release, 'backup create backup');
+  if (featureLevel >= 8) await cluster.metactl(release, 'backup verify backup');
   const position = String(client.position());
   return {
     accepted,
@@ -426,6 +447,14 @@ async function storeLevel7Records(cluster: Cluster, release: Build, send: Send):
     return keys[1]?.['values'] === 2;
   });
   await cluster.metactl(release, 'bucket set accounts --kind account -n gathered');
+}
+
+/** Leaves a reference with a condition, a check that binds secrets, and a pause that has ended. */
+async function storeLevel8Records(cluster: Cluster, release: Build, send: Send): Promise<void> {
+  await send('PutCell', { cell: 'small', slots: 1 });
+  await send('PutContract', { name: 'final', cell: 'full', signed: true });
+  await cluster.metactl(release, 'cluster pause-writes');
+  await cluster.metactl(release, 'cluster resume-writes');
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

@@ -114,6 +114,7 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       for (const [query, params] of level6Lists) await list(query, params);
     if (namespace === 'gathered') {
       for (const [query, params] of level7Lists) await list(query, params);
+      if (data.featureLevel >= 8) await list('ListContracts', {});
       seen['revealed account'] = await client.kind(accountKind).reveal('ann');
       expect(seen['revealed account']).toMatchObject({ data: { email: 'ann@example.com' } });
     }
@@ -129,6 +130,7 @@ export async function observeSql(cluster: Cluster, data: DataSet): Promise<Obser
   if (data.featureLevel >= 5) recordViews.push('site', 'page');
   if (data.featureLevel >= 6) recordViews.push('disk');
   if (data.featureLevel >= 7) recordViews.push('cell', 'account');
+  if (data.featureLevel >= 8) recordViews.push('contract');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
   const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];
@@ -186,6 +188,11 @@ export async function observeMetactl(
     seen['retention and replicas'] = { keepMs, factor };
   }
   if (data.featureLevel >= 7) seen['secret status'] = await cluster.metactl(build, 'secret status');
+  if (data.featureLevel >= 8) {
+    const { items } = await cluster.nodes.admin('n1', 'backup.verifications');
+    expect(items).toHaveLength(1);
+    seen['verifications of backups'] = items;
+  }
   return seen;
 }
 
