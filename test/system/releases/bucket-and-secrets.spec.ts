@@ -1,4 +1,4 @@
-// Upgrades three nodes of the newest release one by one and raises the feature level, while the release's
+// Upgrades three nodes of a release one by one and raises the feature level if it can, while the release's
 // client and the current one write records that have a secret field and are copied into a KV bucket.
 // @covers src/bucket src/secrets
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -13,12 +13,11 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  newestRelease,
+  testedReleasesWith,
 } from '../../fixtures/releases.js';
 import { JetStreamBrokers } from '../bucket/jetstream-brokers.js';
 import { Cluster, members } from './cluster.js';
 
-const { name, commit, featureLevel } = newestRelease;
 const ACCOUNT = {
   kind: 'account',
   about: 'An account with a secret',
@@ -32,11 +31,11 @@ const pauseMs = 200;
 
 const pace = new LoadPace();
 /** The acknowledged data of each record. */
-const acknowledged = new Map();
+let acknowledged;
 /** Every value that a node has sent to a bucket, including those that were overwritten. */
-const published = [];
+let published;
 let brokers, cluster, release, clients, load;
-let isWriting = true;
+let isWriting;
 
 /** Each round leaves a new record, changes the previous one but not its secret, and deletes a third. */
 async function write(client, writer) {
@@ -109,12 +108,11 @@ async function expectAcknowledgedRecords() {
   });
 }
 
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
-
-describeWith(missing, `a rolling upgrade from release ${name} with a bucket and secrets`, () => {
+function testUpgradeFrom(commit, featureLevel) {
   const keys = [generateFieldKey(), generateFieldKey()];
 
   beforeAll(async () => {
+    [acknowledged, published, isWriting] = [new Map(), [], true];
     release = await buildRelease(commit);
     brokers = await JetStreamBrokers.start();
     brokers.nats.subscribe('$KV.accounts.>', {
@@ -189,4 +187,13 @@ describeWith(missing, `a rolling upgrade from release ${name} with a bucket and 
     const texts = [...published, ...rows.map(({ text }) => text)];
     expect(texts.filter((text) => text.includes(CLEAR))).toEqual([]);
   });
-});
+}
+
+const missingServers = missingNatsServer() ?? (await missingPostgres());
+
+for (const { name, commit, featureLevel } of testedReleasesWith(7)) {
+  const title = `a rolling upgrade from release ${name} with a bucket and secrets`;
+  describeWith(missingHistory(commit) ?? missingServers, title, () =>
+    testUpgradeFrom(commit, featureLevel),
+  );
+}

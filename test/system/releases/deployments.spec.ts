@@ -1,4 +1,4 @@
-// Runs the current build with the deployment files of the newest release, as an operator does who
+// Runs the current build with the deployment files of a release from 0.7 on, as an operator does who
 // replaces only the image or the package. Only addresses, paths and the database's URL differ.
 // manual.spec.ts tests the release's broker roles and alerts.
 // @covers deploy src/config
@@ -24,12 +24,11 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  newestRelease,
+  testedReleasesWith,
 } from '../../fixtures/releases.js';
 import { makeAccount } from '../../fixtures/secured/broker-accounts.js';
 import { openTestDatabase } from '../../fixtures/test-database.js';
 
-const { name, commit } = newestRelease;
 const CHART = 'deploy/helm/metad';
 const ADDRESSES = { METAD_HTTP_HOST: '127.0.0.1', METAD_HTTP_PORT: '0', METAD_PROBE_PORT: '0' };
 
@@ -63,9 +62,7 @@ async function expectService(env) {
   await metactl('check health');
 }
 
-const missing = missingHistory(commit) ?? missingNatsServer() ?? missingProgram('helm');
-
-describeWith(missing, `the deployment files of release ${name}`, () => {
+function testFilesOf(commit) {
   beforeAll(async () => {
     ({ root } = await buildRelease(commit));
   }, buildTimeoutMs);
@@ -170,4 +167,9 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
     cpSync(valuesFile, join(chart, 'values.yaml'));
     expect(await render(chart)).toEqual(released);
   });
-});
+}
+
+for (const { name, commit } of testedReleasesWith(7)) {
+  const missing = missingHistory(commit) ?? missingNatsServer() ?? missingProgram('helm');
+  describeWith(missing, `the deployment files of release ${name}`, () => testFilesOf(commit));
+}
