@@ -24,9 +24,16 @@ const hasOurBounds = [
   `--max-semi-space-size=${largeMib}`,
 ].every((flag) => process.execArgv.includes(flag));
 
+let growthFactor = 1;
+const applyGrowthFactor = (): void =>
+  setFlagsFromString(`--semi-space-growth-factor=${growthFactor}`);
+
 /** Stops the semi-space from growing. Call it before the server's modules are loaded. */
 export function keepSemiSpaceSmall(): void {
-  if (hasOurBounds) setFlagsFromString('--semi-space-growth-factor=1');
+  if (!hasOurBounds) return;
+  applyGrowthFactor();
+  // In Node 20, the start of a worker thread resets the factor to 2 for all threads.
+  process.on('worker', (worker) => worker.once('online', applyGrowthFactor));
 }
 
 /**
@@ -40,7 +47,8 @@ export function youngGenerationGrowth(memoryLimitBytes: number): number {
 /** Lets the semi-space grow under load if the memory limit has room for it. */
 export function fitSemiSpaceTo(memoryLimitBytes: number): void {
   if (youngGenerationGrowth(memoryLimitBytes) > 0) {
-    setFlagsFromString('--semi-space-growth-factor=2');
+    growthFactor = 2;
+    applyGrowthFactor();
   }
 }
 
