@@ -13,6 +13,15 @@ describe('the verdict of a run', () => {
     expect(judge({ ...clean, violations: ['lost'] }).verdict).toBe('FAIL');
   });
 
+  it('is PASS when the accounts were opened by an attempt whose reply was lost', () => {
+    const counts = {
+      transfer: busy,
+      'open accounts': { answered: 0, unknown: 1, failed: 0 },
+      'open accounts refused': { answered: 1, unknown: 0, failed: 0 },
+    };
+    expect(judge({ ...clean, counts }).verdict).toBe('PASS');
+  });
+
   it('is NO PASS when one type of operation was never answered', () => {
     const counts = { AssignResource: busy, DropShardMap: { answered: 0, unknown: 0, failed: 9 } };
     expect(judge({ ...clean, counts })).toEqual({

@@ -9,6 +9,12 @@ export interface Findings {
   readonly coverage: Readonly<Record<string, { readonly count: number; readonly min: number }>>;
 }
 
+/**
+ * The operation that prepares the transfers. It can take effect only once, so if that reply is lost, it
+ * is never seen to succeed. The transfers show that it has.
+ */
+export const OPEN_ACCOUNTS = 'open accounts';
+
 export interface OperationCount {
   readonly answered: number;
   readonly unknown: number;
@@ -49,6 +55,7 @@ function tooLittle(counts: Findings['counts']): string[] {
   const answered = sum((count) => count.answered);
   const all = answered + sum((count) => count.unknown) + sum((count) => count.failed);
   const names = new Set(rows.map(([name]) => name.replace(/ refused$/, '')));
+  names.delete(OPEN_ACCOUNTS);
   const reasons = [...names].flatMap((name) => missingSuccess(counts, name) ?? []);
   if (answered < answeredMin) reasons.push(`only ${answered} operations were answered`);
   if (answered < all * answeredShareMin) {

@@ -4,6 +4,7 @@ import { parseLogPosition, type RecordBody } from '@metad/contract';
 import type { Random } from '@metad/foundation';
 import type { Json } from '../check/json.js';
 import type { ObservedTransaction } from '../check/serializability.js';
+import { OPEN_ACCOUNTS } from '../check/verdict.js';
 import { shuffled } from '../nemesis/plan.js';
 import { eventually } from '../process/child.js';
 import type { BankClient, BankResult, Step } from './bank-client.js';
@@ -58,7 +59,7 @@ export class TransferWorkload {
       expect: { absent: true },
     }));
     // A rejection means that an earlier attempt has opened the accounts.
-    const open = async () => (await this.send('open accounts', steps)).answer;
+    const open = async () => (await this.send(OPEN_ACCOUNTS, steps)).answer;
     await eventually('the accounts to be opened', open, patienceMs);
     this.workers = Array.from({ length: workers }, () => this.work());
   }
