@@ -57,6 +57,8 @@ export type {
   /** @deprecated Use `WatchStatus`. */
   WatchStatus as WatchStanding,
   ChangeMessage,
+  ErasureMessage,
+  SnapshotEndMessage,
   SnapshotMessage,
 } from './watch/watch-types.js';
 export { RecordCache } from './watch/record-cache.js';

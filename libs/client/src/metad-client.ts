@@ -109,7 +109,12 @@ import { checkMaxStaleMs } from './watch/staleness-bound.js';
 import { NamedReader } from './watch/named-reader.js';
 import { waitForReaders, type WaitForReadersOptions } from './watch/wait-for-readers.js';
 import { CACHE_FIELDS, NAMED_READER, Watch } from './watch/watch.js';
-import type { RecordFilter, WatchOptions } from './watch/watch-types.js';
+import type {
+  ErasureMessage,
+  RecordFilter,
+  WatchMessage,
+  WatchOptions,
+} from './watch/watch-types.js';
 import { createWatchTransport } from './watch/watch-wire.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
@@ -322,6 +327,11 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    * Opens a stream of the events committed in this namespace. The stream can begin with a snapshot
    * of the existing records, and runs until it is closed.
    */
+  watch(
+    filter: RecordFilter | undefined,
+    options: WatchOptions & { readonly erasures: true },
+  ): Watch<WatchMessage | ErasureMessage>;
+  watch(filter?: RecordFilter, options?: WatchOptions): Watch;
   watch(filter: RecordFilter = {}, options: WatchOptions = {}): Watch {
     this.core.warnOfUnknownOptions('watch', options);
     const normalized = this.core.requestSerializer.normalizeFilter('watch', filter);

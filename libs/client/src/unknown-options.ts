@@ -77,6 +77,8 @@ export const OPTION_NAMES = {
   }),
   watch: optionNames<WatchOptions>({
     from: true,
+    kinds: true,
+    erasures: true,
     consistency: true,
     progress: true,
     snapshotBatches: true,

@@ -134,4 +134,7 @@ export const LEVEL_OF = {
   pausedWrites: 8,
   /** The log may contain `transcribed` entries, which hold the history of a former layout. */
   transcripts: 8,
+
+  /** A watch may name several kinds, start at the base, and ask for erasures. */
+  replayWatches: 9,
 } as const;

@@ -137,7 +137,12 @@ export type {
   SystemState,
 } from './system/system-state.js';
 export type { RememberedErasure, RememberedErasures } from './retention/partition-retention.js';
-export { countRecordsInScope, hashErasureScope, NO_ERASURES } from './retention/erasure.js';
+export {
+  countRecordsInScope,
+  hashErasureScope,
+  NO_ERASURES,
+  requireNoRecords,
+} from './retention/erasure.js';
 export type { EraseEntryPayload, RetentionEntryResult } from './retention/erasure.js';
 export { NO_HORIZON } from './retention/partition-retention.js';
 export type { Horizon, RetainEntryPayload } from './retention/partition-retention.js';

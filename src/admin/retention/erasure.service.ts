@@ -3,7 +3,7 @@ import { invalidFieldError, MetadError, unknownNameError, type EraseReply } from
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
-import { declaredBucketsOf } from '@metad/state-machine';
+import { declaredBucketsOf, requireNoRecords } from '@metad/state-machine';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
@@ -203,22 +203,4 @@ function requireKnownTarget(
   const record = kind === undefined ? '' : `${kind} ${key} in `;
   const message = `no history of ${record}namespace ${namespace} was found, so nothing was erased; ${advice}`;
   throw new MetadError('NOT_FOUND', message);
-}
-
-/** Throws RULE_VIOLATED if any partition has records. `erased` lists the partitions already erased. */
-function requireNoRecords(
-  { namespace, kind, key }: ErasureScope,
-  counts: readonly number[],
-  erased: readonly PartitionId[],
-): void {
-  const count = counts.reduce((sum, one) => sum + one, 0);
-  if (count === 0) return;
-  const cause =
-    kind === undefined
-      ? `namespace ${namespace} still has ${count === 1 ? '1 record' : `${count} records`}`
-      : `${kind} ${key} still exists in namespace ${namespace}`;
-  const effect =
-    erased.length === 0 ? 'nothing was erased' : `only partition ${erased.join(', ')} was erased`;
-  const message = `${cause}, and only deleted records can be erased; ${effect}`;
-  throw new MetadError('RULE_VIOLATED', message, { rule: 'erased-is-deleted', count });
 }

@@ -155,5 +155,5 @@ export type KindWatchMessage<K extends AnyKindDeclaration> =
       readonly before?: KindRecord<K>;
     });
 
-export interface KindWatch<K extends AnyKindDeclaration>
-  extends Pick<Watch, 'standing' | 'close'>, AsyncIterable<KindWatchMessage<K>> {}
+export interface KindWatch<K extends AnyKindDeclaration, Further = never>
+  extends Pick<Watch, 'standing' | 'close'>, AsyncIterable<KindWatchMessage<K> | Further> {}

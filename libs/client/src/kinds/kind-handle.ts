@@ -7,7 +7,7 @@ import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import { CACHED_DECLARATION, type RecordCache } from '../watch/record-cache.js';
 import type { WaitForReadersOptions } from '../watch/wait-for-readers.js';
-import type { RecordFilter, WatchOptions } from '../watch/watch-types.js';
+import type { ErasureMessage, RecordFilter, WatchOptions } from '../watch/watch-types.js';
 import type { BatchEntry, KindName } from './any-kind.js';
 import type {
   DeleteOptions,
@@ -178,6 +178,11 @@ export class KindHandle<K extends AnyKindDeclaration> {
   }
 
   /** Opens a stream of the kind's events. See `MetadClient.watch`. */
+  watch(
+    filter: KindWatchFilter<K> | undefined,
+    options: WatchOptions & { readonly erasures: true },
+  ): KindWatch<K, ErasureMessage>;
+  watch(filter?: KindWatchFilter<K>, options?: WatchOptions): KindWatch<K>;
   watch(filter?: KindWatchFilter<K>, options?: WatchOptions): KindWatch<K> {
     const watch = this.client.watch(
       { ...checkFilter(filter), kind: this.kind.kind },

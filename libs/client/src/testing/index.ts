@@ -1,5 +1,5 @@
 export { MemoryMetad } from './memory-metad.js';
-export type { MemoryMetadOptions } from './memory-metad.js';
+export type { MemoryBackup, MemoryMetadOptions } from './memory-metad.js';
 export { MemoryBroker, MemoryConnection } from './memory-broker.js';
 export type {
   JsonMessageBody,

@@ -17,7 +17,8 @@ import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { applyKind } from './double/apply-kind.js';
 import { MemoryClientClock } from './double/memory-client-clock.js';
 import { decideCommand } from './double/decide-command.js';
-import { MemoryPartitions } from './double/memory-partitions.js';
+import { eraseHistory, trimHistory } from './double/memory-retention.js';
+import { MemoryPartitions, type SavedLogs } from './double/memory-partitions.js';
 import { MemoryQueryHandler } from './double/memory-query-handler.js';
 import { MemoryWatchHandler } from './double/memory-watch-handler.js';
 import { parseKinds } from './double/parse-kinds.js';
@@ -73,6 +74,13 @@ function layoutOf(partitions: number, gathered = 'none'): Layout {
   }
 }
 
+declare const BACKUP: unique symbol;
+
+/** An opaque mark in the history of a `MemoryMetad`, to which `restore` can return. */
+export interface MemoryBackup {
+  readonly [BACKUP]: true;
+}
+
 type Answer = (names: readonly string[], data: Uint8Array) => object;
 
 /**
@@ -88,6 +96,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly strict: boolean;
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
+  private readonly backups = new WeakMap<MemoryBackup, SavedLogs | Promise<SavedLogs>>();
 
   constructor(options: MemoryMetadOptions<K> = {}) {
     warnOfUnknownOptions('MemoryMetad', options, OPTION_NAMES);
@@ -170,6 +179,45 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
       leftMs -= stepMs;
       await runPendingPromises();
     } while (leftMs > 0);
+  }
+
+  /** Removes all history, like `metactl retention trim --before now`. The records stay. */
+  async trim(): Promise<void> {
+    await this.partitions.whileNoPartIsOpen(() => trimHistory(this.partitions));
+  }
+
+  /**
+   * Erases a deleted record, or an empty namespace if `kind` and `id` are omitted, like `metactl erase`.
+   * Throws RULE_VIOLATED with the rule `erased-is-deleted` if the target still has a record.
+   */
+  async erase(target: {
+    readonly namespace: string;
+    readonly kind?: string;
+    readonly id?: string;
+  }): Promise<void> {
+    await this.partitions.whileNoPartIsOpen(() => eraseHistory(this.partitions, target));
+  }
+
+  /** Marks the present for `restore`. The backup includes the transactions that are being committed. */
+  backup(): MemoryBackup {
+    const backup = Object.freeze({}) as MemoryBackup;
+    const { partitions } = this;
+    this.backups.set(
+      backup,
+      partitions.whileNoPartIsOpen(() => partitions.save()),
+    );
+    return backup;
+  }
+
+  /**
+   * Begins a new incarnation with the logs, horizons and kinds of a backup, by default those of the
+   * present. The clock does not go back. Open watches restart, and clients go on working.
+   */
+  async restore(backup: MemoryBackup = this.backup()): Promise<void> {
+    const saved = await this.backups.get(backup);
+    if (saved === undefined)
+      throw invalidFieldError('backup', 'must be a result of backup() of this MemoryMetad');
+    await this.partitions.whileNoPartIsOpen(() => this.partitions.restore(saved));
   }
 
   /** Closes the clients created by `client()` and stops answering requests. */

@@ -28,16 +28,40 @@ export type RecordFilter = Readonly<
   Record<string, WatchFilter[string] | FieldComparison | readonly (string | number)[]>
 >;
 
-/** A watch message with the current state of one record, sent as part of a snapshot. */
+/** A watch message with the state of one record, sent as part of a snapshot or of the base. */
 export interface SnapshotMessage {
   readonly event: 'snapshot';
   readonly record: AnyRecord;
   readonly position: string;
+  /** Only with `from: 'base'`: the time of the base of the record's partition, in ISO 8601 format. */
+  readonly horizon?: string;
+  /** Only with `from: 'base'`: the computed fields that `record` lacks, because it is older than they are. */
+  readonly computed?: { readonly record?: Plain };
 }
 
 export interface SnapshotEndMessage {
   readonly event: 'snapshot-end';
   readonly position: string;
+  /**
+   * Only with `from: 'base'`: the base of each partition whose log lacks its start. The list is empty
+   * if the watch goes on to deliver every event that has ever occurred.
+   */
+  readonly horizons?: readonly { readonly position: string; readonly time: string }[];
+}
+
+/**
+ * Reports that the history of a deleted record was erased, or that of a whole namespace if `kind`
+ * and `id` are null. Each partition reports the erasure of a namespace separately.
+ */
+export interface ErasureMessage {
+  readonly event: 'erasure';
+  readonly namespace: string;
+  readonly kind: string | null;
+  readonly id: string | null;
+  readonly position: string;
+  readonly previous: string;
+  /** The timestamp of the log entry, in ISO 8601 format. */
+  readonly time: string;
 }
 
 /** A watch message with one committed event. */
@@ -90,7 +114,8 @@ export interface ProgressMessage {
 
 /**
  * Signals that the watch cannot resume from its position, so events may have been missed. The
- * consumer must discard state built from the watch. A snapshot follows.
+ * consumer must discard state built from the watch. A snapshot follows, or the base if the watch
+ * began there.
  */
 export interface RestartMessage {
   readonly event: 'restart';
@@ -128,8 +153,17 @@ export interface WatchOptions {
   /**
    * Where the watch starts. `now` (the default) delivers only new events, `snapshot` first delivers
    * all matching records, and a log position delivers the events after that position.
+   * `base` delivers the records at each partition's retention horizon, and then all retained events;
+   * it needs feature level 9.
    */
   readonly from?: string;
+  /**
+   * Limits the watch to at most 64 kinds, which need not exist yet. The filter must then be empty.
+   * Needs feature level 9.
+   */
+  readonly kinds?: readonly string[];
+  /** If true, the watch also yields `erasure` messages. Needs feature level 9. Default false. */
+  readonly erasures?: boolean;
   /**
    * With `linearizable`, every snapshot contains all writes that were acknowledged, to any client,
    * before the snapshot was requested. A snapshot then waits until each partition has a leader.

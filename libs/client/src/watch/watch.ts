@@ -1,8 +1,9 @@
 import { MetadError } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
+import { copyData } from '../copy.js';
 import { AcknowledgementMonitor } from './acknowledgement-monitor.js';
-import { convertChange } from './convert-change.js';
+import { convertChange, convertSnapshot } from './convert-change.js';
 import { DeliveryMonitor } from './delivery-monitor.js';
 import { HeartbeatMonitor } from './heartbeat-monitor.js';
 import type { NamedReader } from './named-reader.js';
@@ -15,6 +16,7 @@ import type {
   ChangeMessage,
   ChangeRun,
   DefaultsVersion,
+  ErasureMessage,
   RecordFilter,
   SnapshotMessage,
   WatchInbox,
@@ -57,9 +59,13 @@ type NewerFields = Readonly<Record<string, unknown>>;
 interface SnapshotBatch {
   readonly records: readonly SnapshotMessage['record'][];
   readonly position: string;
+  readonly horizon?: string;
+  /** The field `computed` of each record's message. Absent if no record has that field. */
+  readonly computed?: readonly (SnapshotMessage['computed'] | null)[];
 }
+type AnyMessage = CacheMessage | ErasureMessage;
 interface Buffered {
-  readonly message: CacheMessage;
+  readonly message: AnyMessage;
   /**
    * The NATS subject on which the client acknowledges this message for flow control, after the
    * consumer has processed the message. Empty if no acknowledgement is needed.
@@ -91,12 +97,12 @@ const compactedErrorsMax = 5;
  * - the node reports that it is stale, and another node is current.
  *
  * If no node can resume from that position, the consumer receives a `restart` message followed by a
- * snapshot of all matching records.
+ * snapshot of all matching records. A watch that began at the base begins there again.
  *
  * The watch ends when the consumer leaves the loop, calls `close()`, aborts the signal, or closes
  * the client.
  */
-export class Watch implements AsyncIterable<WatchMessage> {
+export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
   private readonly cursor = new WatchCursor();
   private buffer: Buffered[] = [];
   private taken: Buffered | null = null;
@@ -142,6 +148,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private resumesUntil = -Infinity;
   private retriesLargeMessages = false;
   private from: string;
+  /** The value of `from` with which the watch loads all records. */
+  private readonly reloadFrom: 'snapshot' | 'base';
+  /** Unlike `NewerFields`, these fields are never omitted for an older node. */
+  private readonly selection: Pick<WatchOptions, 'kinds' | 'erasures'>;
   private cancelCheck: (() => void) | null = null;
   private readonly leave: (() => void)[] = [];
   /** Number of times the watch was reopened. */
@@ -166,7 +176,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.acknowledgementMonitor = new AcknowledgementMonitor(ports);
     this.deliveryMonitor = new DeliveryMonitor(ports);
     this.from = options.from ?? 'now';
-    const { signal } = options;
+    this.reloadFrom = this.from === 'base' ? 'base' : 'snapshot';
+    const { kinds, erasures, signal } = options;
+    this.selection = copyData({
+      ...(kinds !== undefined && { kinds }),
+      ...(erasures && { erasures }),
+    });
     const onAbort = (): void => this.close();
     signal?.addEventListener('abort', onAbort, { once: true });
     this.leave.push(
@@ -235,13 +250,13 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.sendToNode('report', { position })?.catch(() => undefined);
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage, void, void> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<Message, void, void> {
     try {
       for (;;) {
         const message = this.takeBuffered() ?? (await this.next());
         if (message === null) return;
         // Only a cache receives the other messages, and the public type omits them.
-        yield message as WatchMessage;
+        yield message as Message;
       }
     } finally {
       this.close();
@@ -269,7 +284,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   /** Returns the next buffered message, if there is one. Acknowledges the previous message. */
-  private takeBuffered(): CacheMessage | undefined {
+  private takeBuffered(): AnyMessage | undefined {
     do {
       this.answerTaken();
       this.taken = this.buffer.shift() ?? null;
@@ -278,7 +293,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   /** Waits for the next message. Returns null at the end. */
-  private async next(): Promise<CacheMessage | null> {
+  private async next(): Promise<AnyMessage | null> {
     for (;;) {
       const message = this.takeBuffered();
       if (message !== undefined) return message;
@@ -407,7 +422,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
           liveness = {};
           continue;
         }
-        if (this.from !== 'snapshot' && this.isLost(error.code)) this.restart(error.code);
+        if (this.from !== this.reloadFrom && this.isLost(error.code)) this.restart(error.code);
         else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) this.warnOrThrow(error);
         await this.ports.backoff(attempt, error);
         if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
@@ -446,14 +461,15 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.session = { id, inbox };
     const { from, filter } = this;
     const { consistency } = this.options;
-    const mayLoad = from === 'snapshot' || orSnapshot === true;
+    const mayLoad = from === this.reloadFrom || orSnapshot === true;
     const reply = await this.ports.open({
       watchId: id,
       filter,
       from,
       inbox: inbox.subject,
+      ...this.selection,
       ...(from === 'snapshot' && consistency !== undefined && { consistency }),
-      ...(from !== 'snapshot' && mayLoad && { orSnapshot }),
+      ...(from !== this.reloadFrom && mayLoad && { orSnapshot }),
       ...(mayLoad && snapshotBatches && { snapshotBatches }),
       ...newer,
       ...liveness,
@@ -479,7 +495,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.node = reply['node'];
     this.stalenessTracker.opened(reply['node']);
     this.stalenessTracker.recordReport(reply['staleMs']);
-    this.setInSnapshot(this.from === 'snapshot');
+    this.setInSnapshot(this.from === this.reloadFrom);
     if (typeof reply['position'] === 'string') this.cursor.reach(reply['position']);
     onMessage = (data, to) => {
       if (this.session?.id === id) this.onMessage(data, to);
@@ -493,7 +509,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   /** Returns false if a watch would resume with other defaults than its earlier records have. */
   private adoptDefaults(reply: Readonly<Record<string, unknown>>, from: string): boolean {
     const { defaultsHash, kindGeneration } = reply as Partial<DefaultsVersion>;
-    const known = from === 'snapshot' ? null : this.defaultsVersion;
+    const known = from === this.reloadFrom ? null : this.defaultsVersion;
     const isSame =
       defaultsHash !== undefined && known?.defaultsHash !== undefined
         ? defaultsHash === known.defaultsHash
@@ -543,8 +559,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
       case 'change-batch':
         this.onChangeBatch(wire as unknown as ChangeBatchMessage, reply);
         break;
+      case 'erasure':
+        this.onErasure(wire as unknown as ErasureMessage, reply);
+        break;
       case 'snapshot':
-        this.push(wire as unknown as WatchMessage, reply);
+        this.onSnapshot(wire as unknown as SnapshotMessage, reply);
         break;
       case 'snapshot-batch':
         this.onSnapshotBatch(wire as unknown as SnapshotBatch, reply);
@@ -569,14 +588,32 @@ export class Watch implements AsyncIterable<WatchMessage> {
     }
   }
 
+  private onSnapshot(message: SnapshotMessage, reply: string): void {
+    convertSnapshot(message, this.options.declaration);
+    this.push(message, reply);
+  }
+
   /** Buffers one message per record. The batch is acknowledged after its last record. */
-  private onSnapshotBatch({ records, position }: SnapshotBatch, reply: string): void {
-    let left = records.length;
-    for (const record of records) {
-      left -= 1;
+  private onSnapshotBatch(batch: SnapshotBatch, reply: string): void {
+    const { records, position, horizon } = batch;
+    for (const [at, record] of records.entries()) {
       addRecordGetters(record);
-      this.push({ event: 'snapshot', record, position }, left === 0 ? reply : '');
+      const computed = batch.computed?.[at];
+      const message: SnapshotMessage =
+        horizon === undefined
+          ? { event: 'snapshot', record, position }
+          : { event: 'snapshot', record, position, horizon, ...(computed && { computed }) };
+      this.onSnapshot(message, at === records.length - 1 ? reply : '');
     }
+  }
+
+  private onErasure(erasure: ErasureMessage, reply: string): void {
+    const verdict = this.cursor.accept(erasure.position, erasure.previous, false);
+    if (verdict === 'gap') this.recoverLoss();
+    else if (verdict === 'new') {
+      this.recordNewChange();
+      this.push(erasure, reply);
+    } else this.answer(reply);
   }
 
   private onChange(change: ChangeMessage, reply: string): void {
@@ -676,12 +713,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private restart(reason: string, notBefore?: string): void {
     this.compactedErrors = 0;
     this.cursor.forget();
-    this.from = 'snapshot';
+    this.from = this.reloadFrom;
     this.inSnapshot = false;
     this.push({ event: 'restart', reason, ...(notBefore !== undefined && { notBefore }) }, '');
   }
 
-  private push(message: CacheMessage, reply: string, hidden = false): void {
+  private push(message: AnyMessage, reply: string, hidden = false): void {
     if (this.buffer.length >= bufferMax) {
       this.fail(
         new Error(
@@ -698,7 +735,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.cancelCheck?.();
     this.cancelCheck = this.ports.clock.after(checkMs, () => {
       const heardMs = this.heardAt === null ? 0 : this.ports.clock.monotonic() - this.heardAt;
-      if (this.session !== null && heardMs > silenceMs) this.reopen();
+      // A node is silent while it reconstructs a base, so each attempt may take twice as long.
+      const patience = this.from === 'base' ? 2 ** this.snapshotAttempts : 1;
+      if (this.session !== null && heardMs > silenceMs * patience) this.reopen();
       this.scheduleCheck();
     });
   }

@@ -25,17 +25,22 @@ export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/histo
 export {
   changeLeavesFilter,
   changeMatchesFilter,
+  erasureMatchesFilter,
+  filterCoversKind,
+  isReplayWatch,
   kindMatchesFilter,
   omitEmptyWatchFields,
   isWatchFilterName,
   parseWatchConsistency,
   parseWatchFilter,
+  parseWatchFilterOptions,
   partitionsForFilter,
   changeMatchesFields,
   recordMatchesFilter,
+  watchedKindsMax,
   WatchFilter,
 } from './watch-filter.js';
-export type { WatchConsistency } from './watch-filter.js';
+export type { WatchConsistency, WatchFilterOptions } from './watch-filter.js';
 export { defaultsHashOf, requireKindForDefaults } from './defaults-hash.js';
 export { databaseTimeToIsoString, toRecordMetadataColumn } from './record-columns.js';
 export type {

@@ -40,7 +40,7 @@ export function kindReadByQuery(
 
 /**
  * Returns a request on a watch subject with its filter limited to the subject's `kind`, if the
- * subject has one. Throws FORBIDDEN if the filter names another kind.
+ * subject has one. Throws FORBIDDEN if the filter names another kind, or if the request lists kinds.
  */
 export function limitWatchRequestToKind(request: Body, kind: string | undefined): Body {
   if (kind === undefined) return request;
@@ -52,6 +52,10 @@ export function limitWatchRequestToKind(request: Body, kind: string | undefined)
   if (!isObject(filter)) throw invalidFieldError('filter', 'must be an object');
   if (filter['kind'] !== undefined && filter['kind'] !== kind) {
     const message = `this subject serves only the kind ${kind}, but the filter names another`;
+    throw new MetadError('FORBIDDEN', message, { kind });
+  }
+  if (request['kinds'] !== undefined) {
+    const message = `this subject serves only the kind ${kind}, so the watch cannot list kinds`;
     throw new MetadError('FORBIDDEN', message, { kind });
   }
   return { ...request, filter: { ...filter, kind } };

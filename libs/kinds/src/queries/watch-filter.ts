@@ -1,5 +1,10 @@
-import { ALL_NAMESPACES, invalidFieldError, type PartitionMap } from '@metad/contract';
-import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
+import {
+  ALL_NAMESPACES,
+  invalidFieldError,
+  NAME_PATTERN,
+  type PartitionMap,
+} from '@metad/contract';
+import type { ErasureScope, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { isObject, type PartitionId } from '@metad/foundation';
 import {
   buildRecordPredicate,
@@ -28,12 +33,22 @@ interface Partitions {
 }
 type Wanted = Readonly<Record<string, unknown>>;
 
+/** Maximum number of kinds that one watch can name. */
+export const watchedKindsMax = 64;
+
+/** The fields of a watch request, beside its filter, that select its messages. */
+export interface WatchFilterOptions {
+  /** Distinct and sorted. The kinds need not exist yet. */
+  readonly kinds?: readonly string[];
+  readonly erasures?: true;
+}
+
 /**
  * Selects the changes that a watch receives. The filter properties `kind` and `id` match a record's
  * kind and id, and all other properties match its fields.
  *
  * A change matches if the record matches before or after the change, so a watcher also sees records
- * that stop matching. Locks match only a filter that names their kind.
+ * that stop matching. Locks match only a watch that names their kind.
  *
  * The filter also applies to kinds that are added or changed while the watch is open. If a kind is
  * removed, the filter still matches the changes of that kind that have not been delivered yet.
@@ -42,7 +57,10 @@ export class WatchFilter {
   /** The namespace to watch, or null for all namespaces. */
   readonly namespace: string | null;
   readonly kind: string | null;
+  /** The kinds of the option `kinds`, or null without it. `kind` is then null. */
+  readonly listedKinds: readonly string[] | null;
   readonly id: string | null;
+  readonly reportsErasures: boolean;
   /**
    * A string that identifies the filter. Equal filters have the same string, in any field order.
    */
@@ -57,16 +75,24 @@ export class WatchFilter {
     namespace: string,
     private readonly wanted: Wanted,
     private readonly kinds: Kinds,
+    options: WatchFilterOptions = {},
   ) {
     const { kind = null, id = null, ...fields } = wanted as { kind?: string; id?: string };
     this.namespace = namespace === ALL_NAMESPACES ? null : namespace;
     this.kind = kind;
+    this.listedKinds = options.kinds ?? null;
     this.id = id;
+    this.reportsErasures = options.erasures === true;
     this.fields = fields;
     this.testOf = Object.keys(fields).length === 0 ? null : new Map();
     const sorted = Object.entries(wanted).sort(([a], [b]) => (a < b ? -1 : 1));
-    this.key = JSON.stringify([namespace, sorted]);
+    this.key = JSON.stringify([namespace, sorted, this.listedKinds, this.reportsErasures]);
     this.seen = kinds.now;
+    if (this.listedKinds !== null) {
+      if (sorted.length > 0) throw invalidFieldError('kinds', 'cannot be combined with a filter');
+      this.keys = null;
+      return;
+    }
     const candidates = isLockKind(kind) ? this.seen.declarationsWithLocks : this.seen.declarations;
     this.take(requireMatchingKinds(wanted, 'filter', candidates));
   }
@@ -119,10 +145,37 @@ export function parseWatchFilter(
   namespace: string,
   filter: unknown = {},
   kinds: Kinds,
+  options?: WatchFilterOptions,
 ): WatchFilter {
   if (!isObject(filter)) throw invalidFieldError('filter', 'must be an object');
-  return new WatchFilter(namespace, { ...filter }, kinds);
+  return new WatchFilter(namespace, { ...filter }, kinds, options);
 }
+
+/** Parses the fields `kinds` and `erasures` of a watch request. Throws INVALID_ARGUMENT. */
+export function parseWatchFilterOptions({ kinds, erasures }: Wanted): WatchFilterOptions {
+  if (erasures !== undefined && typeof erasures !== 'boolean')
+    throw invalidFieldError('erasures', 'must be true or false');
+  return {
+    ...(kinds !== undefined && { kinds: parseKindNames(kinds) }),
+    ...(erasures === true && { erasures }),
+  };
+}
+
+function parseKindNames(kinds: unknown): readonly string[] {
+  if (!Array.isArray(kinds) || kinds.length > watchedKindsMax)
+    throw invalidFieldError('kinds', `must be a list of at most ${watchedKindsMax} kinds`);
+  const names = kinds.map((kind: unknown, at) => {
+    // Apart from locks, the kinds that begin with an underscore are internal.
+    const isName = typeof kind === 'string' && NAME_PATTERN.test(kind);
+    if (isName && (!kind.startsWith('_') || isLockKind(kind))) return kind;
+    throw invalidFieldError(`kinds.${at}`, 'must be the name of a kind');
+  });
+  return [...new Set(names)].sort();
+}
+
+/** Returns true if a watch uses a feature of `LEVEL_OF.replayWatches`. */
+export const isReplayWatch = (filter: WatchFilter, from: unknown): boolean =>
+  from === 'base' || filter.listedKinds !== null || filter.reportsErasures;
 
 /** Removes the fields of a watch request that a language such as Go sends although they are unset. */
 export const omitEmptyWatchFields = (request: Wanted): Wanted =>
@@ -149,7 +202,26 @@ export function partitionsForFilter(
 }
 
 export const kindMatchesFilter = (filter: WatchFilter, kind: string): boolean =>
-  filter.kind === null ? !isLockKind(kind) : filter.kind === kind;
+  filter.kind === null
+    ? (filter.listedKinds?.includes(kind) ?? !isLockKind(kind))
+    : filter.kind === kind;
+
+/** Returns true if a watch counts among the readers of a kind in a namespace. */
+export const filterCoversKind = (filter: WatchFilter, namespace: string, kind: string): boolean =>
+  (filter.namespace ?? namespace) === namespace &&
+  (filter.listedKinds?.includes(kind) ?? (filter.kind ?? kind) === kind);
+
+/**
+ * Returns true if a watch is sent an erasure. An erased record has no fields to test, so conditions
+ * on fields exclude only the kinds that lack those fields.
+ */
+export function erasureMatchesFilter(filter: WatchFilter, scope: ErasureScope): boolean {
+  const { namespace, kind, key } = scope;
+  if (!filter.reportsErasures || (filter.namespace ?? namespace) !== namespace) return false;
+  if (kind === undefined) return true;
+  if (!kindMatchesFilter(filter, kind) || (filter.id ?? key) !== key) return false;
+  return filter.tests?.has(kind) ?? true;
+}
 
 /** Returns true if a change matches the filter's namespace, kind, id and fields. */
 export function changeMatchesFilter(filter: WatchFilter, change: RecordChange): boolean {

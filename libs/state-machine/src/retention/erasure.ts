@@ -1,5 +1,6 @@
+import { MetadError } from '@metad/contract';
 import { sha256Hex, type ErasureScope } from '@metad/eventsourcing';
-import type { LogIndex } from '@metad/foundation';
+import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { RecordStore } from '../records/record-store.js';
 import type { Horizon, PartitionRetention, RememberedErasures } from './partition-retention.js';
 
@@ -27,6 +28,24 @@ export function countRecordsInScope(
 ): number {
   if (kind === undefined || key === undefined) return records.shareOf(namespace).records;
   return records.getUnparsed(kind, namespace, key) === null ? 0 : 1;
+}
+
+/** Throws RULE_VIOLATED if any partition has records. `erased` lists the partitions already erased. */
+export function requireNoRecords(
+  { namespace, kind, key }: ErasureScope,
+  counts: readonly number[],
+  erased: readonly PartitionId[],
+): void {
+  const count = counts.reduce((sum, one) => sum + one, 0);
+  if (count === 0) return;
+  const cause =
+    kind === undefined
+      ? `namespace ${namespace} still has ${count === 1 ? '1 record' : `${count} records`}`
+      : `${kind} ${key} still exists in namespace ${namespace}`;
+  const effect =
+    erased.length === 0 ? 'nothing was erased' : `only partition ${erased.join(', ')} was erased`;
+  const message = `${cause}, and only deleted records can be erased; ${effect}`;
+  throw new MetadError('RULE_VIOLATED', message, { rule: 'erased-is-deleted', count });
 }
 
 /** Maximum number of erasures that a partition remembers. The oldest is forgotten first. */

@@ -16,7 +16,6 @@ import {
   diffDynamicKinds,
   type ActiveKinds,
   type DynamicKindSet,
-  type KindRegistry,
 } from '@metad/kinds/rules';
 import { PartitionMap, type Layout } from '@metad/contract';
 import { MemoryClientClock } from './memory-client-clock.js';
@@ -24,15 +23,28 @@ import { createMemoryKinds } from './memory-kinds.js';
 
 type Entry = Parameters<PartitionStateMachine['apply']>[0];
 
+/** The contents of a backup. */
+export interface SavedLogs {
+  readonly logs: ReadonlyMap<PartitionId, readonly Entry[]>;
+  readonly kinds: ActiveKinds;
+}
+
+interface MemoryPartition {
+  readonly machine: PartitionStateMachine;
+  readonly log: Entry[];
+  readonly applied: AppliedEntry[];
+}
+
+const newIncarnation = (): string => randomBytes(4).toString('hex');
 const onlyTerm = asRaftTerm(1);
 const expiriesPerEntryMax = 256;
 
 /**
  * The replicated state of a cluster, in memory: one state machine per partition, all applied
- * entries, and the current time. Entries are never compacted.
+ * entries, and the current time. A trim moves the horizons, but deletes no entry.
  */
 export class MemoryPartitions {
-  readonly incarnation = randomBytes(4).toString('hex');
+  incarnation = newIncarnation();
   readonly level = FEATURE_LEVELS.length;
   /** The key for secret fields, which lasts as long as the records. */
   readonly keys = createTemporaryKeyRing();
@@ -54,10 +66,10 @@ export class MemoryPartitions {
     admit: () => null,
   });
   readonly map: PartitionMap;
-  private readonly machines = new Map<PartitionId, PartitionStateMachine>();
-  private readonly entries = new Map<PartitionId, AppliedEntry[]>();
+  private readonly states = new Map<PartitionId, MemoryPartition>();
   private readonly listeners = new Set<(entry: AppliedEntry) => void>();
   private readonly kindsListeners: (() => void)[] = [];
+  private readonly restoreListeners: (() => void)[] = [];
 
   /** `time` is the current time in milliseconds since 1970. Only `advance` changes it. */
   constructor(
@@ -67,13 +79,14 @@ export class MemoryPartitions {
   ) {
     this.now = createMemoryKinds(kinds);
     this.map = PartitionMap.fromLayout(layout);
-    for (const partition of this.map.partitions()) this.begin(partition, this.now.builtIn);
+    for (const partition of this.map.partitions()) this.begin(partition, []);
     this.changeKinds(this.now);
   }
 
   changeKinds(state: DynamicKindSet): void {
     this.now = this.now.following(state);
-    for (const [partition, { kinds }] of this.machines) {
+    for (const partition of this.states.keys()) {
+      const { kinds } = this.machine(partition);
       if (kinds.generation === state.generation) continue;
       const entries = encodeKindsEntries(this.stamp(), diffDynamicKinds(kinds, this.now), null);
       for (const entry of entries) this.apply(partition, entry);
@@ -86,7 +99,7 @@ export class MemoryPartitions {
   }
 
   partitions(): readonly PartitionId[] {
-    return [...this.machines.keys()];
+    return [...this.states.keys()];
   }
 
   partitionsOf(keys: readonly string[] | null, namespace: string | null): PartitionId[] | null {
@@ -94,12 +107,47 @@ export class MemoryPartitions {
   }
 
   machine(partition: PartitionId): PartitionStateMachine {
-    return this.machines.get(partition) as PartitionStateMachine;
+    return this.stateOf(partition).machine;
   }
 
   /** Returns the entries that a partition applied after the given log index. */
   after(partition: PartitionId, index = 0): readonly AppliedEntry[] {
-    return (this.entries.get(partition) as AppliedEntry[]).slice(index);
+    return this.stateOf(partition).applied.slice(index);
+  }
+
+  /** Returns a separate state machine that has applied a partition's log up to its horizon. */
+  replayToHorizon(partition: PartitionId): PartitionStateMachine {
+    const { machine, log } = this.stateOf(partition);
+    const registry = this.now.builtIn;
+    const replay = new PartitionStateMachine({ partition, registry, sink: () => undefined });
+    for (const entry of log.slice(0, machine.horizonIndex())) replay.apply(entry, undefined);
+    return replay;
+  }
+
+  /** No part may be open, here and in `restore`. */
+  save(): SavedLogs {
+    const logs = new Map(Array.from(this.states, ([partition, { log }]) => [partition, [...log]]));
+    return { logs, kinds: this.now };
+  }
+
+  /** Replaces the logs. As in a cluster, versions and fences continue above those of the lost history. */
+  restore({ logs, kinds }: SavedLogs): void {
+    const versions = this.partitions().map((one) => this.machine(one).progress().version);
+    const marker = { versionsSkipped: 1, versionFloor: Math.max(...versions) + 1 };
+    this.incarnation = newIncarnation();
+    this.now = kinds;
+    for (const listener of this.restoreListeners) listener();
+    for (const [partition, log] of logs) {
+      this.lockQueues.closePartition(partition);
+      this.begin(partition, log);
+    }
+    for (const partition of logs.keys())
+      this.apply(partition, encodeJsonLogEntry('incarnation', this.stamp(), marker));
+  }
+
+  /** Calls `listener` when a restore begins, before the new incarnation applies an entry. */
+  onRestore(listener: () => void): void {
+    this.restoreListeners.push(listener);
   }
 
   /** Calls `listener` for every entry applied from now on. Returns a function that removes it. */
@@ -110,7 +158,7 @@ export class MemoryPartitions {
 
   /** Calls `work` once the parts that are open now have been resolved, or at once if there are none. */
   afterOpenParts<Result>(work: () => Result): Result | Promise<Result> {
-    const resolved = [...this.machines.values()].flatMap(({ transactions }) =>
+    const resolved = [...this.states.values()].flatMap(({ machine: { transactions } }) =>
       transactions
         .openParts()
         .map(
@@ -120,15 +168,26 @@ export class MemoryPartitions {
     return resolved.length === 0 ? work() : Promise.all(resolved).then(work);
   }
 
+  /** Like `afterOpenParts`, but also waits for the parts that are opened meanwhile. */
+  whileNoPartIsOpen<Result>(work: () => Result): Result | Promise<Result> {
+    const isOpen = this.partitions().some(
+      (one) => this.machine(one).transactions.openPartCount > 0,
+    );
+    if (!isOpen) return work();
+    const resolved = Promise.resolve(this.afterOpenParts(() => undefined));
+    return resolved.then(() => this.whileNoPartIsOpen(work));
+  }
+
   stamp(namespace?: string): LogEntryHeaderFields {
     const isGathered = namespace !== undefined && this.map.isGathered(namespace);
     return { time: asLogTime(this.time), monotonic: this.time, level: this.level, isGathered };
   }
 
   apply(partition: PartitionId, data: Uint8Array): unknown {
-    const machine = this.machine(partition);
+    const { machine, log } = this.stateOf(partition);
     const index = asLogIndex(machine.appliedIndex() + 1);
     const entry: Entry = { index, term: onlyTerm, kind: 'command', data, change: null };
+    log.push(entry);
     return machine.apply(entry, undefined);
   }
 
@@ -137,7 +196,7 @@ export class MemoryPartitions {
    */
   advance(ms: number): void {
     this.time += ms;
-    for (const [partition, machine] of this.machines) {
+    for (const [partition, { machine }] of this.states) {
       for (;;) {
         const due = machine.takeDueExpiries(onlyTerm, this.time, expiriesPerEntryMax);
         if (due.length === 0) break;
@@ -152,14 +211,21 @@ export class MemoryPartitions {
     }
   }
 
-  private begin(partition: PartitionId, registry: KindRegistry): void {
-    const entries: AppliedEntry[] = [];
+  private stateOf(partition: PartitionId): MemoryPartition {
+    return this.states.get(partition) as MemoryPartition;
+  }
+
+  /** Creates a partition that has applied `log`. The listeners receive only later entries. */
+  private begin(partition: PartitionId, log: readonly Entry[]): void {
+    const applied: AppliedEntry[] = [];
     const sink = (entry: AppliedEntry): void => {
-      entries.push(entry);
+      applied.push(entry);
+      if (entry.index <= log.length) return;
       this.lockQueues.onApplied(entry);
       for (const listener of this.listeners) listener(entry);
     };
-    this.entries.set(partition, entries);
-    this.machines.set(partition, new PartitionStateMachine({ partition, registry, sink }));
+    const machine = new PartitionStateMachine({ partition, registry: this.now.builtIn, sink });
+    for (const entry of log) machine.apply(entry, undefined);
+    this.states.set(partition, { machine, log: [...log], applied });
   }
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { CascadeSweeper } from '@metad/state-machine';
+import { memoizeByObject } from '@metad/foundation';
+import { CascadeSweeper, type PartitionStateMachine } from '@metad/state-machine';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 /**
@@ -13,15 +14,18 @@ export function runCascades(partitions: MemoryPartitions): void {
     newCommandId: randomUUID,
   };
   for (const partition of partitions.partitions()) {
-    const machine = partitions.machine(partition);
-    const sweeper = new CascadeSweeper(ports, partition, machine);
+    // A restore replaces the state machine.
+    const sweeperOf = memoizeByObject(
+      (machine: PartitionStateMachine) => new CascadeSweeper(ports, partition, machine),
+    );
     let isQueued = false;
     let latest = Promise.resolve();
     partitions.onApplied(() => {
-      if (isQueued || !machine.records.cascades.hasParents) return;
+      if (isQueued || !partitions.machine(partition).records.cascades.hasParents) return;
       isQueued = true;
       latest = latest.then(async () => {
         isQueued = false;
+        const sweeper = sweeperOf(partitions.machine(partition));
         sweeper.skipBackoff();
         for await (const _slice of sweeper.sweep());
       });
