@@ -1,7 +1,12 @@
 import type { MetadError, NatsSubjectBuilders, PartitionMapData } from '@metad/contract';
 import { formatMultiPartitionPosition } from '@metad/contract';
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
-import { parseWatchFilter, type QueryDefinition, type WatchFilter } from '@metad/kinds/queries';
+import {
+  parseWatchFilter,
+  type QueryDefinition,
+  type WatchFilter,
+  type WatchFilterOptions,
+} from '@metad/kinds/queries';
 import type { ActiveKinds } from '@metad/kinds/rules';
 
 type Data = Readonly<Record<string, unknown>>;
@@ -55,8 +60,9 @@ export class ProtocolAdapter {
     namespace: string,
     filter: unknown,
     kinds: { readonly now: ActiveKinds },
+    options?: WatchFilterOptions,
   ): WatchFilter {
-    return parseWatchFilter(namespace, filter, kinds);
+    return parseWatchFilter(namespace, filter, kinds, options);
   }
 
   /** Returns the JSON that watches and the event feed send for a record, given its usual JSON. */

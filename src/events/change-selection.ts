@@ -47,11 +47,15 @@ export function mergeSelectors(selectors: Iterable<ChangeSelector>): ChangeSelec
   return Array.from(namespaces, (namespace) => ({ namespace, kind: null }));
 }
 
-/** Returns a copy of the entry with only the selected changes, or null if it has none. */
+/**
+ * Returns a copy of the entry with only the selected changes, or null if it has none. Erasures are
+ * rare, so every selection includes all of them.
+ */
 export function selectChanges(
   entry: AppliedEntry,
   selection: ChangeSelection,
 ): AppliedEntry | null {
+  if (entry.erased !== undefined) return entry;
   const changes = entry.changes.filter((change) => includes(selection, change));
   return changes.length === 0 ? null : { ...entry, changes, prolonged: [] };
 }

@@ -9,7 +9,7 @@ import { LocalEntrySource } from './local-entry-source.js';
 import { PartitionFollower } from './remote/partition-follower.js';
 import { pollWaitMs, reportSilenceMsMax } from './remote/protocol.js';
 import { RemoteEntrySource } from './remote/remote-entry-source.js';
-import type { RetentionHorizon } from './replay-ports.js';
+import type { RecordScope, RetentionHorizon } from './replay-ports.js';
 import { REPLICA_ACCESS, type ReplicaAccess } from './replica-ports.js';
 
 /**
@@ -166,11 +166,11 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
   }
 
   /** See `LocalEntrySource.atOldestSnapshot`. */
-  atOldestSnapshot(partition: PartitionId): Promise<PartitionImage | null> {
+  atOldestSnapshot(partition: PartitionId, scope?: RecordScope): Promise<PartitionImage | null> {
     return this.fromHistory<PartitionImage | null>(
       partition,
-      () => this.local.atOldestSnapshot(partition),
-      () => this.remote.image({ type: 'atOldestSnapshot', partition }),
+      () => this.local.atOldestSnapshot(partition, scope),
+      () => this.remote.image({ type: 'atOldestSnapshot', partition, ...(scope && { scope }) }),
     );
   }
 
@@ -181,7 +181,7 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
   async currentRecords(
     partition: PartitionId,
     namespace: string | null,
-    kind: string | null,
+    kind: RecordScope['kind'],
   ): Promise<PartitionImage> {
     if (this.isLocal(partition)) return this.access.currentRecords(partition, namespace, kind);
     const image = await this.remote.image({ type: 'currentRecords', partition, namespace, kind });

@@ -41,8 +41,8 @@ export interface LogReader {
   readonly mayReadBeforeHorizon?: boolean;
   /**
    * The changes that the reader needs. A replica on another node may then omit all other changes,
-   * and every entry without a selected change except the last entry of a read. A reader without a
-   * selection gets complete, consecutive entries.
+   * and every entry without a selected change, except erasures and the last entry of a read. A reader
+   * without a selection gets complete, consecutive entries.
    */
   readonly selection?: ChangeSelection;
 }
@@ -88,7 +88,7 @@ export interface AppliedLogEntrySource {
    * entries can no longer be reconstructed, or if `after` is before the retention horizon.
    *
    * A watch or an event reader whose position is before the horizon but has missed no event gets
-   * one entry without changes, at the index of the horizon.
+   * only the erasures that it has missed, and an entry without changes at the index of the horizon.
    */
   read(
     partition: PartitionId,

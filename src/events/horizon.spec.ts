@@ -7,6 +7,7 @@ import {
 } from '../../test/fixtures/projection/applied-log.js';
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
 import type { LogReader } from './event-source.js';
+import { trackedErasuresMax } from './horizon-tracker.js';
 import { LocalEntrySource } from './local-entry-source.js';
 
 const one = asPartitionId(1);
@@ -29,10 +30,15 @@ function createSource(held = 100) {
     horizon = { index, at: 5_000 };
     entrySource.applied(Object.assign(log.append(one), { command: null }));
   };
+  const erase = (now = false) => {
+    if (now) horizon = { index: log.head(one) + 1, at: 5_000 };
+    const erased = { namespace: 'prod' };
+    entrySource.applied(Object.assign(log.append(one), { command: null, erased }));
+  };
   const read = async (after: number, reader?: LogReader) =>
     (await entrySource.read(one, asLogIndex(after), 100, reader)).map(({ index }) => index);
   for (let count = 0; count < 10; count += 1) change();
-  return { source: entrySource, ports, replayed, change, trim, read };
+  return { source: entrySource, ports, replayed, change, trim, erase, read };
 }
 
 describe('the entry source with a retention horizon', () => {
@@ -74,6 +80,35 @@ describe('the entry source with a retention horizon', () => {
     await expect(read(10, { readerType: 'rebuild' })).rejects.toThrow('compacted');
     trim();
     await expect(read(12, watch)).rejects.toThrow('compacted');
+  });
+
+  it('gives such a client the erasures before the horizon, each once', async () => {
+    const { source, trim, erase } = createSource();
+    const readErasures = async (after: number) =>
+      (await source.read(one, asLogIndex(after), 100, watch)).map(({ index, erased }) => [
+        index,
+        erased !== undefined,
+      ]);
+    erase();
+    trim();
+    expect(await readErasures(10)).toEqual([
+      [11, true],
+      [12, false],
+    ]);
+    erase(true);
+    expect(await readErasures(10)).toEqual([
+      [11, true],
+      [13, true],
+    ]);
+    expect(await readErasures(11)).toEqual([[13, true]]);
+  });
+
+  it('rejects a position before an erasure that it has forgotten', async () => {
+    const { trim, erase, read } = createSource();
+    for (let count = 0; count <= trackedErasuresMax; count += 1) erase();
+    trim();
+    await expect(read(10, watch)).rejects.toThrow('compacted');
+    expect(await read(11, watch)).toEqual(Array.from({ length: 100 }, (_, at) => 12 + at));
   });
 
   it('assumes that the entries in an installed snapshot had events', async () => {

@@ -22,6 +22,7 @@ import {
   LOG_REPLAY_DEPENDENCIES,
   NO_HORIZON,
   type LogReplayDependencies,
+  type RecordScope,
   type RetentionHorizon,
 } from './replay-ports.js';
 
@@ -125,7 +126,7 @@ export class LocalEntrySource implements AppliedLogEntrySource {
     reader?: LogReader,
   ): Promise<readonly AppliedEntry[]> {
     if (this.isBarred(partition, after, reader)) {
-      return this.skipToHorizon(partition, after, reader);
+      return this.skipToHorizon(partition, after, reader).slice(0, entriesMax);
     }
     if (reader) this.keepAfter(partition, after, reader);
     const recent = this.ring.read(partition, after, entriesMax);
@@ -138,7 +139,7 @@ export class LocalEntrySource implements AppliedLogEntrySource {
     } catch (error) {
       // Retention can remove the snapshot or the archive file that a replay is reading.
       if (after < this.horizon(partition).index)
-        return this.skipToHorizon(partition, after, reader);
+        return this.skipToHorizon(partition, after, reader).slice(0, entriesMax);
       throw error;
     }
   }
@@ -168,8 +169,8 @@ export class LocalEntrySource implements AppliedLogEntrySource {
     reader?: LogReader,
   ): readonly AppliedEntry[] {
     const maySkip = reader !== undefined && EVENT_READER_TYPES.has(reader.readerType);
-    const placeholder = maySkip ? this.horizons.skipToHorizon(partition, after) : null;
-    if (placeholder) return [placeholder];
+    const entries = maySkip ? this.horizons.skipToHorizon(partition, after) : null;
+    if (entries) return entries;
     throw new PositionCompacted(partition, after, this.horizon(partition));
   }
 
@@ -217,7 +218,10 @@ export class LocalEntrySource implements AppliedLogEntrySource {
    * Returns the records in the partition's newest snapshot, or at the retention horizon if that is
    * later. Returns null if the partition has neither.
    */
-  async atSnapshot(partition: PartitionId): Promise<ReplayedPartitionRecords | null> {
+  async atSnapshot(
+    partition: PartitionId,
+    scope?: RecordScope,
+  ): Promise<ReplayedPartitionRecords | null> {
     this.countReplay('rebuild');
     const replay = await PartitionLogReplay.atSnapshot(
       this.ports,
@@ -227,23 +231,30 @@ export class LocalEntrySource implements AppliedLogEntrySource {
     if (replay.index === 0) return null;
     // A rebuild reads the following entries next, which would restore the same snapshot again.
     this.replayer.adopt(replay, SNAPSHOT_READER);
-    return { ...replay.state(), close: () => this.replayer.dropReplaysOfOwner(SNAPSHOT_READER) };
+    return {
+      ...replay.state(scope),
+      close: () => this.replayer.dropReplaysOfOwner(SNAPSHOT_READER),
+    };
   }
 
   /**
    * Returns the records at the retention horizon, or in the oldest snapshot after which no log
-   * entry is missing if that is later. Returns null if the partition's whole log can be read.
+   * entry is missing if that is later. Returns null if the partition's whole log can be read. Only a
+   * watch passes a `scope`.
    */
-  async atOldestSnapshot(partition: PartitionId): Promise<ReplayedPartitionRecords | null> {
+  async atOldestSnapshot(
+    partition: PartitionId,
+    scope?: RecordScope,
+  ): Promise<ReplayedPartitionRecords | null> {
     const index = await this.lowestCursor(partition);
     if (index === 0) return null;
     try {
       const replay = await PartitionLogReplay.at(this.ports, partition, index);
-      this.countReplay('rebuild');
-      return replay.state();
+      this.countReplay(scope ? 'watch' : 'rebuild');
+      return replay.state(scope);
     } catch (error) {
       // The in-memory buffer can reach further back than any replay.
-      if (error instanceof PositionCompacted) return this.atSnapshot(partition);
+      if (error instanceof PositionCompacted) return this.atSnapshot(partition, scope);
       throw error;
     }
   }

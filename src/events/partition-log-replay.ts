@@ -3,7 +3,7 @@ import { asLogIndex, asLogTime, asRaftTerm, invariant } from '@metad/foundation'
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import { replayLog, ReplayGap, type Entry } from '@metad/raft';
 import { PositionCompacted } from './event-source.js';
-import type { LogReplayStateMachine, LogReplayDependencies } from './replay-ports.js';
+import type { LogReplayStateMachine, LogReplayDependencies, RecordScope } from './replay-ports.js';
 
 const READ_BYTES = 256 * 1024;
 const SLICE_MS = 4;
@@ -98,16 +98,17 @@ export class PartitionLogReplay {
 
   /**
    * Returns the partition's state at the replay's current log index. Its iterators stay valid when
-   * the replay advances, but `recordsOf` can then create no more.
+   * the replay advances, but `recordsOf` can then create no more. `scope` limits `records`.
    */
-  state(): ReplayedPartitionRecords {
+  state(scope?: RecordScope): ReplayedPartitionRecords {
     const { term, time } = this.last;
     const { index } = this;
     const recordsOf = (kind: string | null): Iterable<StoredRecord> => {
       invariant(this.index === index, `the replay must be at index ${index}, not ${this.index}`);
       return this.machine.records(kind);
     };
-    return { index, term, time, records: recordsOf(null), recordsOf };
+    const records = this.machine.records(scope?.kind ?? null, scope?.namespace);
+    return { index, term, time, records, recordsOf };
   }
 
   /**

@@ -1,6 +1,13 @@
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, LogTime, PartitionId } from '@metad/foundation';
 import type { Entry, SnapshotMeta, StateMachine } from '@metad/raft';
+import type { KindChoice } from '@metad/state-machine';
+
+/** Selects the records of a partition. Null selects all namespaces or all kinds. */
+export interface RecordScope {
+  readonly namespace: string | null;
+  readonly kind: KindChoice;
+}
 
 /** Reads committed entries from the Raft log, or from the archive if they are older. */
 export interface CommittedLog {
@@ -32,9 +39,10 @@ export interface LogReplayStateMachine extends Pick<
 > {
   /**
    * Returns the state machine's current records in any order. Later log entries do not affect
-   * the result. If `kind` is given, the records of other kinds may be omitted.
+   * the result. If `kind` is given, the records of other kinds may be omitted. If `namespace` is
+   * given, those of other namespaces are omitted.
    */
-  records(kind?: string | null): Iterable<StoredRecord>;
+  records(kind?: KindChoice, namespace?: string | null): Iterable<StoredRecord>;
   /** Returns the timestamp of the last applied entry that has one. */
   logTime?(): LogTime;
 }

@@ -1,6 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 import type { PartitionImage } from './event-source.js';
 import type { ReplayedPartitionRecords } from './partition-log-replay.js';
+import type { RecordScope } from './replay-ports.js';
 
 /** How long ago a replica was last known to have applied all committed entries. */
 export interface Freshness {
@@ -39,7 +40,7 @@ export interface ReplicaAccess {
   currentRecords(
     partition: PartitionId,
     namespace: string | null,
-    kind: string | null,
+    kind: RecordScope['kind'],
   ): ReplayedPartitionRecords & Pick<PartitionImage, 'unparsedRecords' | 'close'>;
   /** Counts the records that `currentRecords` would return. Returns null without a replica. */
   countRecords(

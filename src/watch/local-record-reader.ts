@@ -6,6 +6,7 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { PartitionImage } from '../events/event-source.js';
+import type { RecordScope } from '../events/replay-ports.js';
 import { recordToJson, unparsedRecordToJson, type UnparsedRecord } from '@metad/state-machine';
 import { kindMatchesFilter, recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import { mayLackFieldDefaults, presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
@@ -91,9 +92,17 @@ export class LocalRecordReader {
   capture(
     partition: PartitionId,
     namespace: string | null,
-    kind: string | null,
+    kind: RecordScope['kind'],
   ): Promise<Pick<PartitionImage, 'index' | 'records' | 'unparsedRecords'>> {
     return this.source.currentRecords(partition, namespace, kind);
+  }
+
+  /** Returns the records at a partition's base, or null if its log has every entry. */
+  captureBase(
+    partition: PartitionId,
+    scope: RecordScope,
+  ): Promise<Pick<PartitionImage, 'index' | 'time' | 'records' | 'close'> | null> {
+    return this.source.atOldestSnapshot(partition, scope);
   }
 
   /** Counts the records that a snapshot would examine. Returns null unless the partition is local. */

@@ -1,6 +1,11 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { formatLogPosition } from '@metad/contract';
-import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
+import {
+  formatIsoTime,
+  type AppliedEntry,
+  type ErasureScope,
+  type RecordChange,
+} from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { changeLeavesFilter, type WatchFilter } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
@@ -74,13 +79,17 @@ export class WatchMessageEncoder {
     this.kept.clear();
   }
 
-  /** Prepares the events of one log entry that match a filter, for any number of watchers. */
+  /** Prepares an erasure, or the events of one log entry that match a filter, for any number of watchers. */
   entry(
     entry: AppliedEntry,
     texts: readonly EncodedChange[],
     filter: WatchFilter,
     previous: number,
   ): EncodedEntry {
+    if (entry.erased !== undefined) {
+      const erasure = [this.erasure(entry, entry.erased, previous)];
+      return { asMessages: () => erasure };
+    }
     let messages: Uint8Array[] | undefined;
     let batchEntry: BatchEntry | undefined;
     return {
@@ -114,15 +123,27 @@ export class WatchMessageEncoder {
    * wrapped in a batch, so that asking for batches never makes a record too large for the broker.
    */
   snapshot(bodies: readonly string[], position: string): Uint8Array {
-    const content =
-      bodies.length === 1
-        ? `"snapshot","record":${bodies.join()}`
-        : `"snapshot-batch","records":[${bodies.join()}]`;
-    return Buffer.from(`{"event":${content},"position":"${position}"}`);
+    return Buffer.from(`{"event":${snapshotContent(bodies)},"position":"${position}"}`);
   }
 
-  snapshotEnd(position: string, messages: number): Uint8Array {
-    return encode({ event: 'snapshot-end', position, messages });
+  /**
+   * Like `snapshot`, for the records of a base. `computed` has the JSON of each record's field of that
+   * name, which is `null` if the record needs none.
+   */
+  base(
+    bodies: readonly string[],
+    computed: readonly string[],
+    { position, time }: BaseHorizon,
+  ): Uint8Array {
+    const values = bodies.length === 1 ? computed.join() : `[${computed.join()}]`;
+    const lacked = computed.every((text) => text === 'null') ? '' : `,"computed":${values}`;
+    const place = `"position":"${position}","horizon":"${time}"`;
+    return Buffer.from(`{"event":${snapshotContent(bodies)}${lacked},${place}}`);
+  }
+
+  /** Only the end of a base has `horizons`. */
+  snapshotEnd(position: string, messages: number, horizons?: readonly BaseHorizon[]): Uint8Array {
+    return encode({ event: 'snapshot-end', position, messages, horizons });
   }
 
   /**
@@ -160,6 +181,22 @@ export class WatchMessageEncoder {
     return encode({ event: 'reset', reason, available, ...details });
   }
 
+  private erasure(
+    { partition, index, time }: AppliedEntry,
+    { namespace, kind, key }: ErasureScope,
+    previous: number,
+  ): Uint8Array {
+    return encode({
+      event: 'erasure',
+      namespace,
+      kind: kind ?? null,
+      id: key ?? null,
+      position: this.position(partition, index),
+      previous: this.position(partition, previous),
+      time: formatIsoTime(time),
+    });
+  }
+
   private batchEntry(
     { partition, index }: AppliedEntry,
     texts: readonly EncodedChange[],
@@ -179,7 +216,14 @@ export class WatchMessageEncoder {
 /** The matching events of one log entry. Each form is encoded when it is first needed. */
 export interface EncodedEntry {
   asMessages(): readonly Uint8Array[];
-  asBatchEntry(): BatchEntry;
+  /** Absent for an erasure, which is always a message of its own. */
+  asBatchEntry?(): BatchEntry;
+}
+
+/** The base of a partition whose log lacks its start. `time` is in ISO 8601 format. */
+export interface BaseHorizon {
+  readonly position: string;
+  readonly time: string;
 }
 
 /** The field of a progress message that answers a `confirm`, or that asks a named reader to report. */
@@ -201,5 +245,10 @@ export type WatchResetReason =
   | 'POSITION_COMPACTED'
   | 'DEFAULTS_CHANGED'
   | 'INCARNATION_CHANGED';
+
+const snapshotContent = (bodies: readonly string[]): string =>
+  bodies.length === 1
+    ? `"snapshot","record":${bodies.join()}`
+    : `"snapshot-batch","records":[${bodies.join()}]`;
 
 const encode = (body: object): Uint8Array => Buffer.from(JSON.stringify(body));

@@ -7,7 +7,7 @@ export type WatchPartitionStatusSource = Pick<
 >;
 export type WatchRecordSource = Pick<
   LocalRecordReader,
-  'capture' | 'countRecords' | 'bodyText' | 'matchingBodyText' | 'encodeEventRecord'
+  'capture' | 'captureBase' | 'countRecords' | 'bodyText' | 'matchingBodyText' | 'encodeEventRecord'
 >;
 
 /** The destination of one watcher's messages: a NATS inbox or an HTTP response. */

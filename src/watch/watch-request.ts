@@ -14,12 +14,14 @@ import type { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.
 import { z } from 'zod';
 import {
   parseWatchConsistency,
+  parseWatchFilterOptions,
   type WatchConsistency,
   type WatchFilter,
+  type WatchFilterOptions,
 } from '@metad/kinds/queries';
 
-/** Where a watch starts: now, with a snapshot of the current records, or after a position. */
-export type WatchStartPosition = 'now' | 'snapshot' | ClusterLogPosition;
+/** Where a watch starts: now, with the current records, with those at the base, or after a position. */
+export type WatchStartPosition = 'now' | 'snapshot' | 'base' | ClusterLogPosition;
 
 export interface OpenWatch {
   readonly watchId: string;
@@ -44,6 +46,8 @@ const name = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const openSchema = z.strictObject({
   watchId: name,
   filter: z.unknown().optional(),
+  kinds: z.unknown().optional(),
+  erasures: z.unknown().optional(),
   from: z.string().min(1).default('now'),
   orSnapshot: z.boolean().default(false),
   consistency: z.unknown().optional(),
@@ -74,24 +78,30 @@ export function parseOpenWatchRequest(
   value: Readonly<Record<string, unknown>>,
   incarnation: string,
   inboxes: ReplySubjectPolicy,
-  parseFilter: (filter: unknown) => WatchFilter,
+  parseFilter: (filter: unknown, options: WatchFilterOptions) => WatchFilter,
 ): OpenWatch {
-  const { inbox, filter, from, consistency, ...rest } = parseWithSchema(openSchema, value);
+  const { inbox, filter, kinds, erasures, from, consistency, ...rest } = parseWithSchema(
+    openSchema,
+    value,
+  );
   if (!inboxes.isClientInbox(inbox, namespace)) {
     throw invalidFieldError('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
-  const parsed = parseFilter(filter);
+  const parsed = parseFilter(filter, parseWatchFilterOptions({ kinds, erasures }));
   return {
     ...rest,
     inbox,
     reader: parseWatchReader(value, parsed),
     filter: parsed,
-    from: parseWatchStart(from, incarnation),
+    from: from === 'base' ? from : parseWatchStart(from, incarnation),
     consistency: parseWatchConsistency(consistency),
   };
 }
 
-/** Parses the `from` field of a watch. Throws INVALID_ARGUMENT or INCARNATION_CHANGED. */
+/**
+ * Parses the `from` field of a watch, except `base`, which only NATS offers. Throws INVALID_ARGUMENT
+ * or INCARNATION_CHANGED.
+ */
 export function parseWatchStart(text: string, incarnation: string): WatchStartPosition {
   if (text === 'now' || text === 'snapshot') return text;
   const position = parseLogPosition(text, 'from');

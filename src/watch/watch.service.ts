@@ -1,10 +1,11 @@
 import { Inject, Injectable, Optional, type OnModuleInit } from '@nestjs/common';
-import { MetadError, requireValidName } from '@metad/contract';
+import { LEVEL_OF, MetadError, requireValidName } from '@metad/contract';
 import { resolveRequestNamespace } from '@metad/contract/requests';
 import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import {
   defaultsHashOf,
+  isReplayWatch,
   limitWatchRequestToKind,
   omitEmptyWatchFields,
   partitionsForFilter,
@@ -12,7 +13,7 @@ import {
   type WatchConsistency,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import { NamedReaders, ReaderRequests } from '@metad/state-machine';
+import { featureLevelError, NamedReaders, ReaderRequests } from '@metad/state-machine';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -23,6 +24,7 @@ import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { LocalRecordReader } from './local-record-reader.js';
+import { NodeReaderPorts } from './readers/node-reader-ports.js';
 import { watchMetrics } from './session/watch-metrics.js';
 import { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchConfirmer } from './watch-confirmer.js';
@@ -69,6 +71,7 @@ export class WatchService implements OnModuleInit {
     @Inject(MetricsRegistry) private readonly metrics: Pick<MetricsRegistry, 'expose'>,
     @Inject(SnapshotBarrier) private readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait'>,
     private readonly readers: NamedReaders,
+    @Inject(NodeReaderPorts) private readonly levels: Pick<NodeReaderPorts, 'readLevel'>,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
     this.places = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
@@ -190,6 +193,14 @@ export class WatchService implements OnModuleInit {
     await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter);
   }
 
+  /** Below this level, other nodes may omit erasures, and reject the requests for a base. */
+  private async requireReplayLevel(): Promise<void> {
+    const needed = LEVEL_OF.replayWatches;
+    const level = await this.levels.readLevel(needed);
+    if (level < needed)
+      throw featureLevelError("a watch with kinds, erasures or from: 'base'", needed, level);
+  }
+
   /** Chooses between the log and a snapshot, for a request that accepts both. */
   private async chooseStart({ filter, from, consistency }: OpenWatch): Promise<WatchStartPosition> {
     if (typeof from === 'string' || !this.sessions.prefersSnapshot(filter, from)) return from;
@@ -224,10 +235,15 @@ export class WatchService implements OnModuleInit {
   ): Promise<object> {
     const incarnation = this.partitions.incarnation();
     const { node } = this.configuration;
-    const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>
-      this.adapter.watchFilter(namespace, filter, this.kinds.known),
+    const request = parseOpenWatchRequest(
+      namespace,
+      value,
+      incarnation,
+      this.places,
+      (filter, options) => this.adapter.watchFilter(namespace, filter, this.kinds.known, options),
     );
     const { watchId, filter, consistency, heartbeat, watchDefaults, reader } = request;
+    if (isReplayWatch(filter, request.from)) await this.requireReplayLevel();
     const isUnnamed = reader !== null && !(await this.readers.admit(namespace, reader));
     await this.prepare(filter, request.from, consistency);
     const from = request.orSnapshot ? await this.chooseStart(request) : request.from;
@@ -242,7 +258,7 @@ export class WatchService implements OnModuleInit {
       });
     }
     // A consumer that has left a failed node learns from `progress` that it is current again.
-    if (heartbeat && typeof from !== 'string') watcher.progressAt = -Infinity;
+    if (heartbeat && (from === 'base' || typeof from !== 'string')) watcher.progressAt = -Infinity;
     // Return the start position, so that a client can resume without a gap even if it loses its
     // connection to this node before the first message. A watch that starts with a snapshot has no
     // position yet, and reports one after the snapshot.

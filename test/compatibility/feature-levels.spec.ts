@@ -40,15 +40,19 @@ const GOLDEN_FILE_OF = {
   secretChecks: 'secret-checks',
   referenceConditions: 'reference-conditions',
   briefRepliesAfterDrops: 'dropped-replies',
+  replayWatches: 'replay-watches',
 };
 
 const featuresUpTo = (last: number) =>
   Object.entries(LEVEL_OF).filter(([, level]) => level <= last);
 
-it.each([5, 6, 7, 8])('neither moves a feature of level %i nor adds one to it', async (level) => {
-  const features = Object.fromEntries(featuresUpTo(level));
-  expect(features).toEqual(await readGoldenJson('features', level, () => features));
-});
+it.each([5, 6, 7, 8, 9])(
+  'neither moves a feature of level %i nor adds one to it',
+  async (level) => {
+    const features = Object.fromEntries(featuresUpTo(level));
+    expect(features).toEqual(await readGoldenJson('features', level, () => features));
+  },
+);
 
 it('has a golden file for every feature', () => {
   const unpinned = Object.entries(LEVEL_OF).filter(

@@ -136,6 +136,7 @@ export type {
   SystemCommandResult,
   SystemState,
 } from './system/system-state.js';
+export type { KindChoice } from './records/kind-namespace-pairs.js';
 export type { RememberedErasure, RememberedErasures } from './retention/partition-retention.js';
 export {
   countRecordsInScope,

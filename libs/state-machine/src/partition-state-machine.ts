@@ -57,6 +57,7 @@ import {
   type PartialKindsDiff,
   type UserPartitionState,
 } from './state/machine-state.js';
+import type { KindChoice } from './records/kind-namespace-pairs.js';
 import { RecordStore } from './records/record-store.js';
 import { unparsedRecordToJson } from './record-text.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
@@ -189,13 +190,13 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   /** Iterates over the records as they are now, and marks those whose kind keeps no history. */
-  markedRecords(kind: string | null = null): Iterable<StoredRecord> {
+  markedRecords(kind: KindChoice = null, namespace: string | null = null): Iterable<StoredRecord> {
     const { records, transcript, kinds } = this.state;
     const kindsWithoutHistory = new Set([
       ...kinds.builtIn.kindsWithoutHistory,
       ...(transcript ?? kinds.registry).kindsWithoutHistory,
     ]);
-    return markRecordsWithoutHistory(records.records(kind), { kindsWithoutHistory });
+    return markRecordsWithoutHistory(records.records(kind, namespace), { kindsWithoutHistory });
   }
 
   /** The kinds (record types) that this partition currently accepts. */

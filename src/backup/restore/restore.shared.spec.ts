@@ -11,6 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { FEATURE_LEVELS } from '@metad/state-machine';
 import fc from 'fast-check';
 import { asLogTime, type LogTime } from '@metad/foundation';
 import { formatIsoTime } from '@metad/eventsourcing';
@@ -214,7 +215,7 @@ describe('a restored cluster', () => {
       clusterId: 'c1',
       incarnation: result.incarnation,
       former: ['i1'],
-      featureLevel: 8,
+      featureLevel: FEATURE_LEVELS.length,
       began: { disks: { n1: own }, partitions: 1 },
       forgotten: { n1: 'd1' },
       members: ['n1', 'n2', 'n3'].map((node) => ({ node, disk: node === 'n1' ? own : null })),

@@ -47,6 +47,7 @@ export class FakeSites {
       { expose: () => undefined },
       barrier,
       null as never,
+      null as never,
     );
     const consensus = { linearize: async () => asLogIndex(0) };
     const directory = {

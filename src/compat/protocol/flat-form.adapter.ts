@@ -8,7 +8,12 @@ import {
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import { partitionKeyOf, resourceKindDeclaration } from '@metad/kinds';
-import { queryCatalogOf, type QueryDefinition, type WatchFilter } from '@metad/kinds/queries';
+import {
+  queryCatalogOf,
+  type QueryDefinition,
+  type WatchFilter,
+  type WatchFilterOptions,
+} from '@metad/kinds/queries';
 import { BATCH_COMMAND_NAME, type ActiveKinds } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
 import type { FailedRequest } from '../../common/protocol-adapter.js';
@@ -77,8 +82,12 @@ export class FlatFormAdapter extends OldNamesAdapter {
     namespace: string,
     filter: unknown,
     kinds: { readonly now: ActiveKinds },
+    options?: WatchFilterOptions,
   ): WatchFilter {
-    return parseFlatFilter(namespace, filter, kinds) ?? super.watchFilter(namespace, filter, kinds);
+    return (
+      parseFlatFilter(namespace, filter, kinds, options) ??
+      super.watchFilter(namespace, filter, kinds, options)
+    );
   }
 
   override recordJson({ kind, ownership }: Omit<StoredRecord, 'value'>, json: string): string {

@@ -2,7 +2,7 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import type { RecordPredicate } from '@metad/kinds';
-import { WatchFilter } from '@metad/kinds/queries';
+import { WatchFilter, type WatchFilterOptions } from '@metad/kinds/queries';
 import type { ActiveKinds } from '@metad/kinds/rules';
 import { firstReleaseId } from './flat-records.js';
 import { isShortId } from './old-queries.js';
@@ -29,8 +29,9 @@ export function parseFlatFilter(
   namespace: string,
   filter: unknown,
   kinds: Kinds,
+  options?: WatchFilterOptions,
 ): WatchFilter | null {
-  if (!isObject(filter)) return null;
+  if (!isObject(filter) || options?.kinds !== undefined) return null;
   const { kind = 'resource', id, ttlMs } = filter;
   if (kind !== 'resource') return null;
   const flat = {
@@ -39,7 +40,7 @@ export function parseFlatFilter(
   };
   if (Object.keys(flat).length === 0) return null;
   const others = Object.fromEntries(Object.entries(filter).filter(([name]) => !(name in flat)));
-  return new FlatWatchFilter(namespace, toCurrentFilter(others) as Data, kinds, flat);
+  return new FlatWatchFilter(namespace, toCurrentFilter(others) as Data, kinds, flat, options);
 }
 
 interface FlatConditions {
@@ -57,9 +58,10 @@ class FlatWatchFilter extends WatchFilter {
     wanted: Data,
     private readonly catalog: Kinds,
     private readonly flat: FlatConditions,
+    options?: WatchFilterOptions,
   ) {
-    super(namespace, wanted, catalog);
-    this.key = JSON.stringify([namespace, wanted, flat]);
+    super(namespace, wanted, catalog, options);
+    this.key = JSON.stringify([namespace, wanted, flat, this.reportsErasures]);
   }
 
   override get tests(): ReadonlyMap<string, RecordPredicate> {

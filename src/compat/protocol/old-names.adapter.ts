@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { PartitionMapData } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import type { QueryDefinition, WatchFilter } from '@metad/kinds/queries';
+import type { QueryDefinition, WatchFilter, WatchFilterOptions } from '@metad/kinds/queries';
 import type { ActiveKinds } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
 import { desiredReplicas } from '@metad/state-machine';
@@ -44,8 +44,9 @@ export class OldNamesAdapter extends ProtocolAdapter {
     namespace: string,
     filter: unknown,
     kinds: { readonly now: ActiveKinds },
+    options?: WatchFilterOptions,
   ): WatchFilter {
-    return super.watchFilter(namespace, toCurrentFilter(filter), kinds);
+    return super.watchFilter(namespace, toCurrentFilter(filter), kinds, options);
   }
 
   /**

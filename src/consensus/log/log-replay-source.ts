@@ -58,7 +58,7 @@ export class LogReplaySource implements LogReplayDependencies {
       restore: (meta, chunks) => machine.restore(meta, chunks),
       appliedIndex: () => machine.appliedIndex(),
       logTime: () => machine.logTime(),
-      records: (kind) => machine.markedRecords(kind),
+      records: (kind, namespace) => machine.markedRecords(kind, namespace),
     };
   }
 

@@ -2,6 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { asNodeName, type PartitionId } from '@metad/foundation';
 import { placementOf } from '@metad/state-machine';
+import type { RecordScope } from '../../events/replay-ports.js';
 import type { Freshness, ReplicaAccess } from '../../events/replica-ports.js';
 import { KindsRefresher } from '../kinds/kinds-refresher.js';
 import { RaftNodeResources } from '../raft-node-resources.js';
@@ -77,7 +78,7 @@ export class EntryReplicaAccess implements ReplicaAccess {
   currentRecords(
     partition: PartitionId,
     namespace: string | null,
-    kind: string | null,
+    kind: RecordScope['kind'],
   ): ReturnType<ReplicaAccess['currentRecords']> {
     if (!this.machines.has(partition)) throw noLocalReplicaError(partition);
     const machine = this.machines.user(partition);

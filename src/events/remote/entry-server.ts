@@ -263,7 +263,7 @@ export class EntryServer {
       case 'atSnapshot':
         return local.atSnapshot(partition);
       case 'atOldestSnapshot':
-        return local.atOldestSnapshot(partition);
+        return local.atOldestSnapshot(partition, request.scope);
     }
   }
 

@@ -11,6 +11,7 @@ import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
+import { watchedKindsMax } from '@metad/kinds/queries';
 import { z } from 'zod';
 import { PARTITIONS_MAX } from '../../config/configuration.js';
 import { selectorsMax } from '../change-selection.js';
@@ -33,6 +34,10 @@ const index = z.int().min(0).transform(asLogIndex);
 const name = z.string().max(256);
 const selector = z.strictObject({ namespace: name.nullable(), kind: name.nullable() });
 const selection = z.array(selector).max(selectorsMax).readonly().nullable();
+/** Below feature level 9, `kind` is never a list, and `atOldestSnapshot` has no scope. */
+const scope = selector.extend({
+  kind: z.union([name, z.array(name).max(watchedKindsMax).readonly()]).nullable(),
+});
 
 const readerSchema = z.strictObject({
   /** Identifies the reader among those of the calling node. */
@@ -73,8 +78,8 @@ const requestSchema = z.discriminatedUnion('type', [
   // The answer to each request below is an `ImageHeader` followed by the records, or null.
   z.strictObject({ type: z.literal('recordsAt'), partition, index }),
   z.strictObject({ type: z.literal('atSnapshot'), partition }),
-  z.strictObject({ type: z.literal('atOldestSnapshot'), partition }),
-  z.strictObject({ type: z.literal('currentRecords'), partition, ...selector.shape }),
+  z.strictObject({ type: z.literal('atOldestSnapshot'), partition, scope: scope.optional() }),
+  z.strictObject({ type: z.literal('currentRecords'), partition, ...scope.shape }),
 ]);
 
 export const openStreamSchema = z.strictObject({ caller: name, request: requestSchema });

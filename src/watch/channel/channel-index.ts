@@ -1,5 +1,7 @@
 import type { EncodedChange } from '../encoded-change.js';
 import { changeMatchesFields, type WatchFilter } from '@metad/kinds/queries';
+import type { ChangeSelector } from '../../events/change-selection.js';
+import { selectionOfFilter } from '../filter-selection.js';
 import type { WatchChannel } from './watch-channel.js';
 
 /**
@@ -20,26 +22,24 @@ export class ChannelIndex {
     { length: 8 },
     () => new Map<string, Set<WatchChannel>>(),
   );
-  private count = 0;
+  private readonly all = new Set<WatchChannel>();
 
   get isEmpty(): boolean {
-    return this.count === 0;
+    return this.all.size === 0;
   }
 
   add(channel: WatchChannel): void {
-    const { table, key } = this.placeOf(channel.filter);
-    const channels = table.get(key);
-    if (channels === undefined) table.set(key, new Set([channel]));
-    else channels.add(channel);
-    this.count += 1;
+    this.all.add(channel);
+    for (const { table, key } of this.placesOf(channel.filter))
+      table.set(key, (table.get(key) ?? new Set<WatchChannel>()).add(channel));
   }
 
   remove(channel: WatchChannel): void {
-    const { table, key } = this.placeOf(channel.filter);
-    const channels = table.get(key);
-    if (!channels?.delete(channel)) return;
-    this.count -= 1;
-    if (channels.size === 0) table.delete(key);
+    this.all.delete(channel);
+    for (const { table, key } of this.placesOf(channel.filter)) {
+      const channels = table.get(key);
+      if (channels?.delete(channel) && channels.size === 0) table.delete(key);
+    }
   }
 
   /**
@@ -59,7 +59,12 @@ export class ChannelIndex {
     }
   }
 
-  private placeOf({ namespace, kind, id }: WatchFilter) {
+  /** A filter that lists kinds has one place for each of them. */
+  private placesOf(filter: WatchFilter) {
+    return selectionOfFilter(filter).map((selector) => this.placeOf(selector, filter.id));
+  }
+
+  private placeOf({ namespace, kind }: ChangeSelector, id: string | null) {
     const shape =
       (namespace === null ? 0 : NAMESPACE) + (kind === null ? 0 : KIND) + (id === null ? 0 : ID);
     const table = this.byShape[shape] as Map<string, Set<WatchChannel>>;

@@ -4,8 +4,10 @@ import {
   coversSelection,
   mergeSelectors,
   type ChangeSelection,
+  type ChangeSelector,
 } from '../../events/change-selection.js';
 import type { AllPartitionsEntrySource, LogReader } from '../../events/event-source.js';
+import { selectionOfFilter } from '../filter-selection.js';
 import type { WatchPartitionStatusSource } from '../watch-ports.js';
 
 type SelectingReader = LogReader & { selection: ChangeSelection };
@@ -48,9 +50,10 @@ export class PartitionReaders {
   add(filter: WatchFilter): void {
     this.filters.add(filter);
     if (this.filters.size === 1) return this.recompute();
+    const needed = selectionOfFilter(filter);
     for (const partition of partitionsForFilter(filter, this.partitions)) {
       const { selection } = this.of(partition);
-      if (!coversSelection(selection, [filter])) this.select(partition, [...selection, filter]);
+      if (!coversSelection(selection, needed)) this.select(partition, [...selection, ...needed]);
     }
   }
 
@@ -72,15 +75,18 @@ export class PartitionReaders {
   private recompute(): void {
     this.generation = this.partitions.kindsGeneration();
     this.hasRemovedFilters = false;
-    const everywhere: WatchFilter[] = [];
-    const narrow = new Map(this.partitions.partitions().map((one) => [one, [] as WatchFilter[]]));
+    const everywhere: ChangeSelector[] = [];
+    const narrow = new Map(
+      this.partitions.partitions().map((one) => [one, [] as ChangeSelector[]]),
+    );
     for (const filter of this.filters) {
       const covered = this.partitions.partitionsOf(filter.partitionKeys, filter.namespace);
-      if (covered === null) everywhere.push(filter);
-      for (const partition of covered ?? []) narrow.get(partition)?.push(filter);
+      const needed = selectionOfFilter(filter);
+      if (covered === null) everywhere.push(...needed);
+      for (const partition of covered ?? []) narrow.get(partition)?.push(...needed);
     }
     const shared = mergeSelectors(everywhere);
-    for (const [partition, filters] of narrow) this.select(partition, [...shared, ...filters]);
+    for (const [partition, own] of narrow) this.select(partition, [...shared, ...own]);
   }
 
   private select(partition: PartitionId, selectors: ChangeSelection): void {

@@ -32,7 +32,7 @@ export class WatchChannel {
 
   /**
    * Sends the matching events of one log entry to every watcher in this group that is not lagging
-   * behind.
+   * behind. An erasure has no `texts`.
    */
   offer(entry: AppliedEntry, texts: readonly EncodedChange[]): void {
     const { partition, index } = entry;

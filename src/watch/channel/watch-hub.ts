@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
-import type { AppliedEntry } from '@metad/eventsourcing';
+import type { AppliedEntry, ErasureScope } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { coversSelection } from '../../events/change-selection.js';
@@ -8,7 +8,7 @@ import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/e
 import { ChannelIndex } from './channel-index.js';
 import { PartitionReaders } from './partition-readers.js';
 import { WatchChannel, type BehindListener } from './watch-channel.js';
-import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
+import { erasureMatchesFilter, partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import type { EncodedChange } from '../encoded-change.js';
@@ -211,7 +211,7 @@ export class WatchHub {
     if (changes.length > 0 && !this.index.isEmpty) {
       const texts = changes.map((change) => this.messages.liveText(entry, change));
       this.deliver(entry, texts);
-    }
+    } else if (entry.erased !== undefined) this.deliverErasure(entry, entry.erased);
     this.cursors.set(partition, index);
     this.entriesDispatched += 1;
   }
@@ -225,6 +225,15 @@ export class WatchHub {
       return;
     }
     for (const [channel, passed] of this.passedBy(texts)) channel.offer(entry, passed);
+  }
+
+  /** Every partition logs the erasure of a namespace, also those that a watch does not cover. */
+  private deliverErasure(entry: AppliedEntry, scope: ErasureScope): void {
+    for (const channel of this.channels.values()) {
+      if (!erasureMatchesFilter(channel.filter, scope)) continue;
+      const covered = partitionsForFilter(channel.filter, this.partitions);
+      if (covered.includes(entry.partition)) channel.offer(entry, []);
+    }
   }
 
   private passedBy(texts: readonly EncodedChange[]): Map<WatchChannel, EncodedChange[]> {

@@ -58,8 +58,9 @@ export class NodeReaderPorts implements ReaderPorts {
     });
   }
 
-  async readLevel(): Promise<number> {
-    if (this.directory.cluster().featureLevel < LEVEL_OF.namedReaders)
+  /** Asks the leader of partition 0 if the level that this node knows is below `needed`. */
+  async readLevel(needed: number = LEVEL_OF.namedReaders): Promise<number> {
+    if (this.directory.cluster().featureLevel < needed)
       await this.consensus.linearize(SYSTEM_PARTITION, readMs);
     return this.directory.cluster().featureLevel;
   }

@@ -2,7 +2,7 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
 import { coversSelection } from '../../events/change-selection.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
-import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
+import { changeMatchesFilter, erasureMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
 import type { EncodedChange } from '../encoded-change.js';
 import type { WatchMessageEncoder } from '../watch-message-encoder.js';
@@ -199,7 +199,9 @@ export class CatchUpReader {
     { previous }: CatchUpPosition,
   ): CatchUpPosition {
     const passed = this.passing(watcher.filter, entry);
-    if (passed.length === 0) return { cursor: entry.index, previous };
+    const isErasure =
+      entry.erased !== undefined && erasureMatchesFilter(watcher.filter, entry.erased);
+    if (passed.length === 0 && !isErasure) return { cursor: entry.index, previous };
     watcher.sendEntry(this.messages.entry(entry, passed, watcher.filter, previous));
     return { cursor: entry.index, previous: entry.index };
   }

@@ -4,7 +4,12 @@ import { MetadError, type ClusterLogPosition } from '@metad/contract';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
 import { prefersSnapshot } from './catch-up-choice.js';
 import { CatchUpReader } from './catch-up-reader.js';
-import { defaultsHashOf, partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
+import {
+  defaultsHashOf,
+  filterCoversKind,
+  partitionsForFilter,
+  type WatchFilter,
+} from '@metad/kinds/queries';
 import type { KindRegistry } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
@@ -20,7 +25,7 @@ import {
 import type { WatchPartitionStatusSource, WatchRecordSource, WatchSink } from '../watch-ports.js';
 import { watchStartIndex, type WatchStartPosition } from '../watch-request.js';
 import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
-import { sendWatchSnapshot } from './watch-snapshot.js';
+import { sendWatchBase, sendWatchSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
 import { defaultFlowControlLimits } from './flow-control-window.js';
 
@@ -96,8 +101,7 @@ export class WatchSessions {
 
   /** Counts the open watches that can receive records of a kind in a namespace. */
   countOfKind(namespace: string, kind: string): number {
-    const isOfKind = ({ filter }: Watcher): boolean =>
-      (filter.namespace ?? namespace) === namespace && (filter.kind ?? kind) === kind;
+    const isOfKind = ({ filter }: Watcher): boolean => filterCoversKind(filter, namespace, kind);
     return [...this.watchers].filter(isOfKind).length;
   }
 
@@ -126,9 +130,9 @@ export class WatchSessions {
     watches.take(watcher.namespace);
     this.watchers.add(watcher);
     watcher.progressEntries = this.hub.entriesDispatched;
-    if (from !== 'snapshot') this.begin(watcher, from);
+    if (from !== 'snapshot' && from !== 'base') this.begin(watcher, from);
     else {
-      const begin = (): void => void this.beginWithSnapshot(watcher);
+      const begin = (): void => void this.beginWithSnapshot(watcher, from);
       watcher.leaveQueue = snapshots.ask(watcher.namespace, begin);
     }
     return watcher;
@@ -297,10 +301,11 @@ export class WatchSessions {
     }
   }
 
-  private async beginWithSnapshot(watcher: Watcher): Promise<void> {
+  private async beginWithSnapshot(watcher: Watcher, from: 'snapshot' | 'base'): Promise<void> {
     const { hub, partitions, records, messages } = this;
     try {
-      await sendWatchSnapshot(watcher, partitions, records, messages, (partition) =>
+      const send = from === 'base' ? sendWatchBase : sendWatchSnapshot;
+      await send(watcher, partitions, records, messages, (partition) =>
         this.catchUp.keepMissed(watcher, partition),
       );
       if (watcher.ended) return;

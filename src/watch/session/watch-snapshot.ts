@@ -1,7 +1,7 @@
-import type { StoredRecord } from '@metad/eventsourcing';
+import { formatIsoTime, type StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { partitionsForFilter, recordMatchesFilter } from '@metad/kinds/queries';
-import type { WatchMessageEncoder } from '../watch-message-encoder.js';
+import type { BaseHorizon, WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 import type { Watcher } from './watcher.js';
 
@@ -15,6 +15,8 @@ const workPerMessage = 256;
 
 /** An upper bound on the bytes of a message outside its records and its position. */
 const envelopeBytes = 64;
+/** The same for the further fields of a message of a base. */
+const baseEnvelopeBytes = 64;
 /** The UTF-8 encoding of one UTF-16 code unit has at most three bytes. */
 const bytesPerCharMax = 3;
 
@@ -36,7 +38,11 @@ export async function sendWatchSnapshot(
   const hasWantedId = ({ key }: Pick<StoredRecord, 'key'>): boolean =>
     filter.id === null || key === filter.id;
   for (const partition of partitionsForFilter(filter, partitions)) {
-    const image = await records.capture(partition, filter.namespace, filter.kind);
+    const image = await records.capture(
+      partition,
+      filter.namespace,
+      filter.listedKinds ?? filter.kind,
+    );
     if (!watcher.ended) {
       watcher.behind.set(partition, { cursor: image.index, previous: image.index });
       onCaptured(partition);
@@ -67,12 +73,57 @@ export async function sendWatchSnapshot(
   watcher.send(messages.snapshotEnd(messages.positions(reached), watcher.flushAndCount()), true);
 }
 
+/**
+ * Like `sendWatchSnapshot`, with the records at each partition's base. Those records may be older than
+ * their kind's declaration, so they are presented like the records of events.
+ */
+export async function sendWatchBase(
+  watcher: Watcher,
+  partitions: WatchPartitionStatusSource,
+  records: WatchRecordSource,
+  messages: WatchMessageEncoder,
+  onCaptured: (partition: PartitionId) => void,
+): Promise<void> {
+  const { filter } = watcher;
+  const scope = { namespace: filter.namespace, kind: filter.listedKinds ?? filter.kind };
+  const reached = new Map<PartitionId, number>();
+  const horizons: BaseHorizon[] = [];
+  const sender = new SnapshotSender(watcher, messages);
+  for (const partition of partitionsForFilter(filter, partitions)) {
+    const image = await records.captureBase(partition, scope);
+    if (watcher.ended) return image?.close?.();
+    const index = image?.index ?? 0;
+    watcher.behind.set(partition, { cursor: index, previous: index });
+    onCaptured(partition);
+    reached.set(partition, index);
+    if (image === null) continue;
+    const position = messages.position(partition, index);
+    const time = formatIsoTime(image.time);
+    horizons.push({ position, time });
+    sender.beginPartition(position, time);
+    for await (const record of image.records) {
+      if (sender.mustPause) await sender.pause();
+      if (watcher.ended) return;
+      if ((filter.id ?? record.key) === record.key && recordMatchesFilter(filter, record)) {
+        const { text, computed } = records.encodeEventRecord(record);
+        sender.add(text, text.length, JSON.stringify(computed ? { record: computed } : null));
+      } else sender.add(null, 0);
+    }
+    sender.flush();
+  }
+  const position = messages.positions(reached);
+  watcher.send(messages.snapshotEnd(position, watcher.flushAndCount(), horizons), true);
+}
+
 /** Packs the records of a snapshot into messages, and determines when the snapshot must pause. */
 class SnapshotSender {
   private bodies: string[] = [];
+  private computed: string[] = [];
   private chars = 0;
   private charsMax = 0;
   private position = '';
+  /** The time of the partition's base, or undefined in a snapshot of the current records. */
+  private time: string | undefined;
   private work = 0;
 
   constructor(
@@ -92,28 +143,40 @@ class SnapshotSender {
     await new Promise(setImmediate);
   }
 
-  beginPartition(position: string): void {
+  beginPartition(position: string, time?: string): void {
     this.position = position;
-    this.charsMax =
-      (this.watcher.batchBytesMax - envelopeBytes - position.length) / bytesPerCharMax;
+    this.time = time;
+    const envelope = envelopeBytes + (time === undefined ? 0 : baseEnvelopeBytes);
+    this.charsMax = (this.watcher.batchBytesMax - envelope - position.length) / bytesPerCharMax;
   }
 
-  /** Counts an examined record of `examinedChars` characters. `body` is null if it does not match. */
-  add(body: string | null, examinedChars: number): void {
+  /**
+   * Counts an examined record of `examinedChars` characters. `body` is null if it does not match.
+   * A record of a base also has `computed`; see `WatchMessageEncoder.base`.
+   */
+  add(body: string | null, examinedChars: number, computed?: string): void {
     this.work += workPerRecord + examinedChars;
     if (body === null) return;
-    const chars = body.length + ','.length;
+    const chars =
+      body.length + ','.length + (computed === undefined ? 0 : computed.length + ','.length);
     if (this.chars + chars > this.charsMax) this.flush();
     this.bodies.push(body);
+    if (computed !== undefined) this.computed.push(computed);
     this.chars += chars;
     if (this.chars >= this.charsMax) this.flush();
   }
 
   flush(): void {
     if (this.bodies.length === 0) return;
-    this.watcher.send(this.messages.snapshot(this.bodies, this.position));
+    const { bodies, computed, position, time, messages } = this;
+    this.watcher.send(
+      time === undefined
+        ? messages.snapshot(bodies, position)
+        : messages.base(bodies, computed, { position, time }),
+    );
     this.work += workPerMessage;
     this.bodies = [];
+    this.computed = [];
     this.chars = 0;
   }
 }

@@ -4,6 +4,7 @@ import type { WatchFilter } from '@metad/kinds/queries';
 import type { NamedWatch } from '@metad/state-machine';
 import type { ChangeSelection } from '../../events/change-selection.js';
 import type { ChangeBatch } from '../change-batch.js';
+import { selectionOfFilter } from '../filter-selection.js';
 import type { EncodedEntry } from '../watch-message-encoder.js';
 import type { WatchSink } from '../watch-ports.js';
 import { FlowControlWindow, type FlowControlLimits } from './flow-control-window.js';
@@ -74,7 +75,7 @@ export class Watcher {
     now: () => number,
     limits?: FlowControlLimits,
   ) {
-    this.selection = [{ namespace: filter.namespace, kind: filter.kind }];
+    this.selection = selectionOfFilter(filter);
     this.window = new FlowControlWindow(now, limits);
     this.progressAt = now();
   }
@@ -169,7 +170,7 @@ export class Watcher {
    */
   sendEntry(entry: EncodedEntry): void {
     const bytesMax = this.sink.changeBatchBytesMax;
-    if (bytesMax !== undefined) {
+    if (bytesMax !== undefined && entry.asBatchEntry !== undefined) {
       const batch = entry.asBatchEntry().appendTo(this.batch);
       if (batch.bytesMax <= bytesMax) {
         this.batch = batch;

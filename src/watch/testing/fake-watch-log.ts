@@ -9,7 +9,7 @@ import {
   type LogReader,
 } from '../../events/event-source.js';
 import { Replayer } from '../../events/replayer.js';
-import type { LogReplayDependencies } from '../../events/replay-ports.js';
+import type { LogReplayDependencies, RecordScope } from '../../events/replay-ports.js';
 import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 
 const PLAIN = { kind: 'command', data: new Uint8Array(), change: null } as const;
@@ -198,13 +198,13 @@ export class FakeWatchLog
   async capture(
     partition: PartitionId,
     namespace: string | null,
-    kind: string | null,
+    kind: RecordScope['kind'],
   ): ReturnType<WatchRecordSource['capture']> {
     const records = [...this.stored.values()].filter(
       (record) =>
         record.partition === partition &&
         (namespace === null || record.namespace === namespace) &&
-        (kind === null || record.kind === kind),
+        (kind === null || [kind].flat().includes(record.kind)),
     );
     const unparsedRecords = records.map((one) => ({ ...one, value: JSON.stringify(one.value) }));
     // Partitions with even numbers stand for those on other nodes, whose records arrive parsed.
@@ -213,6 +213,22 @@ export class FakeWatchLog
       records,
       ...(partition % 2 === 1 && { unparsedRecords }),
     };
+  }
+
+  /** The base is the index up to which `compact` has removed the entries. */
+  async captureBase(
+    partition: PartitionId,
+    { namespace }: RecordScope,
+  ): ReturnType<WatchRecordSource['captureBase']> {
+    const removed = this.logs.get(partition)?.slice(0, this.compacted.get(partition) ?? 0) ?? [];
+    const last = removed.at(-1);
+    if (last === undefined) return null;
+    const changes = removed
+      .flatMap((entry) => entry.changes)
+      .filter((change) => (namespace ?? change.namespace) === change.namespace);
+    const latest = new Map(changes.map(({ kind, key, after }) => [`${kind} ${key}`, after]));
+    const records = [...latest.values()].filter((record) => record !== null);
+    return { index: last.index, time: last.time, records };
   }
 
   countRecords(partition: PartitionId): number | null {

@@ -1,6 +1,7 @@
 // @covers src/backup
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { FEATURE_LEVELS } from '@metad/state-machine';
 import { damageBackup } from '../../fixtures/damage-backup.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith } from '../../fixtures/needs.js';
@@ -75,7 +76,7 @@ describeWith(missingHistory(commit), 'the current metactl with nodes of release 
     expect((await metactl('check health')).out).toContain('failed its verification');
     expect(await cluster.metactl(currentBuild, 'backup create backup')).toMatchObject({
       damage: null,
-      featureLevel: 8,
+      featureLevel: FEATURE_LEVELS.length,
     });
     await passes('check health --strict');
     await passes('backup verify backup', released);

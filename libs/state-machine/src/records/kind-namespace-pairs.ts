@@ -1,5 +1,8 @@
 import { invariant } from '@metad/foundation';
 
+/** One kind, several kinds, or null for all kinds. */
+export type KindChoice = string | readonly string[] | null;
+
 /**
  * A record kind and a namespace. Many records share the same pair, so each pair gets a numeric id,
  * and a record stores that id instead of the two strings.
@@ -105,11 +108,11 @@ export class KindNamespacePairs {
    * Returns a filtered copy of the array of (kind, namespace) pairs, in which pairs that do not
    * match are replaced with null. A null `kind` or `namespace` argument matches every value.
    */
-  select(kind: string | null, namespace: string | null): readonly (KindAndNamespace | null)[] {
+  select(kind: KindChoice, namespace: string | null): readonly (KindAndNamespace | null)[] {
+    const kinds = typeof kind === 'string' ? [kind] : kind;
     return this.names.map((name) => {
-      const isWanted =
-        (kind ?? name?.kind) === name?.kind && (namespace ?? name?.namespace) === name?.namespace;
-      return isWanted ? name : null;
+      if (name === null || (namespace ?? name.namespace) !== name.namespace) return null;
+      return kinds === null || kinds.includes(name.kind) ? name : null;
     });
   }
 

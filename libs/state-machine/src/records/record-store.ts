@@ -22,7 +22,11 @@ import { LeaseSchedule } from './lease-schedule.js';
 import { RecentRecords } from './recent-records.js';
 import { RecordHeap } from './record-heap.js';
 import type { RecordStoreSnapshot } from './record-store-snapshot.js';
-import { KindNamespacePairs, type NamespaceRecordUsage } from './kind-namespace-pairs.js';
+import {
+  KindNamespacePairs,
+  type NamespaceRecordUsage,
+  type KindChoice,
+} from './kind-namespace-pairs.js';
 import { RecordRows } from './record-rows.js';
 import { ReferenceCounts } from './reference-counts.js';
 import {
@@ -308,12 +312,12 @@ export class RecordStore {
    * Iterates over the records as they are at the time of this call, even if they change later. A
    * null argument matches every namespace, or every kind except that of claims.
    */
-  records(kind: string | null = null, namespace: string | null = null): Iterable<StoredRecord> {
+  records(kind: KindChoice = null, namespace: string | null = null): Iterable<StoredRecord> {
     return releasing(this.imageOf(kind, namespace));
   }
 
   /** Takes a snapshot of the records that `records` would yield. The caller must release it. */
-  imageOf(kind: string | null, namespace: string | null): RecordStoreSnapshot {
+  imageOf(kind: KindChoice, namespace: string | null): RecordStoreSnapshot {
     const names = this.names
       .select(kind, namespace)
       .map((name) => (kind === null && name?.kind === CLAIM_KIND.kind ? null : name));
