@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
+import { eventually } from '../fixtures/eventually.js';
 import { Collector, describeReplayWatches, kindNamed, KINDS } from './replay-watches.suite.js';
 
 const shared = new MemoryMetad({ kinds: KINDS, partitions: 3 });
@@ -58,6 +59,21 @@ describe('MemoryMetad', () => {
       });
       expect((await put('a', 4)).record.version).toBeGreaterThan(lost.record.version);
     }
+  });
+
+  it('keeps caches and locks working after a restore', async () => {
+    await put('a');
+    const backup = memory.backup();
+    const cache = metad.cache('site', { reader: 'billing' });
+    await put('b');
+    await metad.lock('job');
+    await eventually('the cache has both sites', () => cache.get('b'));
+    await memory.restore(backup);
+    await put('c');
+    await eventually('the cache follows the new incarnation', () => cache.get('c'));
+    expect([...cache.all()].map(({ id }) => id).sort()).toEqual(['a', 'c']);
+    await metad.waitForReaders('site');
+    await expect((await memory.client('prod')).lock('job')).resolves.toBeDefined();
   });
 
   it('never backs up a part of a transaction', async () => {

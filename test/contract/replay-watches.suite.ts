@@ -24,7 +24,7 @@ export const KINDS = ['site', 'rack', 'note'].map((kind) => kindNamed(kind));
 /** Collects the messages of a watch. */
 export class Collector {
   readonly messages: any[] = [];
-  private failure: unknown;
+  private failure: Error | undefined;
 
   constructor(readonly watch) {
     void (async () => {

@@ -47,9 +47,46 @@ const way = () => ({
 const send = (command, data) => client.command(command, data, { commandId: randomUUID() });
 const open = (options) => new Collector(client.watch({}, { progress: true, ...options }));
 
+/** Returns a client whose watches all open on one node. */
+function connectThrough(node: string): Promise<MetadClient> {
+  const { nats, broker } = cluster;
+  const connection = {
+    subscribe: nats.subscribe.bind(nats),
+    status: nats.status.bind(nats),
+    isClosed: nats.isClosed.bind(nats),
+    publish: (subject, payload, options) => {
+      const text = subject.includes('.watch.') ? Buffer.from(payload).toString() : '';
+      const pinned = text.includes('"watchId"') && JSON.stringify({ ...JSON.parse(text), node });
+      nats.publish(subject, pinned || payload, options);
+    },
+  };
+  const settings = { namespace: 'prod', subjectPrefix: broker.prefix, timeoutMs: patienceMs };
+  return MetadClient.over(connection, settings);
+}
+
+const options = { kinds: ['site'], erasures: true, from: 'base' };
+const kept = ['put site kept', 'put site kept'];
+const erased = ['put site erased', 'delete site erased', 'erasure site erased'];
+
+/** Returns what a watch has delivered since its last base, which must be the start of the log. */
+async function replayOf(watch: Collector) {
+  const lines = await watch.lines();
+  expect(watch.of('snapshot-end').at(-1).horizons).toEqual([]);
+  expect(watch.of('snapshot')).toEqual([]);
+  return lines.slice(lines.lastIndexOf('snapshot-end') + 1);
+}
+
+async function writeHistory() {
+  for (const name of ['kept', 'erased']) await send('PutSite', { name, size: 1 });
+  await send('PutSite', { name: 'kept', size: 2 });
+  await send('DeleteSite', { name: 'erased' });
+  await way().erase({ namespace: 'prod', kind: 'site', id: 'erased' });
+}
+
 function itSendsAnImmediateErasure(): void {
   it('sends an erasure that moves the horizon to a watch that is up to date', async () => {
     await send('PutRack', { name: 'secret', size: 1 });
+    await cluster.settled();
     const [watch, unaware] = [open({ kinds: ['rack'], erasures: true }), open({})];
     await Promise.all([watch.lines(), unaware.lines()]);
     await send('DeleteRack', { name: 'secret' });
@@ -71,23 +108,8 @@ describe('one node', () => {
   });
   afterAll(() => cluster.close());
 
-  const options = { kinds: ['site'], erasures: true, from: 'base' };
-  const kept = ['put site kept', 'put site kept'];
-  const erased = ['put site erased', 'delete site erased', 'erasure site erased'];
-
-  /** Returns what a watch has delivered since its last base, which must be the start of the log. */
-  async function replayOf(watch: Collector) {
-    const lines = await watch.lines();
-    expect(watch.of('snapshot-end').at(-1).horizons).toEqual([]);
-    expect(watch.of('snapshot')).toEqual([]);
-    return lines.slice(lines.lastIndexOf('snapshot-end') + 1);
-  }
-
   it('replays every event and erasure after the restore of a complete backup', async () => {
-    for (const name of ['kept', 'erased']) await send('PutSite', { name, size: 1 });
-    await send('PutSite', { name: 'kept', size: 2 });
-    await send('DeleteSite', { name: 'erased' });
-    await way().erase({ namespace: 'prod', kind: 'site', id: 'erased' });
+    await writeHistory();
     const watch = open(options);
     const before = await replayOf(watch);
     expect(before.toSorted()).toEqual([...kept, ...erased].sort());
@@ -107,12 +129,6 @@ describe('one node', () => {
     expect((await replayOf(watch)).toSorted()).toEqual(before.toSorted());
     expect(watch.of('restart')).toMatchObject([{ reason: 'INCARNATION_CHANGED' }]);
     watch.watch.close();
-  });
-
-  it('replays all but the erased history after a change of the layout', async () => {
-    await cluster.jobsEnded();
-    await new LayoutChange(cluster, '--partitions=3').run();
-    expect(await replayOf(open(options))).toEqual(kept);
     await eventually('the cluster accepts the ids of new commands', () =>
       client.command('PutNote', { name: 'first', size: 1 }),
     );
@@ -131,26 +147,28 @@ describe('one node', () => {
   itSendsAnImmediateErasure();
 });
 
-describe('a replication factor', () => {
-  /** Returns a client whose watches all open on one node. */
-  function connectThrough(node: string): Promise<MetadClient> {
-    const { nats, broker } = cluster;
-    const connection = {
-      subscribe: nats.subscribe.bind(nats),
-      status: nats.status.bind(nats),
-      isClosed: nats.isClosed.bind(nats),
-      publish: (subject, payload, options) => {
-        const text = subject.includes('.watch.') ? Buffer.from(payload).toString() : '';
-        const pinned = text.includes('"watchId"') && JSON.stringify({ ...JSON.parse(text), node });
-        nats.publish(subject, pinned || payload, options);
-      },
-    };
-    const settings = { namespace: 'prod', subjectPrefix: broker.prefix, timeoutMs: patienceMs };
-    return MetadClient.over(connection, settings);
-  }
-
+describe('a change of the layout that keeps the history', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start({ nodes: 4, env: { METAD_REPLICAS: '3' } });
+    cluster = await TestCluster.start({ nodes: 3, database: true });
+    client = cluster.client;
+    await applyKind(KINDS[0]);
+  });
+  afterAll(() => cluster.close());
+
+  it('leaves all but the erased history, also on the nodes that join afterwards', async () => {
+    await writeHistory();
+    await new LayoutChange(cluster, '--partitions=3').run();
+    for (const node of cluster.nodes) {
+      client = await connectThrough(node);
+      expect(await replayOf(open(options))).toEqual(kept);
+      await client.close();
+    }
+  });
+});
+
+describe('a replication factor', () => {
+  beforeAll(async () => {
+    cluster = await TestCluster.start({ nodes: 4, database: true, env: { METAD_REPLICAS: '3' } });
     const voters = ['n1', 'n2', 'n3'];
     for (const partition of [1, 2]) await admin('partition.pin', { partition, voters });
     await eventually('n4 has no replica of a user partition', async () => {
