@@ -1,0 +1,12 @@
+export {
+  applyDifferences,
+  compareTables,
+  OutsideForeignKeyError,
+  type RowDifference,
+  type TableDifferences,
+} from './differences.js';
+export { findSharedEntities } from './entity-checks.js';
+export { TableBuffer } from './table-buffer.js';
+export { describeMismatch, type TablesDescription } from './table-description.js';
+export { TableSet } from './table-set.js';
+export type { EntityType, RowToPut, Tables } from './tables.js';
