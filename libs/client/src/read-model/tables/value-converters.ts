@@ -34,6 +34,7 @@ const BOOLEANS = new Map([
 const DETERMINISTIC_COLLATION = /^(?:C|POSIX|default|ucs_basic|.*-x-icu|.*\.utf8|[a-z]+_[A-Z]+)$/;
 
 const POSTGRES_EPOCH = Date.UTC(2000, 0, 1);
+const WHOLE_MINUTE_ZONES_SINCE = Date.UTC(1973, 0, 1);
 const TIMESTAMP_MIN = Date.UTC(1000, 0, 1);
 const TIMESTAMP_MAX = Date.UTC(9999, 0, 1);
 
@@ -125,9 +126,7 @@ function elementConverter(
     case 'json':
       return fromText((text) => (NOT_STORABLE_IN_JSON.test(text) ? undefined : text));
     case 'jsonb':
-      return fromText((text) =>
-        NOT_STORABLE_IN_JSON.test(text) ? undefined : formatJsonb(JSON.parse(text)),
-      );
+      return fromText(convertJsonb);
     case 'bytea':
       return (value) => (ArrayBuffer.isView(value) ? formatBytes(value) : undefined);
     default:
@@ -197,17 +196,38 @@ function timestampConverter(
   const stepMs = 10 ** Math.max(0, 3 - precision);
   return (value) => {
     if (!isDate(value)) return undefined;
-    const east = minutesEastOf(value, defaults);
-    const time = wallClockOf(value, defaults) - (hasZone ? east * 60_000 : 0);
-    if (!Number.isInteger(east) || !(time >= TIMESTAMP_MIN && time < TIMESTAMP_MAX))
-      return undefined;
+    const time = hasZone ? instantOf(value, defaults) : wallClockOf(value, defaults);
+    if (!(time >= TIMESTAMP_MIN && time < TIMESTAMP_MAX)) return undefined;
     // PostgreSQL rounds half away from its own epoch.
     const sinceEpoch = time - POSTGRES_EPOCH;
     const rounded = Math.sign(sinceEpoch) * Math.round(Math.abs(sinceEpoch) / stepMs) * stepMs;
-    const iso = new Date(POSTGRES_EPOCH + rounded).toISOString();
-    const fraction = trimEnd(trimEnd(iso.slice(19, 23), '0'), '.');
-    return `${iso.slice(0, 10)} ${iso.slice(11, 19)}${fraction}${hasZone ? '+00' : ''}`;
+    return formatTimestamp(new Date(POSTGRES_EPOCH + rounded), hasZone ? '+00' : '');
   };
+}
+
+/** The driver's offset has no seconds, so it moves a time from before the standard time zones. */
+function instantOf(date: Date, defaults: DriverDefaults): number {
+  if (date.getTime() >= WHOLE_MINUTE_ZONES_SINCE) return date.getTime();
+  const east = minutesEastOf(date, defaults);
+  return Number.isInteger(east) ? wallClockOf(date, defaults) - east * 60_000 : NaN;
+}
+
+const twoDigits = (value: number): string => (value < 10 ? `0${value}` : `${value}`);
+
+/** This is several times as fast as `toISOString`. */
+function formatTimestamp(date: Date, zone: string): string {
+  const day = `${date.getUTCFullYear()}-${twoDigits(date.getUTCMonth() + 1)}-${twoDigits(date.getUTCDate())}`;
+  const time = `${twoDigits(date.getUTCHours())}:${twoDigits(date.getUTCMinutes())}:${twoDigits(date.getUTCSeconds())}`;
+  const ms = date.getUTCMilliseconds();
+  const fraction = ms === 0 ? '' : `.${trimEnd(String(1000 + ms).slice(1), '0')}`;
+  return `${day} ${time}${fraction}${zone}`;
+}
+
+function convertJsonb(text: string): string | undefined {
+  if (NOT_STORABLE_IN_JSON.test(text)) return undefined;
+  const value: unknown = JSON.parse(text);
+  // The result is also what gets stored, so parsing must not lose the digits of `JSON.rawJSON`.
+  return JSON.stringify(value) === text ? formatJsonb(value) : undefined;
 }
 
 /** `jsonb` orders keys by their length in bytes and then by their bytes, and expands exponents. */
