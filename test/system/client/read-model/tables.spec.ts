@@ -98,7 +98,7 @@ describe('a table set', () => {
   }
   const lazy = { type: 'many-to-one', target: 'thing', lazy: true };
   const withDefault = (type, value) => schemaOf({ at: { type, default: value } });
-  const twice = [{ columns: ['id', 'a'] }, { columns: ['a', 'id'] }];
+  const twice = ['id', 'a'].map((column) => ({ name: 'same', columns: [column] }));
 
   it.each<[string, any]>([
     ['names the schema "mine"', schemaOf({}, { schema: 'mine' })],
@@ -158,6 +158,25 @@ describe('a table set', () => {
         },
       },
     });
+  });
+
+  it('gives indexes the same names under every version of TypeORM', async () => {
+    const indices = [
+      { columns: ['id', 'a'], where: 'a > 0' },
+      { columns: ['a', 'id'], where: 'a > 0' },
+      { name: 'mine', columns: ['a'] },
+    ];
+    const tables = await createTables(source, [schemaOf({ a: { type: 'int' } }, { indices })]);
+    const rows = await source.query(
+      'SELECT indexname FROM pg_indexes WHERE schemaname = $1 ORDER BY 1',
+      [tables.schema],
+    );
+    expect(rows.map(({ indexname }) => indexname)).toEqual([
+      'mine',
+      'thing_a_id_1310e594',
+      'thing_a_id_aeb776f0',
+      'thing_id_627178a9',
+    ]);
   });
 
   it('names each difference from a stored description', async () => {

@@ -1,6 +1,7 @@
 // Translates TypeORM's metadata into PostgreSQL's terms. TypeORM's own schema builder is not used:
 // it writes to a table `typeorm_metadata` outside the schema, and does not escape every name.
 
+import { createHash } from 'node:crypto';
 import type { DataSource, EntityMetadata } from 'typeorm';
 import { unfitEntityError } from './entity-checks.js';
 import { formatArray } from './parameter-text.js';
@@ -10,6 +11,7 @@ export type ColumnMetadata = EntityMetadata['columns'][number];
 
 /** PostgreSQL truncates longer names. */
 const nameBytesMax = 63;
+const GENERATED_NAME = /^(?:PK|UQ|REL|IDX|XCL)_[\da-f]{26,27}$/;
 
 export interface TypeModifiers {
   readonly length?: number | undefined;
@@ -98,7 +100,7 @@ function defineTable(
     path: qualify(schema, name),
     columns,
     keyColumns,
-    primaryKey: defineUnique(keyName, 'PRIMARY KEY', keyNames),
+    primaryKey: withStableName(name, defineUnique(keyName, 'PRIMARY KEY', keyNames), []),
     indexes: defineIndexes(metadata),
     checks: metadata.checks,
   };
@@ -111,7 +113,7 @@ function defineColumn(
   metadata: ColumnMetadata,
 ): ColumnDefinition {
   const name = metadata.databaseName;
-  const normalized = driver.normalizeType(metadata as Parameters<typeof driver.normalizeType>[0]);
+  const normalized = driver.normalizeType(metadata);
   const baseType = SHORT_TYPES[normalized] ?? normalized;
   const enumType =
     baseType === 'enum'
@@ -168,8 +170,32 @@ function defineIndexes(metadata: EntityMetadata): IndexDefinition[] {
       return { name, columns, constraint: null, index: { isUnique, clause } };
     });
   // TypeORM lists an index twice if both a column and the entity declare it.
-  const all = [...uniques, ...exclusions, ...indexes];
+  const all = [...uniques, ...exclusions, ...indexes].map((index) =>
+    withStableName(metadata.tableName, index, [
+      index.constraint ?? index.index?.clause,
+      index.index?.isUnique,
+    ]),
+  );
   return [...new Map(all.map((index) => [JSON.stringify(index), index])).values()];
+}
+
+/**
+ * An index is recognized by its name, but TypeORM 0.3 and 1 generate different names for some indexes.
+ * A generated name is therefore replaced by one that depends only on the table and on `identity`.
+ */
+function withStableName(
+  table: string,
+  index: IndexDefinition,
+  identity: readonly unknown[],
+): IndexDefinition {
+  if (!GENERATED_NAME.test(index.name)) return index;
+  const hash = createHash('sha256')
+    .update(JSON.stringify([table, ...identity]))
+    .digest('hex');
+  const suffix = `_${hash.slice(0, 8)}`;
+  const characters = Array.from([table, ...index.columns.toSorted()].join('_'));
+  while (Buffer.byteLength(characters.join('') + suffix) > nameBytesMax) characters.pop();
+  return { ...index, name: characters.join('') + suffix };
 }
 
 const deferrableClause = (mode?: string): string => (mode ? ` DEFERRABLE ${mode}` : '');

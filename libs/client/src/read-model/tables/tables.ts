@@ -4,14 +4,21 @@ import type { DeepPartial, EntityManager, EntitySchema } from 'typeorm';
 export type EntityType<Row = object> = (new (...args: never[]) => Row) | EntitySchema<Row>;
 
 type Scalar = string | number | bigint | boolean | Date;
+type IsSame<A, B> =
+  (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 type RequiredProperty<Row> = {
-  [Property in keyof Row]-?: Row[Property] extends Scalar ? Property : never;
+  [Property in keyof Row]-?: [
+    Row[Property],
+    IsSame<Pick<Row, Property>, Readonly<Pick<Row, Property>>>,
+  ] extends [Scalar, false]
+    ? Property
+    : never;
 }[keyof Row];
 
 /**
- * The row that `put` takes. A property may be left out if its type allows `null` or `undefined`, so
- * declare a column that has a default or is generated with `?`. Objects and arrays are optional too,
- * because their types do not distinguish a column from a relation.
+ * The row that `put` takes. A property may be left out if it is nullable, optional or read-only, so
+ * declare a column that has a default with `?`, and a generated one with `readonly`. Objects and arrays
+ * may be left out too, because their types do not distinguish a column from a relation.
  */
 export type RowToPut<Row> = Pick<Row, RequiredProperty<Row>> & {
   [Property in Exclude<keyof Row, RequiredProperty<Row>>]?: DeepPartial<Row[Property]> | undefined;
