@@ -6,6 +6,7 @@ import type {
   RestartMessage,
   SnapshotMessage,
 } from '../watch/watch-types.js';
+import type { FailurePlace } from './handler-failure.js';
 
 export type SubscribedWatchMessage = ChangeMessage | SnapshotMessage | RestartMessage;
 
@@ -14,6 +15,13 @@ export interface EventConstructor {
   readonly happens?: string;
   readonly declaration?: GeneratedDeclaration;
   new (...parts: unknown[]): object;
+}
+
+/** Returns the record and the position that a message concerns. */
+export function placeOf(message: SubscribedWatchMessage): FailurePlace {
+  if (message.event === 'restart') return {};
+  const { kind, id } = message.event === 'change' ? message : message.record;
+  return { record: { kind, id }, position: message.position };
 }
 
 /**

@@ -44,6 +44,8 @@ interface Handler {
 
 /** Calls one of the application's event handlers for one event class. */
 export interface EventListener {
+  /** The name of the handler's class. */
+  readonly handler?: string;
   take(occurrence: SubscribedWatchMessage, isReplay: boolean): Promise<void>;
 }
 
@@ -96,7 +98,7 @@ export function discoverEventConsumers(
           await handler()
         )?.handle(new event(...eventArgumentsOf(occurrence, isReplay, event)));
       };
-      return [[event.happens, { take }] as const];
+      return [[event.happens, { handler: type.name, take }] as const];
     });
     // Nest reads sagas from the provider's class, so it starts none that a factory has created.
     const startsSagas = hasEventBus && isStatic && wrapper.metatype === type;

@@ -3,6 +3,7 @@ import type { LoggerService, Type } from '@nestjs/common';
 import { retryBackoffMs, type BackoffOptions } from '../call/backoff.js';
 import { systemRandom } from '../client-core.js';
 import { checkArgument, integer, optional } from '../coordination/check-options.js';
+import { copyData } from '../copy.js';
 import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
 import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
@@ -19,8 +20,9 @@ import {
   type Checkpoint,
 } from './checkpoint.js';
 import { EntryCollector } from './entry-collector.js';
-import type { SubscribedWatchMessage } from './event-arguments.js';
+import { placeOf, type SubscribedWatchMessage } from './event-arguments.js';
 import type { EventListener } from './event-listeners.js';
+import { HandlerFailure, type FailurePlace } from './handler-failure.js';
 import { hasEventClass, type SagaInput } from './saga-input.js';
 
 export interface EventSubscriptionOptions {
@@ -63,7 +65,12 @@ export interface EventSubscriptionStatus {
    */
   readonly lag: number | null;
   /** The latest failure in this instance, or null if the subscription has advanced since. */
-  readonly lastError: { readonly message: string; readonly time: string } | null;
+  readonly lastError: ({ readonly message: string; readonly time: string } & FailurePlace) | null;
+  /**
+   * The reasons why the handlers' state may be incomplete, although the subscription is following.
+   * It is absent if this instance knows none.
+   */
+  readonly warnings?: readonly string[];
 }
 
 export interface EventSubscriptionDependencies {
@@ -140,6 +147,7 @@ export class EventSubscription {
   /** Number of consecutive failures since the checkpoint last changed. */
   private failures = 0;
   private lastError: EventSubscriptionStatus['lastError'] = null;
+  private readonly warnings = new Map<'noRecordFound' | 'eventsReplaced', string>();
 
   constructor(
     private readonly ports: EventSubscriptionDependencies,
@@ -155,6 +163,13 @@ export class EventSubscription {
   }
 
   start(): void {
+    if (this.handlesHistoryLost && !this.ports.listeners.has('snapshot')) {
+      this.warn(
+        'noRecordFound',
+        `${this.title} handles HistoryLost but not RecordFound, so its state stays empty after a ` +
+          'restore, or after a rebuild of a trimmed log. A read model keeps its tables instead',
+      );
+    }
     this.running = this.run();
   }
 
@@ -173,7 +188,9 @@ export class EventSubscription {
     const stored = await this.options.checkpoints.load(this.options.name);
     const { state, position } = this.progressOf(stored);
     const lag = position === null || end === null ? null : countEntriesBetween(position, end);
-    return { state, position, lag, lastError: this.lastError && { ...this.lastError } };
+    const warnings = [...this.warnings.values()];
+    const lastError = copyData(this.lastError);
+    return { state, position, lag, lastError, ...(warnings.length > 0 && { warnings }) };
   }
 
   async rebuild(): Promise<void> {
@@ -223,6 +240,10 @@ export class EventSubscription {
     return { state, position: (stored === this.saved ? this.skippedTo : null) ?? position };
   }
 
+  private get title(): string {
+    return `subscription ${this.options.name}`;
+  }
+
   private get furthestKnown(): string | null {
     return furthestPosition(parseCheckpoint(this.saved), this.replayEnd);
   }
@@ -248,7 +269,7 @@ export class EventSubscription {
       } catch (error) {
         if (this.attempt.signal.aborted) continue;
         if (error instanceof CheckpointMoved) await this.wait(this.standbyMs);
-        else await this.retryLater(`subscription ${this.options.name} failed`, error);
+        else await this.retryLater(`${this.title} failed`, error);
       } finally {
         this.attempt.abort();
       }
@@ -295,6 +316,7 @@ export class EventSubscription {
     const end = await this.readLogEnd();
     const start = startOfLog(end);
     await this.deliver(first, formatCheckpoint(start, this.replayEnd ?? end));
+    this.warnings.delete('eventsReplaced');
     return this.follow(start);
   }
 
@@ -388,6 +410,7 @@ export class EventSubscription {
       return this.loadSnapshotInTransaction(messages, first);
     }
     await this.deliver(reason === undefined ? [] : [{ event: 'restart', reason }], createMarker());
+    if (reason !== undefined) this.warnOfReplacedEvents(reason);
     let markedAt = performance.now();
     const end = await this.readSnapshot(messages, first, async (message) => {
       const isHandled = this.callsFor(message).length > 0;
@@ -399,6 +422,22 @@ export class EventSubscription {
       if (isHandled || isDue) await this.deliver([message], isDue ? createMarker() : null);
     });
     await this.save(end);
+  }
+
+  private warnOfReplacedEvents(reason: string): void {
+    // Such a subscription has asked for the snapshot.
+    const isRequested = ['REBUILD', 'SNAPSHOT_INTERRUPTED'].includes(reason);
+    if (isRequested && this.options.from === 'snapshot') return;
+    this.warn(
+      'eventsReplaced',
+      `at ${new Date().toISOString()}, ${this.title} replaced the past events with a snapshot of ` +
+        `the current records (${reason}), so what its handlers derived from those events is lost`,
+    );
+  }
+
+  private warn(topic: 'noRecordFound' | 'eventsReplaced', message: string): void {
+    this.warnings.set(topic, message);
+    this.ports.logger.warn(message);
   }
 
   /** Loads all records or none, for an application that cannot discard a partial snapshot. */
@@ -467,12 +506,10 @@ export class EventSubscription {
       } catch (error) {
         if (!(error instanceof CheckpointMoved)) {
           mayBeStored ||= isCommitting;
-          const about = occurrences.map((each) => ('type' in each ? each.type : each.event));
-          const what =
-            done < calls.length
-              ? `a handler of ${[...new Set(about)].join(', ')}`
-              : `the checkpoint store of subscription ${this.options.name}`;
-          await this.retryLater(`${what} failed and is blocking later events`, error);
+          await this.retryLater(
+            `the checkpoint store of ${this.title} failed and is blocking later events`,
+            error,
+          );
         }
         if (mayBeStored && (await this.isStored(checkpoint).catch(() => false))) break;
         if (error instanceof CheckpointMoved) throw error;
@@ -497,7 +534,15 @@ export class EventSubscription {
     if (listeners.length > 0 || occurrence.event !== 'restart') {
       const isReplay =
         occurrence.event === 'change' && hasReached(this.replayEnd, occurrence.position);
-      return listeners.map((listener) => () => listener.take(occurrence, isReplay));
+      return listeners.map((listener) => async () => {
+        try {
+          await listener.take(occurrence, isReplay);
+        } catch (error) {
+          const { handler } = listener;
+          const place = { ...(handler !== undefined && { handler }), ...placeOf(occurrence) };
+          throw new HandlerFailure(type, place, error);
+        }
+      });
     }
     // No event is missed if the first snapshot is repeated. Records are delivered at least once.
     if (occurrence.reason === 'SNAPSHOT_INTERRUPTED' && !this.isAtomic) return [];
@@ -505,7 +550,7 @@ export class EventSubscription {
     const message =
       `events may have been missed (${occurrence.reason}), and nothing handles HistoryLost. Add ` +
       `a handler, or delete the checkpoint ${this.options.name} and restart to skip them`;
-    return [() => Promise.reject(new Error(message))];
+    return [() => Promise.reject(new HandlerFailure(type, {}, new Error(message)))];
   }
 
   private inTransaction(work: () => Promise<void>): Promise<void> {
@@ -541,9 +586,15 @@ export class EventSubscription {
     this.lastError = null;
   }
 
-  private async retryLater(what: string, error: unknown): Promise<void> {
+  /** Reports a failure, and waits. `summary` describes any failure that is not a handler's. */
+  private async retryLater(summary: string, failure: unknown): Promise<void> {
+    const [what, error, place] =
+      failure instanceof HandlerFailure
+        ? [failure.describe(this.title), failure.cause, failure.place]
+        : [summary, failure, {}];
+    const time = new Date().toISOString();
     this.failures += 1;
-    this.lastError = { message: `${what}: ${String(error)}`, time: new Date().toISOString() };
+    this.lastError = { message: `${what}: ${String(error)}`, time, ...place };
     const { backoff = backoffDefault } = this.options;
     const waitMs = Math.round(retryBackoffMs(backoff, this.failures, systemRandom, 0));
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -247,6 +247,32 @@ describe('EventSubscriptions', () => {
     expect(rows).toEqual(['REBUILD', 'row', 'row']);
   });
 
+  it('names the subscription, the handler, the record and the position of a failure', async () => {
+    const Failing = handlerOf(ResourceAssigned, () => Promise.reject(new Error('too long')));
+    const subscriptions = await start([subscription('a', { batchSize: 10 })], [Failing]);
+    await caughtUp(subscriptions);
+    const data = { tenantId: 't', resourceId: '1', node: 'n' };
+    const { position } = await client.command('AssignResource', data);
+    expect(
+      await eventually('an error', async () => (await subscriptions.status('a')).lastError),
+    ).toEqual({
+      message:
+        'a handler of ResourceAssigned failed and is blocking later events (subscription a, ' +
+        `handler Handler, record resource t/1, position ${position}): Error: too long`,
+      time: expect.any(String),
+      handler: 'Handler',
+      record: { kind: 'resource', id: 't/1' },
+      position,
+    });
+  });
+
+  it('warns at the start if the handlers discard their state and never load records', async () => {
+    const subscriptions = await start([subscription('a')], [writes('row'), Reset]);
+    await caughtUp(subscriptions);
+    expect(warnings).toEqual([expect.stringContaining('handles HistoryLost but not RecordFound')]);
+    expect(await subscriptions.status('a')).toMatchObject({ warnings });
+  });
+
   it('waits until a rebuild has replayed the log, or until the signal aborts', async () => {
     let isBroken = true;
     const Handler = handlerOf(ResourceAssigned, () => {
@@ -389,7 +415,10 @@ describe.each([MemoryCheckpointStore, AtomicStore])('with %p', (Store) => {
     expect(rows.slice(-expected.length)).toEqual(expected);
     expect(mails.filter((id) => id === 't/1')).toHaveLength(1);
     expect(commands).toEqual(['t/1', 't/2']);
-    expect(warnings).toEqual([expect.stringContaining('went back')]);
+    expect(warnings).toEqual([
+      expect.stringContaining('but not RecordFound'),
+      expect.stringContaining('went back'),
+    ]);
   });
 
   it('a handler or saga that changes its event affects nobody else', async () => {
