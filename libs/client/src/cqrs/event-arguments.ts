@@ -1,4 +1,5 @@
 import { addRecordGetters } from '../compat/record-getters.js';
+import { copyData } from '../copy.js';
 import { convertChange } from '../watch/convert-change.js';
 import type {
   ChangeMessage,
@@ -34,8 +35,7 @@ export function eventArgumentsOf(
   { declaration }: EventConstructor,
 ): readonly unknown[] {
   if (original.event === 'restart') return [original.reason];
-  // In Jest, `structuredClone` returns objects of another realm, which fail strict comparisons.
-  const message = JSON.parse(JSON.stringify(original)) as typeof original;
+  const message = copyData(original);
   addRecordGetters(message.record);
   if (message.event === 'snapshot') return [message.record];
   addRecordGetters(message.before);

@@ -6,7 +6,7 @@ import { checkArgument, integer, optional } from '../coordination/check-options.
 import { copyData } from '../copy.js';
 import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
-import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
+import type { BatchHandler, BatchMessage, FollowedMessage } from './batch-handler.js';
 import type { CheckpointStore } from './checkpoint-store.js';
 import {
   countEntriesBetween,
@@ -20,7 +20,7 @@ import {
   type Checkpoint,
 } from './checkpoint.js';
 import { EntryCollector } from './entry-collector.js';
-import { placeOf, type SubscribedWatchMessage } from './event-arguments.js';
+import { placeOf } from './event-arguments.js';
 import type { EventListener } from './event-listeners.js';
 import { HandlerFailure, type FailurePlace } from './handler-failure.js';
 import { hasEventClass, type SagaInput } from './saga-input.js';
@@ -75,8 +75,9 @@ export interface EventSubscriptionStatus {
 
 export interface EventSubscriptionDependencies {
   /** Streams committed events and progress messages, starting at the position `from`. */
-  watch(from: string, signal: AbortSignal): AsyncIterable<WatchMessage>;
+  watch(from: string, signal: AbortSignal): AsyncIterable<FollowedMessage>;
   readonly listeners: ReadonlyMap<string, readonly EventListener[]>;
+  readonly batchHandler?: BatchHandler;
   readonly sagas?: readonly SagaInput[];
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
 }
@@ -90,30 +91,30 @@ const OPTION_NAMES = optionNames<EventSubscriptionOptions>({
   backoff: true,
   batchSize: true,
 });
-const backoffDefault = { baseMs: 100, capMs: 10_000 };
+export const backoffDefault = { baseMs: 100, capMs: 10_000 };
 /** Time for which a subscription waits for a node to report the end of the log. */
 const logEndWaitMsMax = 5_000;
 /** Number of times that `rebuild` tries to replace a checkpoint that keeps moving. */
 const rebuildAttemptsMax = 100;
 const rebuildPollMs = 100;
-const batchSizeMax = 1_000;
+export const batchSizeMax = 1_000;
 
-type Messages = AsyncIterator<WatchMessage, unknown>;
+type Messages = AsyncIterator<FollowedMessage, unknown>;
 
-/** A log entry that has been received, but whose position has not been saved. */
+/** A log entry, or a record of a snapshot, that has been received but whose checkpoint has not been saved. */
 interface PendingEntry {
-  readonly changes: readonly ChangeMessage[];
+  readonly messages: readonly BatchMessage[];
   readonly checkpoint: string;
-  readonly sagas: readonly SagaInput[];
+  readonly sagas?: readonly SagaInput[];
 }
 
-const resolvesInThisTurn = (promise: Promise<unknown>): Promise<boolean> =>
+const resolvesBefore = (promise: Promise<unknown>, deadline: Promise<false>): Promise<boolean> =>
   Promise.race([
     promise.then(
       () => true,
       () => false,
     ),
-    nextTurn(false),
+    deadline,
   ]);
 
 /** Thrown when another instance of the application has advanced the shared checkpoint. */
@@ -132,6 +133,8 @@ export class EventSubscription {
   private isEnding = false;
   /** Ends the current watch or delay, so that the subscription stops or reads its checkpoint again. */
   private attempt = new AbortController();
+  /** The current delay, with the function that ends it early. */
+  private delay: { readonly cause: 'standby' | 'retry'; end(): void } | null = null;
   private running: Promise<void> = Promise.resolve();
   /** The checkpoint that this instance last read or wrote. */
   private saved: string | null = null;
@@ -163,7 +166,8 @@ export class EventSubscription {
   }
 
   start(): void {
-    if (this.handlesHistoryLost && !this.ports.listeners.has('snapshot')) {
+    const { listeners } = this.ports;
+    if (listeners.has('restart') && !listeners.has('snapshot')) {
       this.warn(
         'noRecordFound',
         `${this.title} handles HistoryLost but not RecordFound, so its state stays empty after a ` +
@@ -183,13 +187,28 @@ export class EventSubscription {
     await this.running;
   }
 
+  /** The latest failure in this instance, or null if the subscription has advanced since. */
+  get failure(): EventSubscriptionStatus['lastError'] {
+    return copyData(this.lastError);
+  }
+
+  /** Makes the subscription read its checkpoint and open its watch again. */
+  reopen(): void {
+    this.attempt.abort();
+  }
+
+  /** Ends the current delay if it has this cause. */
+  endDelay(cause: 'standby' | 'retry'): void {
+    if (this.delay?.cause === cause) this.delay.end();
+  }
+
   async status(): Promise<EventSubscriptionStatus> {
     const end = await this.readLogEnd().catch(() => null);
     const stored = await this.options.checkpoints.load(this.options.name);
     const { state, position } = this.progressOf(stored);
     const lag = position === null || end === null ? null : countEntriesBetween(position, end);
     const warnings = [...this.warnings.values()];
-    const lastError = copyData(this.lastError);
+    const lastError = this.failure;
     return { state, position, lag, lastError, ...(warnings.length > 0 && { warnings }) };
   }
 
@@ -241,7 +260,7 @@ export class EventSubscription {
   }
 
   private get title(): string {
-    return `subscription ${this.options.name}`;
+    return this.ports.batchHandler?.title ?? `subscription ${this.options.name}`;
   }
 
   private get furthestKnown(): string | null {
@@ -258,7 +277,7 @@ export class EventSubscription {
 
   /** Time for which this instance leaves the checkpoint to another one. */
   private get standbyMs(): number {
-    return (this.options.backoff ?? backoffDefault).capMs;
+    return this.ports.batchHandler?.standbyMs ?? (this.options.backoff ?? backoffDefault).capMs;
   }
 
   private async run(): Promise<void> {
@@ -268,11 +287,24 @@ export class EventSubscription {
         await this.resume();
       } catch (error) {
         if (this.attempt.signal.aborted) continue;
-        if (error instanceof CheckpointMoved) await this.wait(this.standbyMs);
+        if (error instanceof CheckpointMoved) await this.standBy();
         else await this.retryLater(`${this.title} failed`, error);
       } finally {
         this.attempt.abort();
       }
+    }
+  }
+
+  /** A read model stands by for as long as another instance advances, which keeps that one's buffer. */
+  private async standBy(): Promise<void> {
+    if (this.ports.batchHandler === undefined)
+      return void (await this.wait('standby', this.standbyMs));
+    const load = (): Promise<string | null> =>
+      this.options.checkpoints.load(this.options.name).catch(() => null);
+    for (let stored = await load(); await this.wait('standby', this.standbyMs);) {
+      const before = stored;
+      stored = await load();
+      if (stored === before) return;
     }
   }
 
@@ -285,7 +317,7 @@ export class EventSubscription {
     if (state === 'starting') return this.follow(from === 'now' ? (this.replayEnd ?? from) : from);
     if (state === 'loading') {
       // An instance that is still loading replaces its marker in this time.
-      await this.wait(this.standbyMs);
+      await this.wait('standby', this.standbyMs);
       await this.checkUnmoved();
       return this.follow('snapshot', 'SNAPSHOT_INTERRUPTED');
     }
@@ -303,7 +335,7 @@ export class EventSubscription {
     if (stored === this.saved) return checkpoint;
     if (known !== null && !hasReached(furthestPosition(checkpoint), this.replayEnd)) {
       this.ports.logger.warn(
-        `the checkpoint of subscription ${name} went back from ${known} to ${stored ?? 'nothing'}; ` +
+        `the checkpoint of ${this.title} went back from ${known} to ${stored ?? 'nothing'}; ` +
           'its store may have lost data',
       );
     }
@@ -312,7 +344,7 @@ export class EventSubscription {
   }
 
   /** Delivers `first`, and then follows the log from its start. */
-  private async replayLog(first: readonly SubscribedWatchMessage[]): Promise<void> {
+  private async replayLog(first: readonly BatchMessage[]): Promise<void> {
     const end = await this.readLogEnd();
     const start = startOfLog(end);
     await this.deliver(first, formatCheckpoint(start, this.replayEnd ?? end));
@@ -334,7 +366,7 @@ export class EventSubscription {
     for (;;) await this.loadSnapshot(messages, await this.deliverChanges(messages));
   }
 
-  private async next(messages: Messages): Promise<WatchMessage> {
+  private async next(messages: Messages): Promise<FollowedMessage> {
     const result = await messages.next();
     this.attempt.signal.throwIfAborted();
     if (result.done === true) throw new Error('the client is closed');
@@ -349,32 +381,37 @@ export class EventSubscription {
     const cursor = new WatchCursor();
     if (position !== null) cursor.reach(position);
     const entries = new EntryCollector();
+    const { batchHandler, listeners } = this.ports;
     const { batchSize = 1 } = this.options;
     const batch: PendingEntry[] = [];
+    /** Ends the time for which the current batch waits for further entries, if it waits at all. */
+    let lingering: Promise<false> | null = null;
     for (;;) {
       const next = this.next(messages);
-      // A batch never waits for further entries.
-      if (batch.length > 0 && !(await resolvesInThisTurn(next)))
+      if (batch.length > 0 && !(await resolvesBefore(next, lingering ?? nextTurn(false))))
         await this.deliverBatch(batch.splice(0));
       const message = await next;
       if (message.event === 'restart') {
         await this.deliverBatch(batch);
         return message.reason;
       }
-      const entry = message.event === 'change' ? entries.add(message) : [];
-      if (entry === null) continue;
+      const changes = message.event === 'change' ? entries.add(message) : [];
+      if (changes === null) continue;
+      const entry = message.event === 'erasure' ? [message] : changes;
       cursor.reach(message.position);
       const checkpoint = formatCheckpoint(cursor.position(), replayEnd);
       const isReplayed = hasReached(replayEnd, message.position);
       const sagas = isReplayed ? [] : (this.ports.sagas ?? []);
       const endsReplay = isReplayed && checkpoint === cursor.position();
-      const isForSagas = sagas.length > 0 && entry.some(hasEventClass);
-      if (
-        batch.length > 0 ||
-        isForSagas ||
-        entry.some(({ type }) => this.ports.listeners.has(type))
-      ) {
-        batch.push({ changes: entry, checkpoint, sagas });
+      const isHandled =
+        batchHandler === undefined
+          ? changes.some((change) => listeners.has(change.type)) ||
+            (sagas.length > 0 && changes.some(hasEventClass))
+          : entry.length > 0;
+      if (batch.length > 0 || isHandled) {
+        if (batch.length === 0 && batchHandler?.lingerMs)
+          lingering = after(batchHandler.lingerMs, false);
+        batch.push({ messages: entry, checkpoint, sagas });
         if (batch.length >= batchSize) await this.deliverBatch(batch.splice(0));
       } else if (entry.length === 0 || endsReplay) {
         await this.save(checkpoint);
@@ -388,13 +425,36 @@ export class EventSubscription {
   private async deliverBatch(batch: readonly PendingEntry[]): Promise<void> {
     const last = batch.at(-1);
     if (last === undefined) return;
-    await this.deliver(
-      batch.flatMap(({ changes }) => changes),
-      last.checkpoint,
-    );
+    const all = batch.flatMap(({ messages }) => messages);
+    const { batchHandler } = this.ports;
+    if (batchHandler === undefined) await this.deliver(all, last.checkpoint);
+    else if (!(await this.tryBatch(batchHandler, all, last.checkpoint))) {
+      for (const { messages, checkpoint } of batch) await this.deliver(messages, checkpoint);
+    }
     // A saga cannot be rolled back, so only the instance that saved the position publishes.
-    for (const { changes, sagas } of batch)
-      for (const change of changes) for (const saga of sagas) saga.publish(change);
+    for (const { messages, sagas = [] } of batch)
+      for (const change of messages)
+        if (change.event === 'change') for (const saga of sagas) saga.publish(change);
+  }
+
+  /** Returns false if the batch has failed. The error recurs when its entry is repeated alone. */
+  private async tryBatch(
+    handler: BatchHandler,
+    messages: readonly BatchMessage[],
+    checkpoint: string,
+  ): Promise<boolean> {
+    this.attempt.signal.throwIfAborted();
+    try {
+      await this.inTransaction(async () => {
+        await handler.handle(messages, false);
+        await this.replace(checkpoint);
+      });
+    } catch (error) {
+      if (error instanceof CheckpointMoved) throw error;
+      return false;
+    }
+    this.hasSaved(checkpoint);
+    return true;
   }
 
   /**
@@ -406,13 +466,16 @@ export class EventSubscription {
     const createMarker = (): string => createLoadingMarker(this.replayEnd);
     // The marker is written only when a node has answered.
     const first = await this.next(messages);
+    if (this.ports.batchHandler !== undefined) {
+      return this.loadSnapshotInBatches(messages, first, reason ?? 'REBUILD');
+    }
     if (this.isAtomic && !this.handlesHistoryLost && reason === undefined) {
       return this.loadSnapshotInTransaction(messages, first);
     }
     await this.deliver(reason === undefined ? [] : [{ event: 'restart', reason }], createMarker());
     if (reason !== undefined) this.warnOfReplacedEvents(reason);
     let markedAt = performance.now();
-    const end = await this.readSnapshot(messages, first, async (message) => {
+    const { checkpoint } = await this.readSnapshot(messages, first, async (message) => {
       const isHandled = this.callsFor(message).length > 0;
       const isDue =
         (this.isAtomic && isHandled) || performance.now() - markedAt > this.standbyMs / 4;
@@ -421,7 +484,26 @@ export class EventSubscription {
       if (isHandled && !this.isAtomic) await this.checkUnmoved();
       if (isHandled || isDue) await this.deliver([message], isDue ? createMarker() : null);
     });
-    await this.save(end);
+    await this.save(checkpoint);
+  }
+
+  private async loadSnapshotInBatches(
+    messages: Messages,
+    first: FollowedMessage,
+    reason: string,
+  ): Promise<void> {
+    const { batchSize = 1 } = this.options;
+    const batch: PendingEntry[] = [];
+    const add = async (message: BatchMessage): Promise<void> => {
+      batch.push({ messages: [message], checkpoint: createLoadingMarker() });
+      if (batch.length >= batchSize || message.event === 'restart')
+        await this.deliverBatch(batch.splice(0));
+    };
+    // The handler begins with empty tables, so nothing that follows is a replay.
+    this.replayEnd = null;
+    await add({ event: 'restart', reason });
+    const { end, checkpoint } = await this.readSnapshot(messages, first, add);
+    await this.deliverBatch([...batch, { messages: [end], checkpoint }]);
   }
 
   private warnOfReplacedEvents(reason: string): void {
@@ -441,44 +523,51 @@ export class EventSubscription {
   }
 
   /** Loads all records or none, for an application that cannot discard a partial snapshot. */
-  private async loadSnapshotInTransaction(messages: Messages, first: WatchMessage): Promise<void> {
+  private async loadSnapshotInTransaction(
+    messages: Messages,
+    first: FollowedMessage,
+  ): Promise<void> {
     let end = '';
     await this.inTransaction(async () => {
       // There is no checkpoint to lock yet. Writing one makes the other instances wait.
       const marker = createLoadingMarker();
       await this.replace(marker);
-      end = await this.readSnapshot(messages, first, async (message) => {
+      ({ checkpoint: end } = await this.readSnapshot(messages, first, async (message) => {
         if (message.event === 'restart') throw new Error('the snapshot was interrupted');
         for (const call of this.callsFor(message)) await call();
-      });
+      }));
       await this.replace(end, marker);
     });
     this.hasSaved(end);
   }
 
-  /** Passes on the messages up to the end of a snapshot, and returns the checkpoint to save. */
+  /** Passes on the messages before the end of a snapshot, and returns that end with its checkpoint. */
   private async readSnapshot(
     messages: Messages,
-    first: WatchMessage,
-    handle: (message: SubscribedWatchMessage) => Promise<void>,
-  ): Promise<string> {
+    first: FollowedMessage,
+    handle: (message: BatchMessage) => Promise<void>,
+  ): Promise<{ readonly end: BatchMessage; readonly checkpoint: string }> {
     const cursor = new WatchCursor();
     for (let message = first; ; message = await this.next(messages)) {
       if (message.event === 'restart') cursor.forget();
       else if (message.event !== 'snapshot') cursor.reach(message.position);
       if (message.event === 'snapshot-end')
-        return formatCheckpoint(cursor.position(), this.replayEnd);
+        return { end: message, checkpoint: formatCheckpoint(cursor.position(), this.replayEnd) };
       if (message.event !== 'progress') await handle(message);
     }
   }
 
   /** Passes events to the application's handlers until they succeed, and then saves `checkpoint`. */
   private async deliver(
-    occurrences: readonly SubscribedWatchMessage[],
+    occurrences: readonly BatchMessage[],
     checkpoint: string | null,
   ): Promise<void> {
     const isAtomic = this.isAtomic && occurrences.length > 0;
-    const calls = occurrences.flatMap((each) => this.callsFor(each));
+    const { batchHandler } = this.ports;
+    const calls =
+      batchHandler !== undefined && isAtomic
+        ? [() => batchHandler.handle(occurrences, true)]
+        : occurrences.flatMap((each) => this.callsFor(each));
     if (!isAtomic && this.handlesHistoryLost && occurrences[0]?.event === 'restart') {
       // Claim the checkpoint first, so that no instance discards what another one has loaded.
       await this.save(
@@ -528,7 +617,8 @@ export class EventSubscription {
     return stored === checkpoint || hasReached(furthestPosition(parseCheckpoint(stored)), position);
   }
 
-  private callsFor(occurrence: SubscribedWatchMessage): readonly (() => Promise<void>)[] {
+  private callsFor(occurrence: BatchMessage): readonly (() => Promise<void>)[] {
+    if (occurrence.event === 'snapshot-end' || occurrence.event === 'erasure') return [];
     const type = occurrence.event === 'change' ? occurrence.type : occurrence.event;
     const listeners = this.ports.listeners.get(type) ?? [];
     if (listeners.length > 0 || occurrence.event !== 'restart') {
@@ -599,10 +689,20 @@ export class EventSubscription {
     const waitMs = Math.round(retryBackoffMs(backoff, this.failures, systemRandom, 0));
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
     this.ports.logger.error(`${what} (attempt ${this.failures}; again in ${waitMs} ms): ${reason}`);
-    await this.wait(waitMs);
+    await this.wait('retry', waitMs);
   }
 
-  private async wait(ms: number): Promise<void> {
-    await after(ms, undefined, { signal: this.attempt.signal }).catch(() => undefined);
+  /** Returns false if the delay was ended early. */
+  private async wait(cause: 'standby' | 'retry', ms: number): Promise<boolean> {
+    const { signal } = this.attempt;
+    const early = new AbortController();
+    const end = (): void => early.abort();
+    if (signal.aborted) return false;
+    signal.addEventListener('abort', end);
+    this.delay = { cause, end };
+    const isOver = await after(ms, true, { signal: early.signal }).catch(() => false);
+    this.delay = null;
+    signal.removeEventListener('abort', end);
+    return isOver;
   }
 }
