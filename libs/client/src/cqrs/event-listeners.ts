@@ -13,6 +13,8 @@ import {
 const EVENTS_HANDLER_METADATA = '__eventsHandler__';
 const SAGA_METADATA = '__saga__';
 
+/** The metadata key of `@ReadModel`. Subscriptions ignore the classes that have it. */
+export const READ_MODEL_METADATA = Symbol('metad:read-model');
 const SKIP_REPLAYS = Symbol('metad:skip-replays');
 
 /** Keeps the events that have `isReplay` from an `@EventsHandler`, such as one that sends mail. */
@@ -61,6 +63,12 @@ export interface EventConsumer {
   readonly sagas: readonly string[];
 }
 
+/** Returns the arguments of a class's `@EventsHandler`. */
+export const eventClassesOf = (type: object): readonly EventConstructor[] =>
+  (Reflect.getMetadata(EVENTS_HANDLER_METADATA, type) ?? []) as EventConstructor[];
+
+export const hasSkipReplays = (type: object): boolean => Reflect.hasMetadata(SKIP_REPLAYS, type);
+
 export function discoverEventConsumers(
   discovery: DiscoveryService,
   moduleRef: ModuleRef,
@@ -73,8 +81,8 @@ export function discoverEventConsumers(
   return providers.flatMap((wrapper) => {
     const instance = wrapper.instance as Handler | null;
     const type = instance?.constructor ?? wrapper.metatype;
-    if (typeof type !== 'function') return [];
-    const events = (Reflect.getMetadata(EVENTS_HANDLER_METADATA, type) ?? []) as EventConstructor[];
+    if (typeof type !== 'function' || Reflect.hasMetadata(READ_MODEL_METADATA, type)) return [];
+    const events = eventClassesOf(type);
     const sagas = (Reflect.getMetadata(SAGA_METADATA, type) ?? []) as string[];
     if (events.length + sagas.length === 0) return [];
     const isStatic = wrapper.isDependencyTreeStatic();
@@ -82,7 +90,7 @@ export function discoverEventConsumers(
       isStatic
         ? instance
         : moduleRef.resolve(type as never, ContextIdFactory.create(), { strict: false });
-    const skipsReplays = Reflect.hasMetadata(SKIP_REPLAYS, type);
+    const skipsReplays = hasSkipReplays(type);
     if (skipsReplays && events.some(({ happens }) => happens === RecordFound.happens)) {
       throw new Error(
         `${type.name} cannot use @SkipReplays with RecordFound, because a snapshot does not show ` +

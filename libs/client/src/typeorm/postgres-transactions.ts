@@ -17,6 +17,8 @@ interface PgPool {
   listeners(event: 'connect'): unknown[];
 }
 
+export const timeoutMsDefault = 30_000;
+export const timeoutMsMin = 100;
 const heartbeatsPerTimeout = 6;
 const READ_ONLY_SQL_TRANSACTION = '25006';
 const TOO_MANY_CONNECTIONS = '53300';

@@ -4,7 +4,7 @@ import { checkArgument, integer } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
 import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
-import { PostgresTransactions } from './postgres-transactions.js';
+import { PostgresTransactions, timeoutMsDefault, timeoutMsMin } from './postgres-transactions.js';
 
 interface CheckpointRow {
   readonly name: string;
@@ -21,9 +21,6 @@ export const EventCheckpoint = new EntitySchema<CheckpointRow>({
 
 const current = new AsyncLocalStorage<EntityManager>();
 const warnedEntities = new WeakSet<object>();
-
-const timeoutMsDefault = 30_000;
-const timeoutMsMin = 100;
 
 export interface TypeOrmCheckpointStoreOptions {
   /**

@@ -1,0 +1,63 @@
+/** Records in a feed's row what its tables have received. */
+import { createHash } from 'node:crypto';
+import type { BatchMessage } from '../cqrs/batch-handler.js';
+import type { ChangeMessage, SnapshotEndMessage } from '../watch/watch-types.js';
+import { recordOf, type RecordMessage } from './model-caller.js';
+import { createFeedRow, type FeedRow } from './model-state.js';
+import { partitionOf } from './positions.js';
+
+/** Stands for the events before a horizon. No replay meets it, because nobody knows those events. */
+const BASE_KEY = 'base';
+
+/** The keys are hashes, so that the state keeps no id of an erased record. */
+const hashOf = (...parts: unknown[]): string =>
+  createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 22);
+
+const eventKeyOf = ({ kind, id, type, time, commandId }: ChangeMessage): string =>
+  hashOf(kind, id, type, time, commandId);
+
+/** Returns a key that a version of a record has both in its event and in a snapshot. */
+export function skipKeyOf(message: RecordMessage): string {
+  const { kind, id } = recordOf(message);
+  if (message.event === 'erasure') return hashOf(kind, id, message.time);
+  const deleted = message.event === 'change' ? message.before?.version : undefined;
+  return hashOf(kind, id, message.record?.version ?? { deleted });
+}
+
+/** Returns the row of scratch tables that begin again, and look for the last events of `live`. */
+export const createBuildRow = (live: FeedRow): FeedRow => ({
+  ...createFeedRow(),
+  sought: Object.fromEntries(Object.values(live.lastEvents).map((key) => [key, false])),
+});
+
+/** Returns the row after a batch that has no `restart`. */
+export function recordBatch(row: FeedRow, messages: readonly BatchMessage[]): FeedRow {
+  const lastEvents = { ...row.lastEvents };
+  const sought = { ...row.sought };
+  const isSeeking = Object.values(sought).includes(false);
+  const lastChanges = new Map<string, ChangeMessage>();
+  let { horizon, isErased, hasBaseRecords, handled } = row;
+  for (const message of messages) {
+    if (message.event === 'change') {
+      handled += 1;
+      lastChanges.set(partitionOf(message.position), message);
+      const key = isSeeking ? eventKeyOf(message) : '';
+      if (sought[key] === false) sought[key] = true;
+    } else if (message.event === 'snapshot') {
+      handled += 1;
+      hasBaseRecords = true;
+    } else if (message.event === 'snapshot-end') {
+      horizon = latestHorizonOf(message);
+      for (const { position } of message.horizons ?? [])
+        lastEvents[partitionOf(position)] = BASE_KEY;
+    } else if (message.event === 'erasure' && message.kind === null) isErased = true;
+  }
+  for (const [partition, change] of lastChanges) lastEvents[partition] = eventKeyOf(change);
+  return { ...row, lastEvents, sought, horizon, isErased, hasBaseRecords, handled };
+}
+
+const latestHorizonOf = ({ horizons = [] }: SnapshotEndMessage): string | null =>
+  horizons
+    .map(({ time }) => time)
+    .sort()
+    .at(-1) ?? null;

@@ -1,0 +1,19 @@
+export {
+  getReadModelToken,
+  InjectReadModel,
+  MetadataReadModelModule,
+} from './metadata-read-model.module.js';
+export type { MetadataReadModelAsyncOptions } from './metadata-read-model.module.js';
+export type {
+  ReadModelError,
+  ReadModelHandle,
+  ReadModelProgress,
+  ReadModelReport,
+  ReadModelRepository,
+  ReadModelStatus,
+  ReadModelWaitOptions,
+} from './read-model-handle.js';
+export type { MetadataReadModelOptions } from './read-model-registry.js';
+export { ReadModel } from './read-model.decorator.js';
+export type { Erasure, ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
+export type { EntityType, RowDifference, Tables } from './tables/index.js';

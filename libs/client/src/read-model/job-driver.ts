@@ -1,0 +1,261 @@
+import { randomUUID } from 'node:crypto';
+import type { EntityManager } from 'typeorm';
+import { countEntriesBetween, createLoadingMarker, hasReached } from '../cqrs/checkpoint.js';
+import {
+  describeTrim,
+  describeWaiting,
+  findJobCause,
+  findMissingBase,
+  findObstacle,
+  findReasonToWait,
+  hasMoreHistory,
+  type RebuildFacts,
+} from './job-rules.js';
+import type { ModelDefinition } from './model-definition.js';
+import { createFeedRow, positionOf, type Job, type ModelState } from './model-state.js';
+import type { ModelStore } from './model-store.js';
+import { furthestOf, isSameIncarnation } from './positions.js';
+import type { ReadModelReport } from './read-model-handle.js';
+import {
+  applyDifferences,
+  compareTables,
+  OutsideForeignKeyError,
+  type TableDifferences,
+} from './tables/index.js';
+
+export interface JobDependencies {
+  readonly model: Pick<ModelDefinition, 'version'>;
+  readonly hasOnBase: boolean;
+  readonly store: ModelStore;
+  /** Returns the end of the log, with every write that has taken effect. */
+  readLogEnd(): Promise<string>;
+  /** Makes a feed pass the entries that the model ignores. */
+  requestProgress(feed: 'live' | 'build'): void;
+}
+
+type Rows = Partial<ModelState>;
+type Step = (state: ModelState, manager: EntityManager) => Rows | Promise<Rows>;
+type Result = { readonly report: ReadModelReport } | { readonly error: string };
+
+/** The live tables wait at their limit while the scratch tables read at most about this many entries. */
+const limitLagMax = 10_000;
+/** A limit that the feeds have not reached in this time is lifted, so that the live tables go on. */
+const limitMsMax = 30_000;
+const outcomesMax = 8;
+/** The classes of SQLSTATE for lost connections, conflicts, shortages, lock timeouts and shutdowns. */
+const TRANSIENT_ERROR = /^(08|25|40|53|55P03|57P)/;
+
+/**
+ * Takes a read model's jobs through their steps. Every instance does so, each step is one transaction
+ * that first checks the state, and so any instance continues after a crash.
+ *
+ *     start → the scratch tables catch up → both feeds get one limit → both reach it → conclude
+ *
+ * The limit is what lets a job compare the two sets of tables at exactly one position.
+ */
+export class JobDriver {
+  /** The end of the log that the scratch tables of a generation must pass before they get a limit. */
+  private target: { readonly generation: string; readonly position: string } | null = null;
+  private limitSeen: { readonly limit: string; readonly at: number } | null = null;
+
+  constructor(private readonly dependencies: JobDependencies) {}
+
+  /** Takes the next step if one is due. Returns the new state, or null if there was nothing to do. */
+  async advance(state: ModelState): Promise<ModelState | null> {
+    const { model, live, build } = state;
+    if (model.job === null) return this.startIfNecessary(state);
+    const position = positionOf(build);
+    const isStuck = position === null || build.failure !== null;
+    if ((live.limit ?? build.limit) !== null && (isStuck || this.isLimitOverdue(state)))
+      return this.step(state, (now) => withLimit(now, null));
+    if (position === null) return null;
+    const early = this.findEarlyResult(state, model.job);
+    if (early !== null) return this.step(state, (now, manager) => this.end(now, manager, early));
+    if (isStuck || describeWaiting(state) !== null) return null;
+    if (build.limit === null) {
+      if (!(await this.hasCaughtUp(build.generation, position))) return null;
+      return this.step(state, (now) => (now.build.limit === null ? withCommonLimit(now) : {}));
+    }
+    if (isAtLimit(state)) return this.conclude(state);
+    for (const feed of ['live', 'build'] as const)
+      if (!hasReached(positionOf(state[feed]), build.limit))
+        this.dependencies.requestProgress(feed);
+    return null;
+  }
+
+  /** Returns the rows of a new job. The caller holds the rows `model` and `build`. */
+  async start(
+    { model }: ModelState,
+    manager: EntityManager,
+    request: Pick<Job, 'type' | 'cause'>,
+  ): Promise<Pick<ModelState, 'model' | 'build'>> {
+    await this.dependencies.store.createBuildSchema(manager);
+    const job = { ...request, id: randomUUID(), waiting: null };
+    return { model: { ...model, job }, build: createFeedRow() };
+  }
+
+  /** Returns the rows after the job has ended. The caller holds all rows. */
+  async end(state: ModelState, manager: EntityManager, result: Result): Promise<ModelState> {
+    const { model, live } = state;
+    const { job } = model;
+    if (job === null) return state;
+    await this.dependencies.store.dropBuildSchema(manager);
+    const outcomes = [...model.outcomes, { jobId: job.id, ...result }].slice(-outcomesMax);
+    const cause = findJobCause(live);
+    const failedHalt = 'error' in result && cause !== null ? { cause, reason: result.error } : null;
+    const halt = job.type === 'verify' ? model.halt : failedHalt;
+    return {
+      model: { ...model, job: null, halt, outcomes },
+      live: { ...live, limit: null },
+      // The marker keeps out the feeds of other instances until those have noticed the end.
+      build: { ...createFeedRow(), checkpoint: createLoadingMarker() },
+    };
+  }
+
+  private async startIfNecessary(state: ModelState): Promise<ModelState | null> {
+    const findCause = ({ model, live }: ModelState): Job['cause'] | null => {
+      const cause = findJobCause(live);
+      return model.job === null && cause !== model.halt?.cause ? cause : null;
+    };
+    if (findCause(state) === null) return null;
+    return this.dependencies.store.update(['model', 'build'], (now, manager) => {
+      const cause = findCause(now);
+      return cause === null ? {} : this.start(now, manager, { type: 'rebuild', cause });
+    });
+  }
+
+  /** Changes the state, unless another job or generation of the scratch tables has taken over since `seen`. */
+  private step(seen: ModelState, change: Step): Promise<ModelState> {
+    return this.dependencies.store.update(['model', 'build', 'live'], (now, manager) =>
+      now.model.job !== null && now.build.generation === seen.build.generation
+        ? change(now, manager)
+        : {},
+    );
+  }
+
+  /** Returns the result of a job that is pointless to finish. */
+  private findEarlyResult(state: ModelState, job: Job): Result | null {
+    const { horizon } = state.build;
+    if (job.type === 'verify' && horizon !== null)
+      return { report: reportOf(state, null, describeTrim(horizon)) };
+    const error = this.dependencies.hasOnBase ? null : findMissingBase(state);
+    return error === null ? null : { error };
+  }
+
+  /** A limit is also overdue if the scratch tables have begun again, and left the live ones alone with it. */
+  private isLimitOverdue({ live, build }: ModelState): boolean {
+    if (build.limit === null) return live.limit !== null;
+    const now = performance.now();
+    if (this.limitSeen?.limit !== build.limit) this.limitSeen = { limit: build.limit, at: now };
+    if (now - this.limitSeen.at < limitMsMax) return false;
+    this.limitSeen = null;
+    return true;
+  }
+
+  private async hasCaughtUp(generation: string, position: string): Promise<boolean> {
+    const { dependencies } = this;
+    const readTarget = async (): Promise<string> => {
+      this.target = { generation, position: await dependencies.readLogEnd() };
+      return this.target.position;
+    };
+    const known = this.target?.generation === generation ? this.target.position : null;
+    const target =
+      known !== null && isSameIncarnation(known, position) ? known : await readTarget();
+    if (!hasReached(position, target)) {
+      dependencies.requestProgress('build');
+      return false;
+    }
+    const end = target === known ? await readTarget() : target;
+    return (countEntriesBetween(position, end) ?? Infinity) <= limitLagMax;
+  }
+
+  private async conclude(seen: ModelState): Promise<ModelState> {
+    try {
+      return await this.step(seen, (state, manager) => {
+        if (!isAtLimit(state)) return {};
+        return state.model.job?.type === 'verify'
+          ? this.verify(state, manager)
+          : this.applyOrWait(state, manager);
+      });
+    } catch (error) {
+      if (!isPermanent(error)) throw error;
+      const result = { error: `the job has failed: ${error.message}` };
+      return this.step(seen, (state, manager) => this.end(state, manager, result));
+    }
+  }
+
+  private async verify(state: ModelState, manager: EntityManager): Promise<Rows> {
+    const { live, build } = this.dependencies.store;
+    const notCompared = findReasonNotToCompare(state);
+    const differences = notCompared === null ? await compareTables(manager, live, build) : null;
+    return this.end(state, manager, { report: reportOf(state, differences, notCompared) });
+  }
+
+  private async applyOrWait(state: ModelState, manager: EntityManager): Promise<Rows> {
+    const { store } = this.dependencies;
+    const { model, build } = state;
+    const reason = findReasonToWait(state, await this.readFacts(state, manager));
+    if (reason !== null && model.job !== null) {
+      const waiting = { generation: build.generation, reason, isActivated: false };
+      return { ...withLimit(state, null), model: { ...model, job: { ...model.job, waiting } } };
+    }
+    const differences = await applyDifferences(manager, store.live, store.build);
+    const { lastEvents, horizon, checkpoint } = build;
+    const live = { ...createFeedRow(), checkpoint, lastEvents, horizon };
+    const report = reportOf(state, differences, findReasonNotToCompare(state));
+    return this.end({ ...state, live }, manager, { report });
+  }
+
+  private async readFacts(state: ModelState, manager: EntityManager): Promise<RebuildFacts> {
+    const { store, model } = this.dependencies;
+    const isFirst = state.live.checkpoint === null;
+    const older = isFirst ? await store.readOlderVersions(manager, model.version) : [];
+    return {
+      richerVersion: older.find((version) => hasMoreHistory(version.state, state))?.schema ?? null,
+      wouldEmpty: (await store.build.isEmpty(manager)) && !(await store.live.isEmpty(manager)),
+    };
+  }
+}
+
+const withLimit = ({ live, build }: ModelState, limit: string | null): Rows => ({
+  live: { ...live, limit },
+  build: { ...build, limit },
+});
+
+/** Neither feed has passed the limit, so applying the scratch tables takes no reader back in time. */
+function withCommonLimit(state: ModelState): Rows {
+  const [live, build] = [positionOf(state.live), positionOf(state.build)];
+  if (build === null) return {};
+  const limit = furthestOf(build, live);
+  const isComparable = live !== null && isSameIncarnation(live, build);
+  return isComparable ? withLimit(state, limit) : { build: { ...state.build, limit } };
+}
+
+/** Returns true if both feeds have come as near to their limit as they can. */
+function isAtLimit(state: ModelState): boolean {
+  const { limit } = state.build;
+  if (!hasReached(positionOf(state.build), limit)) return false;
+  return hasReached(positionOf(state.live), limit) || findObstacle(state) !== null;
+}
+
+const findReasonNotToCompare = (state: ModelState): string | null =>
+  hasReached(positionOf(state.live), state.build.limit) ? null : findObstacle(state);
+
+const reportOf = (
+  { build }: ModelState,
+  differences: TableDifferences | null,
+  notCompared: string | null,
+): ReadModelReport => ({
+  differingRows: differences?.differingRows ?? null,
+  firstDifferences: differences?.firstDifferences ?? [],
+  notCompared,
+  skippedEntries: build.skippedEntries,
+  firstSkipped: build.firstSkipped,
+});
+
+/** Returns true for an error that repeating the transaction would not mend. */
+function isPermanent(error: unknown): error is Error {
+  if (error instanceof OutsideForeignKeyError) return true;
+  const { code, severity } = (error ?? {}) as { code?: string; severity?: string };
+  return severity === 'ERROR' && !TRANSIENT_ERROR.test(code ?? '');
+}

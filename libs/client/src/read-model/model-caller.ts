@@ -1,0 +1,72 @@
+import { copyData, copyRecord } from '../copy.js';
+import type { BatchMessage } from '../cqrs/batch-handler.js';
+import { eventArgumentsOf } from '../cqrs/event-arguments.js';
+import { HandlerFailure } from '../cqrs/handler-failure.js';
+import { convertSnapshot } from '../watch/convert-change.js';
+import type { ChangeMessage, SnapshotMessage } from '../watch/watch-types.js';
+import type { ModelDefinition } from './model-definition.js';
+import type { ReadModelHandler } from './read-model.decorator.js';
+import type { Tables } from './tables/index.js';
+
+/** A message that concerns one record. */
+export type RecordMessage = Exclude<BatchMessage, { event: 'restart' | 'snapshot-end' }>;
+
+export function recordOf(message: RecordMessage): { kind: string; id: string } {
+  const { kind, id } = message.event === 'snapshot' ? message.record : message;
+  return { kind: kind ?? '', id: id ?? '' };
+}
+
+/** Calls the method of a read model that receives a message. */
+export class ModelCaller {
+  constructor(
+    private readonly model: ModelDefinition,
+    private readonly handler: ReadModelHandler,
+  ) {}
+
+  get hasOnBase(): boolean {
+    return this.handler.onBase !== undefined;
+  }
+
+  /** The model receives copies, because a batch that fails is repeated with the same messages. */
+  call(message: RecordMessage, tables: Tables, isReplay: boolean): Promise<void> | void {
+    switch (message.event) {
+      case 'change':
+        return this.handle(message, tables, isReplay);
+      case 'snapshot':
+        return this.load(message, tables);
+      case 'erasure':
+        if (message.kind !== null) return this.handler.onErased?.(recordOf(message), tables);
+    }
+  }
+
+  /** Returns the error that says which call has failed. */
+  failure(message: RecordMessage, cause: unknown): HandlerFailure {
+    const type = message.event === 'change' ? message.type : message.event;
+    const { position } = message;
+    const place = { handler: this.model.className, record: recordOf(message), position };
+    return new HandlerFailure(type, place, cause);
+  }
+
+  private handle(change: ChangeMessage, tables: Tables, isReplay: boolean): Promise<void> | void {
+    const type = this.model.events.get(change.type);
+    if (type === undefined) return;
+    return this.handler.handle(new type(...eventArgumentsOf(change, isReplay, type)), tables);
+  }
+
+  private load(message: SnapshotMessage, tables: Tables): Promise<void> | void {
+    const { record, position, horizon } = message;
+    const { kind, namespace, id, data, updatedAt: time } = record;
+    // Below feature level 9, a snapshot has the records of all kinds.
+    const declaration = this.model.kinds.get(kind);
+    if (declaration === undefined) return;
+    const type = this.model.needs === 'records' ? this.model.putEvents.get(kind) : undefined;
+    if (type !== undefined) {
+      const origin = { position, previous: position, time, commandId: null, actor: null };
+      const change = { event: 'change', type, data, kind, namespace, id, record } as const;
+      return this.handle({ ...change, ...origin }, tables, true);
+    }
+    const copy = copyData(message);
+    convertSnapshot(copy, declaration);
+    return this.handler.onBase?.(copyRecord(copy.record), new Date(horizon ?? Date.now()), tables);
+  }
+}

@@ -1,0 +1,106 @@
+import type { Type } from '@nestjs/common';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
+import { checkOptions, integer, type Check } from '../coordination/check-options.js';
+import type { EventConstructor } from '../cqrs/event-arguments.js';
+import { eventClassesOf, hasSkipReplays, READ_MODEL_METADATA } from '../cqrs/event-listeners.js';
+import type { GeneratedDeclaration } from '../watch/watch-types.js';
+import type { ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
+
+/** The checked declaration of a class with `@ReadModel`. */
+export interface ModelDefinition extends ReadModelOptions {
+  readonly className: string;
+  /** Names the model in messages. */
+  readonly title: string;
+  /** The classes of the handled events, by the events' names. */
+  readonly events: ReadonlyMap<string, EventConstructor>;
+  /** The declarations of the events' kinds, by the kinds' names. */
+  readonly kinds: ReadonlyMap<string, GeneratedDeclaration>;
+  /** The event as which a `records` model receives a record of a snapshot, for each kind that has one. */
+  readonly putEvents: ReadonlyMap<string, string>;
+}
+
+const versionMax = 99_999;
+/** PostgreSQL silently shortens a longer name. */
+const schemaNameLengthMax = 63;
+const BUILD_SUFFIX = '_build';
+
+export const nameCheck: Check = (value) =>
+  typeof value === 'string' && /^[a-z][a-z0-9_-]*$/.test(value)
+    ? null
+    : 'must be a lower-case letter, followed by such letters, digits, hyphens or underscores';
+
+export const isReadModelClass = (type: unknown): type is Type =>
+  typeof type === 'function' && Reflect.hasMetadata(READ_MODEL_METADATA, type);
+
+/** Reads the decorators of a class. Throws an error that names the class and the cause. */
+export function defineModel(type: Type): ModelDefinition {
+  const className = type.name;
+  if (!isReadModelClass(type)) throw new Error(`${className} has no @ReadModel decorator`);
+  const options = Reflect.getMetadata(READ_MODEL_METADATA, type) as ReadModelOptions;
+  checkOptions(`@ReadModel of ${className}`, options, {
+    name: nameCheck,
+    version: integer(1, versionMax),
+    entities: (value) => (Array.isArray(value) && value.length > 0 ? null : 'must list an entity'),
+    needs: (value) =>
+      value === 'records' || value === 'history' ? null : "must be 'records' or 'history'",
+  });
+  const classes = eventClassesOf(type);
+  if (classes.length === 0) throw new Error(`${className} needs @EventsHandler with its events`);
+  if (hasSkipReplays(type)) {
+    throw new Error(`${className} cannot use @SkipReplays, because a replay builds its tables`);
+  }
+  const declarations = new Set(classes.map((event) => declarationOf(event, className)));
+  const events = new Map(classes.map((event) => [event.happens ?? '', event]));
+  const putEvents = [...declarations].flatMap(({ kind, events: effects = {} }) => {
+    // The standard event of a put is the last one.
+    const put = Object.keys(effects).findLast(
+      (name) => effects[name] === 'put' && events.has(name),
+    );
+    return put === undefined ? [] : [[kind, put] as const];
+  });
+  return {
+    ...options,
+    className,
+    title: `read model ${options.name}`,
+    events,
+    kinds: new Map([...declarations].map((declaration) => [declaration.kind, declaration])),
+    putEvents: new Map(putEvents),
+  };
+}
+
+function declarationOf(event: EventConstructor, className: string): GeneratedDeclaration {
+  const { happens = '', declaration } = event;
+  const found =
+    declaration ?? BUILT_IN_DECLARATIONS.find(({ events }) => Object.hasOwn(events, happens));
+  if (found !== undefined) return found;
+  throw new Error(
+    `${className} cannot handle ${event.name}, because a read model receives only the events of kinds`,
+  );
+}
+
+/** Throws unless the provider has the methods that its definition needs. */
+export function checkHandler(model: ModelDefinition, handler: Partial<ReadModelHandler>): void {
+  const missing = (method: string, reason: string): Error =>
+    new Error(`${model.className} needs the method ${method}, ${reason}`);
+  if (handler.handle === undefined) throw missing('handle', 'which receives its events');
+  if (model.needs === 'history' && handler.onErased === undefined) {
+    throw missing('onErased', 'which decides what its tables keep of an erased record');
+  }
+  const kind = [...model.kinds.keys()].find((one) => !model.putEvents.has(one));
+  if (model.needs === 'records' && kind !== undefined && handler.onBase === undefined) {
+    throw missing('onBase', `because it handles no event that puts a record of the kind ${kind}`);
+  }
+}
+
+/** Returns the beginning that the names of the schemas of all of a model's versions share. */
+export const schemaStemOf = (prefix: string, name: string): string =>
+  `${prefix}${name}_v`.replaceAll('-', '_');
+
+export function schemasOf(prefix: string, model: ModelDefinition): { live: string; build: string } {
+  const live = `${schemaStemOf(prefix, model.name)}${model.version}`;
+  const build = `${live}${BUILD_SUFFIX}`;
+  if (build.length <= schemaNameLengthMax) return { live, build };
+  throw new Error(
+    `${model.title} needs a shorter name, because ${build} exceeds ${schemaNameLengthMax} characters`,
+  );
+}

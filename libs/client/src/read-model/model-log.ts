@@ -1,0 +1,98 @@
+import { MetadError } from '@metad/contract';
+import type { FollowedMessage } from '../cqrs/batch-handler.js';
+import type { MetadClient } from '../metad-client.js';
+import type { ModelDefinition } from './model-definition.js';
+import { furthestOf } from './positions.js';
+
+/** Time for which a read model waits for a node to report the end of the log. */
+const logEndWaitMsMax = 5_000;
+const PROGRESS_TOKEN = 'progress';
+
+interface OpenWatch extends AsyncIterable<FollowedMessage> {
+  requestConfirmation(token: string): Promise<unknown> | null;
+}
+
+const isFeatureLevelError = (error: unknown): error is MetadError =>
+  error instanceof MetadError && error.details['rule'] === 'feature-level';
+
+/** Asks for a progress message that follows every write which has taken effect. The caller repeats a lost request. */
+function requestConfirmation(watch: OpenWatch): boolean {
+  const request = watch.requestConfirmation(PROGRESS_TOKEN);
+  request?.catch(() => undefined);
+  return request !== null;
+}
+
+/** Opens the watches of one feed of a read model. */
+export class ModelLog {
+  /** Set while a `history` model cannot run, because the cluster's feature level is too low. */
+  levelError: MetadError | null = null;
+  private open: OpenWatch | null = null;
+  private isProgressWanted = false;
+
+  constructor(
+    private readonly client: Pick<MetadClient, 'watch'>,
+    private readonly model: Pick<ModelDefinition, 'kinds' | 'needs'>,
+  ) {}
+
+  /** Streams the model's records, events and erasures. */
+  async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {
+    const kinds = [...this.model.kinds.keys()];
+    const options = { from, signal, progress: true, snapshotBatches: true };
+    try {
+      yield* this.follow(this.client.watch({}, { ...options, kinds, erasures: true }));
+    } catch (error) {
+      if (!isFeatureLevelError(error)) throw error;
+      if (this.model.needs === 'history') throw (this.levelError = error);
+      // The rows of such a model depend on no erased record, and it ignores the other kinds by itself.
+      yield* this.follow(this.client.watch({}, options));
+    }
+  }
+
+  /** Makes the node report the watch's position now, instead of within a few seconds. */
+  requestProgress(): void {
+    this.isProgressWanted = this.open === null || !requestConfirmation(this.open);
+  }
+
+  /** Returns the end of the log. With `isConfirmed`, it includes every write that has taken effect. */
+  async readEnd(isConfirmed: boolean, signal: AbortSignal): Promise<string> {
+    signal.throwIfAborted();
+    const watch = this.client.watch({}, { progress: true });
+    const close = (): void => watch.close();
+    const timer = setTimeout(close, logEndWaitMsMax);
+    signal.addEventListener('abort', close);
+    try {
+      for await (const message of watch) {
+        if (message.event !== 'progress') continue;
+        if (!isConfirmed || message.confirmed !== undefined) return message.position;
+        requestConfirmation(watch);
+      }
+    } finally {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', close);
+    }
+    signal.throwIfAborted();
+    throw new Error(`no node reported the end of the log within ${logEndWaitMsMax} ms`);
+  }
+
+  /** Returns the position of the last erasure of the whole namespace in each partition, beginning with `first`. */
+  async findNamespaceErasures(first: string, signal: AbortSignal): Promise<string> {
+    const options = { from: 'base', kinds: [], erasures: true, progress: true, signal } as const;
+    const watch = this.client.watch({}, options);
+    let erasures = first;
+    for await (const message of watch) {
+      if (message.event === 'erasure') erasures = furthestOf(erasures, message.position);
+      else if (message.event === 'progress' && message.confirmed !== undefined) break;
+      else requestConfirmation(watch);
+    }
+    return erasures;
+  }
+
+  private async *follow(watch: OpenWatch): AsyncGenerator<FollowedMessage> {
+    this.open = watch;
+    for await (const message of watch) {
+      this.levelError = null;
+      if (this.isProgressWanted) this.requestProgress();
+      yield message;
+    }
+  }
+}

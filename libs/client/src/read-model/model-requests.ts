@@ -1,0 +1,102 @@
+import { setTimeout as after } from 'node:timers/promises';
+import { describeWaiting, findWaiting } from './job-rules.js';
+import type { ModelRunner } from './model-runner.js';
+import type { Job, ModelState } from './model-state.js';
+import type { ModelStore } from './model-store.js';
+import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
+
+/** A model remembers this many skipped entries. */
+const skipsMax = 1_000;
+
+/** Stores an operator's requests in a read model's state, where any instance acts on them. */
+export class ModelRequests {
+  constructor(
+    private readonly title: string,
+    private readonly store: ModelStore,
+    private readonly runner: Pick<ModelRunner, 'jobs' | 'wake' | 'busyPollMs'>,
+  ) {}
+
+  /** Starts a job, or joins a running one of the same type. */
+  async runJob(type: Job['type'], signal: AbortSignal): Promise<ReadModelReport> {
+    let state = await this.store.read();
+    if (type === 'verify' && state.live.checkpoint === null)
+      throw new Error(`${this.title} has no tables to verify yet`);
+    // A running job may hold its row for as long as a handler takes.
+    if (state.model.job === null) {
+      state = await this.store.update(['model', 'build'], (now, manager) =>
+        now.model.job === null
+          ? this.runner.jobs.start(now, manager, { type, cause: 'request' })
+          : {},
+      );
+    }
+    this.throwIfWaiting(state);
+    const running = state.model.job?.type;
+    if (running === type) return this.untilEnded(state, signal);
+    throw new Error(`${this.title} already runs a ${running} job. Wait for its end, or cancel it`);
+  }
+
+  async activate(signal: AbortSignal): Promise<ReadModelReport> {
+    const state = await this.store.update(['model'], (now) => {
+      const { model } = now;
+      const waiting = findWaiting(now);
+      if (model.job === null || waiting === null) {
+        const remedy = describeWaiting(now) ?? 'it is not waiting';
+        throw new Error(`${this.title} has no result to activate: ${remedy}`);
+      }
+      const job = { ...model.job, waiting: { ...waiting, isActivated: true } };
+      return { model: { ...model, job } };
+    });
+    return this.untilEnded(state, signal);
+  }
+
+  async cancel(): Promise<void> {
+    await this.store.update(['model', 'build', 'live'], (now, manager) => {
+      if (now.model.job === null) throw new Error(`${this.title} has no job to cancel`);
+      return this.runner.jobs.end(now, manager, { error: 'the job was cancelled' });
+    });
+    this.runner.wake();
+  }
+
+  async skip({ record, position }: Pick<ReadModelError, 'record' | 'position'>): Promise<void> {
+    if (record === null)
+      throw new Error(`only a handler's failure can be skipped in ${this.title}`);
+    await this.store.update(['model'], ({ model, live, build }) => {
+      const failure = [live.failure, build.failure].find(
+        (one) =>
+          one?.position === position &&
+          one.record?.kind === record.kind &&
+          one.record.id === record.id,
+      );
+      if (!failure) throw new Error(`${this.title} does not fail at that record and position`);
+      if (model.skips.includes(failure.key)) return {};
+      if (model.skips.length >= skipsMax)
+        throw new Error(
+          `${this.title} has skipped ${skipsMax} entries. Correct it in a new version`,
+        );
+      return { model: { ...model, skips: [...model.skips, failure.key] } };
+    });
+    this.runner.wake();
+  }
+
+  /** Polls the state, because another instance may conclude the job. */
+  private async untilEnded(started: ModelState, signal: AbortSignal): Promise<ReadModelReport> {
+    const id = started.model.job?.id;
+    this.runner.wake();
+    for (let state = started; ; state = await this.store.read().catch(() => state)) {
+      const { job, outcomes } = state.model;
+      const outcome = outcomes.find(({ jobId }) => jobId === id);
+      if (outcome !== undefined && 'report' in outcome) return outcome.report;
+      if (job?.id !== id)
+        throw new Error(`${this.title}: ${outcome?.error ?? 'the job has ended'}`);
+      this.throwIfWaiting(state);
+      await after(this.runner.busyPollMs, undefined, { signal }).catch(() =>
+        signal.throwIfAborted(),
+      );
+    }
+  }
+
+  private throwIfWaiting(state: ModelState): void {
+    const reason = describeWaiting(state);
+    if (reason !== null) throw new Error(`${this.title} is waiting: ${reason}`);
+  }
+}

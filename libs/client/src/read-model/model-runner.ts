@@ -1,0 +1,206 @@
+import { setTimeout as after } from 'node:timers/promises';
+import { parseLogPosition } from '@metad/contract';
+import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
+import { JobDriver } from './job-driver.js';
+import { describeWaiting, findJobCause } from './job-rules.js';
+import { ModelLog } from './model-log.js';
+import { positionOf, type FeedRow, type ModelState } from './model-state.js';
+import { PositionWaits } from './position-waits.js';
+import { isSameIncarnation } from './positions.js';
+import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
+import { TableFeed, type FeedDependencies } from './table-feed.js';
+
+export interface RunnerDependencies extends Omit<FeedDependencies, 'onChanged'> {
+  /** Stops the runner. */
+  readonly signal: AbortSignal;
+}
+
+/** An idle instance reads the state this many times per longest backoff, which is once a second by default. */
+const pollsPerBackoff = 10;
+const busyPollMsMax = 100;
+
+/**
+ * Runs one read model in one instance. It reads the shared state regularly, keeps the two feeds in
+ * line with it, and takes the next step of a job. None of that waits for a handler that fails.
+ */
+export class ModelRunner {
+  readonly jobs: JobDriver;
+  readonly waits: PositionWaits;
+  /** Resolves when the runner has stopped, and its handlers have returned. */
+  readonly ended: Promise<void>;
+  readonly ready: Promise<void>;
+  isReady = false;
+  private resolveReady!: () => void;
+  private readonly log: ModelLog;
+  private live: TableFeed | null = null;
+  private build: { readonly jobId: string; readonly feed: TableFeed } | null = null;
+  /** Ends the pause between two reads of the state. */
+  private pause = new AbortController();
+  /** The end of the log when this instance started. */
+  private startEnd: string | null = null;
+  /** The failure of the latest step, or null. */
+  private error: ReadModelError | null = null;
+  private loggedWaiting: string | null = null;
+
+  constructor(private readonly dependencies: RunnerDependencies) {
+    const { model, client, store, caller, signal } = dependencies;
+    this.log = new ModelLog(client, model);
+    this.ready = new Promise((resolve) => (this.resolveReady = resolve));
+    this.jobs = new JobDriver({
+      model,
+      store,
+      hasOnBase: caller.hasOnBase,
+      readLogEnd: () => this.log.readEnd(true, signal),
+      requestProgress: (feed) =>
+        (feed === 'live' ? this.live : this.build?.feed)?.requestProgress(),
+    });
+    this.waits = new PositionWaits({
+      title: model.title,
+      readLiveRow: async () => (await store.read()).live,
+      readLogEnd: () => this.log.readEnd(false, signal),
+      forceProgress: () => this.live?.forceProgress(),
+    });
+    signal.addEventListener('abort', () => this.wake());
+    this.ended = this.run();
+  }
+
+  /** The interval at which a running job is looked at. */
+  get busyPollMs(): number {
+    return Math.min(this.idlePollMs, busyPollMsMax);
+  }
+
+  /** Reads the state now, because this instance has changed it. */
+  wake(): void {
+    this.pause.abort();
+  }
+
+  async status(): Promise<ReadModelStatus> {
+    const { store, signal } = this.dependencies;
+    const end = await this.log.readEnd(false, signal).catch(() => null);
+    const state = await store.read();
+    const { model, live, build } = state;
+    const lagOf = (row: FeedRow): number | null => {
+      const position = positionOf(row);
+      return position === null || end === null ? null : countEntriesBetween(position, end);
+    };
+    return {
+      ...this.conditionOf(state),
+      position: positionOf(live),
+      lag: lagOf(live),
+      progress: model.job && { job: model.job.type, handled: build.handled, lag: lagOf(build) },
+      historySince: live.horizon,
+    };
+  }
+
+  private get idlePollMs(): number {
+    return this.dependencies.backoff.capMs / pollsPerBackoff;
+  }
+
+  private conditionOf(
+    state: ModelState,
+  ): Pick<ReadModelStatus, 'state' | 'lastError' | 'waitingReason'> {
+    const { model, live, build } = state;
+    const feeds = [this.live, this.build?.feed];
+    const levelError = feeds.find((feed) => feed?.log.levelError)?.log.levelError;
+    const waitingReason = describeWaiting(state) ?? levelError?.message ?? null;
+    const local = levelError ? null : feeds.find((feed) => feed?.localError)?.localError;
+    const failure = live.failure ?? build.failure ?? local ?? this.error;
+    if (failure !== null) {
+      const { message, time, record, position } = failure;
+      return { state: 'failing', lastError: { message, time, record, position }, waitingReason };
+    }
+    const hasJob = model.job !== null || findJobCause(live) !== null;
+    const activity = live.checkpoint === null ? 'building' : hasJob ? 'rebuilding' : 'following';
+    return { state: waitingReason === null ? activity : 'waiting', lastError: null, waitingReason };
+  }
+
+  private async run(): Promise<void> {
+    while (!this.dependencies.signal.aborted) {
+      const { signal } = (this.pause = new AbortController());
+      const pauseMs = await this.step().catch((error: unknown) => this.reportError(error));
+      if (pauseMs > 0) await after(pauseMs, undefined, { signal }).catch(() => undefined);
+    }
+    await Promise.all([this.live?.stop(), this.build?.feed.stop()]);
+  }
+
+  /** Returns the time until the next step. */
+  private async step(): Promise<number> {
+    const state = await this.dependencies.store.read();
+    await this.alignFeeds(state);
+    this.logWaiting(describeWaiting(state));
+    if (!this.isReady) await this.checkReadiness(state);
+    const hasAdvanced = (await this.jobs.advance(state)) !== null;
+    this.error = null;
+    if (hasAdvanced) return 0;
+    const isBusy = state.model.job !== null || !this.isReady;
+    const isStopped = ['waiting', 'failing'].includes(this.conditionOf(state).state);
+    return isBusy && !isStopped ? this.busyPollMs : this.idlePollMs;
+  }
+
+  private reportError(error: unknown): number {
+    const { model, logger, signal } = this.dependencies;
+    const message = `${model.title} failed: ${String(error)}`;
+    if (message !== this.error?.message && !signal.aborted) {
+      logger.error(message);
+      this.error = { message, time: new Date().toISOString(), record: null, position: null };
+    }
+    return this.idlePollMs;
+  }
+
+  private async alignFeeds(state: ModelState): Promise<void> {
+    const { job } = state.model;
+    if (state.live.checkpoint !== null) this.live ??= this.startFeed('live');
+    this.live?.observe(state);
+    if (this.build !== null && this.build.jobId !== job?.id) {
+      await this.build.feed.stop();
+      this.build = null;
+    }
+    if (job !== null) this.build ??= { jobId: job.id, feed: this.startFeed('build') };
+    this.build?.feed.observe(state);
+  }
+
+  private startFeed(name: 'live' | 'build'): TableFeed {
+    const onChanged = (row: FeedRow): void => {
+      if (name === 'live') this.waits.observe(row);
+      if (row.limit !== null || row.lost !== null || row.isErased) this.wake();
+    };
+    return new TableFeed(name, { ...this.dependencies, onChanged });
+  }
+
+  private logWaiting(reason: string | null): void {
+    const { model, logger } = this.dependencies;
+    if (reason !== null && reason !== this.loggedWaiting)
+      logger.warn(`${model.title} is waiting: ${reason}`);
+    this.loggedWaiting = reason;
+  }
+
+  private async checkReadiness(state: ModelState): Promise<void> {
+    const position = positionOf(state.live);
+    if (position === null) return;
+    const isStopped =
+      describeWaiting(state) !== null || (state.live.failure ?? state.build.failure) !== null;
+    if (isStopped || (await this.containsStart(position))) {
+      this.isReady = true;
+      this.resolveReady();
+    } else this.live?.requestProgress();
+  }
+
+  /** A cluster that does not answer leaves the model unready, but is no failure of the model. */
+  private async containsStart(position: string): Promise<boolean> {
+    if (this.startEnd === null || !isSameIncarnation(this.startEnd, position)) {
+      const isFirst = this.startEnd === null;
+      this.startEnd = await this.log.readEnd(true, this.dependencies.signal).catch(() => null);
+      if (isFirst && this.startEnd !== null) this.warnIfSpread(this.startEnd);
+    }
+    return hasReached(position, this.startEnd);
+  }
+
+  private warnIfSpread(end: string): void {
+    const { model, logger } = this.dependencies;
+    if (model.needs !== 'history' || parseLogPosition(end).indexes.size === 1) return;
+    logger.warn(
+      `${model.title} needs the history of a spread namespace, whose events are ordered only within ` +
+        'each partition. Gather the namespace if a row depends on the order of different records',
+    );
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * What the instances of a read model share. It is stored as three rows of JSON in the table
+ * `metad_state` of the version's schema, and the instances coordinate only through those rows.
+ */
+import { randomUUID } from 'node:crypto';
+import { parseCheckpoint } from '../cqrs/checkpoint.js';
+import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
+import type { ReadModelOptions } from './read-model.decorator.js';
+import type { TablesDescription } from './tables/index.js';
+
+export const STATE_FORMAT = 1;
+
+export interface ModelState {
+  readonly model: ModelRow;
+  /** The feed of the live tables. */
+  readonly live: FeedRow;
+  /** The feed of the scratch tables. It is meaningful only while there is a job. */
+  readonly build: FeedRow;
+}
+export type RowName = keyof ModelState;
+
+/** What must stay the same within a version. */
+export interface ModelIdentity extends Pick<ReadModelOptions, 'name' | 'needs'> {
+  readonly namespace: string;
+  readonly tables: TablesDescription;
+}
+
+export interface ModelRow extends ModelIdentity {
+  readonly format: number;
+  /** A random id, which tells this schema from one of the same name in another database. */
+  readonly id: string;
+  readonly job: Job | null;
+  /** Set after a necessary job has failed or was cancelled, so that it does not start again by itself. */
+  readonly halt: { readonly cause: JobCause; readonly reason: string } | null;
+  /** How the latest jobs ended, for the instances that wait for them. */
+  readonly outcomes: readonly JobOutcome[];
+  /** The keys of the entries that an operator has skipped. */
+  readonly skips: readonly string[];
+}
+
+/** Why a job runs: the live tables do not exist, cannot follow the log, or hold an erased namespace. */
+export type JobCause = 'request' | 'first-build' | 'lost' | 'erased';
+
+export interface Job {
+  readonly id: string;
+  readonly type: 'rebuild' | 'verify';
+  readonly cause: JobCause;
+  /** Set if the scratch tables of that generation must not be applied until they are activated. */
+  readonly waiting: {
+    readonly generation: string;
+    readonly reason: string;
+    readonly isActivated: boolean;
+  } | null;
+}
+
+export type JobOutcome = { readonly jobId: string } & (
+  | { readonly report: ReadModelReport }
+  | { readonly error: string }
+);
+
+export interface FeedRow {
+  /** A random id that changes whenever the tables are emptied or a rebuild is applied to them. */
+  readonly generation: string;
+  /** The checkpoint of the feed's subscription. Null before the tables are first filled. */
+  readonly checkpoint: string | null;
+  /** A position that the feed must reach exactly, and not pass. */
+  readonly limit: string | null;
+  /** The failure of a handler at the checkpoint, with the key by which it can be skipped. */
+  readonly failure: (ReadModelError & { readonly key: string }) | null;
+  /**
+   * A key for the last handled event of each partition. It outlasts a change of the layout, which
+   * changes all positions.
+   */
+  readonly lastEvents: Readonly<Record<string, string>>;
+  /** The latest horizon at which a partition's events began, or null if the whole log was read. */
+  readonly horizon: string | null;
+
+  /** For the live tables, the reason why no watch can continue from their checkpoint. */
+  readonly lost: string | null;
+  /** True if the live tables have passed an erasure of the whole namespace. */
+  readonly isErased: boolean;
+
+  /** For the scratch tables, the live tables' last events when the build began, and those it has met. */
+  readonly sought: Readonly<Record<string, boolean>>;
+  /** True if the snapshot or the base had any record. */
+  readonly hasBaseRecords: boolean;
+  readonly handled: number;
+  readonly skippedEntries: number;
+  readonly firstSkipped: readonly ReadModelError[];
+}
+
+/** Returns the row of empty tables. */
+export const createFeedRow = (): FeedRow => ({
+  generation: randomUUID(),
+  checkpoint: null,
+  limit: null,
+  failure: null,
+  lastEvents: {},
+  horizon: null,
+  lost: null,
+  isErased: false,
+  sought: {},
+  hasBaseRecords: false,
+  handled: 0,
+  skippedEntries: 0,
+  firstSkipped: [],
+});
+
+export const createModelState = (identity: ModelIdentity): ModelState => ({
+  model: {
+    ...identity,
+    format: STATE_FORMAT,
+    id: randomUUID(),
+    job: null,
+    halt: null,
+    outcomes: [],
+    skips: [],
+  },
+  live: createFeedRow(),
+  build: createFeedRow(),
+});
+
+/** Returns the position of a feed, or null while its tables are not filled. */
+export const positionOf = ({ checkpoint }: FeedRow): string | null =>
+  parseCheckpoint(checkpoint).position;

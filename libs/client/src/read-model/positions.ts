@@ -1,0 +1,27 @@
+/** Compares the positions of a read model's feeds. `cqrs/checkpoint.ts` has the functions for checkpoints. */
+import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
+import { furthestPosition, parseCheckpoint } from '../cqrs/checkpoint.js';
+
+export const isSameIncarnation = (a: string, b: string): boolean =>
+  parseLogPosition(a).incarnation === parseLogPosition(b).incarnation;
+
+/** Returns the higher index of each partition. Ignores `other` if it is of another incarnation. */
+export const furthestOf = (position: string, other: string | null): string =>
+  furthestPosition(parseCheckpoint(position), other) ?? position;
+
+/** Returns `position` without the entries after `limit`. */
+export function clampPosition(position: string, limit: string): string {
+  const { incarnation, indexes } = parseLogPosition(position);
+  const ends = parseLogPosition(limit);
+  if (ends.incarnation !== incarnation) return position;
+  return formatMultiPartitionPosition(
+    incarnation,
+    Array.from(indexes, ([partition, index]) => [
+      partition,
+      Math.min(index, ends.indexes.get(partition) ?? index),
+    ]),
+  );
+}
+
+/** Returns the partition of an entry's position. It runs for every event, so it validates nothing. */
+export const partitionOf = (position: string): string => position.split('.')[2] ?? '';

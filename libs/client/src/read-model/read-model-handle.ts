@@ -1,0 +1,99 @@
+import type { Repository } from 'typeorm';
+import type { EntityType, RowDifference } from './tables/index.js';
+
+/** The asynchronous methods of a TypeORM repository that only read. */
+export const READING_METHODS = [
+  ...(['find', 'findBy', 'findAndCount', 'findAndCountBy'] as const),
+  ...(['findOne', 'findOneBy', 'findOneOrFail', 'findOneByOrFail'] as const),
+  ...(['count', 'countBy', 'exists', 'existsBy', 'sum', 'average', 'minimum', 'maximum'] as const),
+] as const;
+
+export type ReadModelRepository<Row extends object> = Pick<
+  Repository<Row>,
+  Extract<(typeof READING_METHODS)[number] | 'createQueryBuilder', keyof Repository<Row>>
+>;
+
+export interface ReadModelError {
+  readonly message: string;
+  /** The time of the first failure, in ISO 8601 format. */
+  readonly time: string;
+  /** The record for which a handler fails, or null if the failure is not a handler's. */
+  readonly record: { readonly kind: string; readonly id: string } | null;
+  readonly position: string | null;
+}
+
+export interface ReadModelProgress {
+  readonly job: 'rebuild' | 'verify';
+  /** The number of records and events that the job has handled. */
+  readonly handled: number;
+  /** The number of log entries that the job has yet to read. Null while it reads a snapshot. */
+  readonly lag: number | null;
+}
+
+export interface ReadModelStatus {
+  /** A model is `building` until it has tables, and `rebuilding` during a later job. */
+  readonly state: 'building' | 'following' | 'rebuilding' | 'failing' | 'waiting';
+  /** The position up to which the live tables contain the log, or null before the first build. */
+  readonly position: string | null;
+  /**
+   * The number of log entries after `position`, in all namespaces. Null if there is no position, the
+   * cluster does not answer, or it has been restored.
+   */
+  readonly lag: number | null;
+  /** The running job, or null. */
+  readonly progress: ReadModelProgress | null;
+  readonly lastError: ReadModelError | null;
+  /** What the model waits for, and what an operator can do about it, or null. */
+  readonly waitingReason: string | null;
+  /** The time of the horizon if the live tables were built from a trimmed log, or null. */
+  readonly historySince: string | null;
+}
+
+export interface ReadModelReport {
+  /** The rows that differ or, in a rebuild, that were changed. Null if nothing was compared. */
+  readonly differingRows: number | null;
+  readonly firstDifferences: readonly RowDifference[];
+  /** Why the live tables were not compared at the job's position, or null if they were. */
+  readonly notCompared: string | null;
+  /** The number of skipped entries that the job has passed, and the first of them. */
+  readonly skippedEntries: number;
+  readonly firstSkipped: readonly ReadModelError[];
+}
+
+export interface ReadModelWaitOptions {
+  /** Ends the wait. A job that has been requested goes on. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Reads and controls one read model. Every method works alike on every instance of the application. */
+export interface ReadModelHandle {
+  /** Reads the live tables. Before the first build has ended, its reads reject. */
+  repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row>;
+  /**
+   * Resolves once the tables contain the log as of this process's start, or exist while the model is
+   * `waiting` or `failing`.
+   */
+  ready(options?: ReadModelWaitOptions): Promise<void>;
+  /** Returns true from the moment at which `ready` resolves. */
+  isReady(): boolean;
+  /**
+   * Resolves when the tables contain the write whose reply had `position`. Rejects with
+   * INCARNATION_CHANGED if a restore lies in between, and with DEADLINE_EXCEEDED after `timeoutMs`,
+   * by default 30,000.
+   */
+  waitFor(
+    position: string,
+    options?: ReadModelWaitOptions & { readonly timeoutMs?: number | undefined },
+  ): Promise<void>;
+  status(): Promise<ReadModelStatus>;
+  /** Fills new tables, and applies their differences to the live ones. Rejects if the model must wait. */
+  rebuild(options?: ReadModelWaitOptions): Promise<ReadModelReport>;
+  /** Fills new tables, and only compares them with the live ones. */
+  verify(options?: ReadModelWaitOptions): Promise<ReadModelReport>;
+  /** Applies the result for which the model waits, although rows of the live tables may be lost. */
+  activate(options?: ReadModelWaitOptions): Promise<ReadModelReport>;
+  /** Ends the running job, or discards the result for which the model waits. */
+  cancel(): Promise<void>;
+  /** Passes the entry that `status().lastError` names. Rejects if the model no longer fails there. */
+  skip(lastError: Pick<ReadModelError, 'record' | 'position'>): Promise<void>;
+}

@@ -1,0 +1,207 @@
+import { setMaxListeners } from 'node:events';
+import type { DataSource, Repository } from 'typeorm';
+import { rejectOnAbort } from '../call/abort.js';
+import type { BackoffOptions } from '../call/backoff.js';
+import { checkOptions, checks, integer, optional } from '../coordination/check-options.js';
+import { timerMsMax } from '../coordination/lease.js';
+import type { MetadClient } from '../metad-client.js';
+import { ModelCaller } from './model-caller.js';
+import { checkHandler, schemasOf, type ModelDefinition } from './model-definition.js';
+import { ModelRequests } from './model-requests.js';
+import { ModelRunner, type RunnerDependencies } from './model-runner.js';
+import { ModelStore } from './model-store.js';
+import {
+  READING_METHODS,
+  type ReadModelError,
+  type ReadModelHandle,
+  type ReadModelReport,
+  type ReadModelRepository,
+  type ReadModelStatus,
+  type ReadModelWaitOptions,
+} from './read-model-handle.js';
+import type { ReadModelHandler } from './read-model.decorator.js';
+import { findSharedEntities, TableSet, type EntityType } from './tables/index.js';
+
+/** What a read model needs from its application. It is available once all providers exist. */
+export interface ModelSurroundings {
+  readonly handler: ReadModelHandler;
+  readonly client: Pick<MetadClient, 'watch' | 'namespace'>;
+  readonly dataSource: DataSource;
+  readonly logger: RunnerDependencies['logger'];
+  readonly schemaPrefix: string;
+  readonly backoff: BackoffOptions;
+  readonly timeoutMs: number;
+  readonly bufferBytesMax: number | undefined;
+}
+
+interface Running {
+  readonly store: ModelStore;
+  readonly runner: ModelRunner;
+  readonly requests: ModelRequests;
+}
+
+const waitMsDefault = 30_000;
+const UNDEFINED_TABLE = '42P01';
+
+/** The handle of a read model. The model starts with the application, or with an earlier use of the handle. */
+export class ReadModelInstance implements ReadModelHandle {
+  private readonly stopping = new AbortController();
+  private starting: Promise<Running> | null = null;
+  private running: Running | null = null;
+  private readonly repositories = new Map<EntityType, object>();
+
+  constructor(
+    readonly model: ModelDefinition,
+    private readonly findSurroundings: () => ModelSurroundings,
+  ) {
+    // Every wait listens to this signal.
+    setMaxListeners(0, this.stopping.signal);
+  }
+
+  start(): Promise<Running> {
+    return (this.starting ??= this.open());
+  }
+
+  async stop(): Promise<void> {
+    this.stopping.abort(new Error(`${this.model.title} has stopped`));
+    await this.starting?.catch(() => undefined);
+    await this.running?.runner.ended;
+  }
+
+  repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row> {
+    if (!this.model.entities.includes(entity)) {
+      const name = typeof entity === 'function' ? entity.name : entity.options.name;
+      throw new Error(`${name} is not an entity of ${this.model.title}`);
+    }
+    const repository = this.repositories.get(entity) ?? this.createRepository(entity);
+    this.repositories.set(entity, repository);
+    return repository as ReadModelRepository<Row>;
+  }
+
+  ready(options: ReadModelWaitOptions = {}): Promise<void> {
+    return this.waitWith('ready', options, ({ runner }, signal) =>
+      rejectOnAbort(runner.ready, signal),
+    );
+  }
+
+  isReady(): boolean {
+    return this.running?.runner.isReady ?? false;
+  }
+
+  async waitFor(
+    position: string,
+    { timeoutMs = waitMsDefault, ...options }: Parameters<ReadModelHandle['waitFor']>[1] = {},
+  ): Promise<void> {
+    checkOptions('waitFor', { timeoutMs }, { timeoutMs: optional(integer(1, timerMsMax)) });
+    await this.waitWith('waitFor', options, ({ runner }, signal) =>
+      runner.waits.wait(position, timeoutMs, signal),
+    );
+  }
+
+  async status(): Promise<ReadModelStatus> {
+    return (await this.start()).runner.status();
+  }
+
+  rebuild(options: ReadModelWaitOptions = {}): Promise<ReadModelReport> {
+    return this.waitWith('rebuild', options, ({ requests }, signal) =>
+      requests.runJob('rebuild', signal),
+    );
+  }
+
+  verify(options: ReadModelWaitOptions = {}): Promise<ReadModelReport> {
+    return this.waitWith('verify', options, ({ requests }, signal) =>
+      requests.runJob('verify', signal),
+    );
+  }
+
+  activate(options: ReadModelWaitOptions = {}): Promise<ReadModelReport> {
+    return this.waitWith('activate', options, ({ requests }, signal) => requests.activate(signal));
+  }
+
+  async cancel(): Promise<void> {
+    await (await this.start()).requests.cancel();
+  }
+
+  async skip(lastError: Pick<ReadModelError, 'record' | 'position'>): Promise<void> {
+    await (await this.start()).requests.skip(lastError);
+  }
+
+  private async open(): Promise<Running> {
+    const { model } = this;
+    const { signal } = this.stopping;
+    const { handler, dataSource, schemaPrefix, timeoutMs, ...shared } = this.findSurroundings();
+    checkHandler(model, handler);
+    const schemas = schemasOf(schemaPrefix, model);
+    const live = await TableSet.open(dataSource, schemas.live, model.entities);
+    const build = await TableSet.open(dataSource, schemas.build, model.entities);
+    for (const entity of findSharedEntities(dataSource, model.entities)) {
+      shared.logger.warn(
+        `the application's data source also has ${entity}, an entity of ${model.title}. Its own ` +
+          "repositories do not reach the model's tables, so remove the entity from that data source",
+      );
+    }
+    const store = new ModelStore(live, build, timeoutMs);
+    const { name, needs } = model;
+    await store.open({ name, needs, namespace: shared.client.namespace, tables: live.describe() });
+    // New code may have removed the cause of a halt, for example by adding `onBase`.
+    await store.update(['model'], (state) => ({ model: { ...state.model, halt: null } }));
+    const caller = new ModelCaller(model, handler);
+    const runner = new ModelRunner({ ...shared, model, store, caller, signal });
+    return (this.running = {
+      store,
+      runner,
+      requests: new ModelRequests(model.title, store, runner),
+    });
+  }
+
+  /** Runs `wait` with a signal that the caller's signal and the end of the model both abort. */
+  private async waitWith<Result>(
+    method: string,
+    options: ReadModelWaitOptions,
+    wait: (running: Running, signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    checkOptions(method, options, { signal: checks.signal });
+    const signals = [this.stopping.signal, ...(options.signal ? [options.signal] : [])];
+    const either = new AbortController();
+    const abort = (): void => either.abort(signals.find(({ aborted }) => aborted)?.reason);
+    for (const signal of signals) {
+      signal.throwIfAborted();
+      signal.addEventListener('abort', abort, { signal: either.signal });
+    }
+    try {
+      return await wait(await this.start(), either.signal);
+    } finally {
+      either.abort(null);
+    }
+  }
+
+  /** A provider may ask for a repository in its constructor, before the model's data source exists. */
+  private createRepository(entity: EntityType): object {
+    const repositoryOf = ({ store }: Running): Repository<object> =>
+      store.live.dataSource.getRepository(entity);
+    const unbuilt = (cause?: unknown): Error =>
+      new Error(`${this.model.title} has no tables yet; await its ready()`, { cause });
+    const read = async (
+      method: (typeof READING_METHODS)[number],
+      args: unknown[],
+    ): Promise<unknown> => {
+      const running = await this.start();
+      const repository = repositoryOf(running);
+      try {
+        return (await Reflect.apply(repository[method], repository, args)) as unknown;
+      } catch (error) {
+        const isUndefined = (error as { code?: unknown } | null)?.code === UNDEFINED_TABLE;
+        throw isUndefined && !running.runner.isReady ? unbuilt(error) : error;
+      }
+    };
+    return {
+      ...Object.fromEntries(
+        READING_METHODS.map((method) => [method, (...args: unknown[]) => read(method, args)]),
+      ),
+      createQueryBuilder: (alias?: string) => {
+        if (this.running === null) throw unbuilt();
+        return repositoryOf(this.running).createQueryBuilder(alias);
+      },
+    };
+  }
+}

@@ -1,0 +1,140 @@
+import {
+  Inject,
+  Injectable,
+  Logger,
+  type OnApplicationBootstrap,
+  type OnModuleDestroy,
+  type Type,
+} from '@nestjs/common';
+import { DiscoveryService, ModuleRef } from '@nestjs/core';
+import { DataSource } from 'typeorm';
+import type { BackoffOptions } from '../call/backoff.js';
+import { checkOptions, integer, optional } from '../coordination/check-options.js';
+import { timerMsMax } from '../coordination/lease.js';
+import { backoffDefault } from '../cqrs/event-subscription.js';
+import type { MetadClient } from '../metad-client.js';
+import { METADATA_CLIENT } from '../nest/index.js';
+import { timeoutMsDefault, timeoutMsMin } from '../typeorm/postgres-transactions.js';
+import { defineModel, isReadModelClass, nameCheck } from './model-definition.js';
+import { ReadModelInstance, type ModelSurroundings } from './read-model-instance.js';
+import type { ReadModelHandler } from './read-model.decorator.js';
+
+export interface MetadataReadModelOptions {
+  /** The PostgreSQL data source whose pool the models use, or its name in `TypeOrmModule`. Default: the unnamed one. */
+  readonly dataSource?: DataSource | string | undefined;
+  /** Precedes the names of the models' schemas, so that several namespaces can share a database. */
+  readonly schemaPrefix?: string | undefined;
+  /** The memory that each set of tables may use for buffered rows. */
+  readonly bufferBytesMax?: number | undefined;
+  /**
+   * Delay before a failed handler is retried. Default: 100 ms, doubling up to 10 s. The instances also
+   * notice each other's changes within a tenth of `capMs`, and take over a job within twice `capMs`.
+   */
+  readonly backoff?: BackoffOptions | undefined;
+  /** As in `TypeOrmCheckpointStore`. Default 30,000. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export const READ_MODEL_OPTIONS = Symbol('MetadataReadModelOptions');
+
+/** Holds all read models of an application, and runs them from its start to its shutdown. */
+@Injectable()
+export class ReadModelRegistry implements OnApplicationBootstrap, OnModuleDestroy {
+  private readonly logger = new Logger('MetadataReadModelModule');
+  private readonly instances = new Map<Type, ReadModelInstance>();
+
+  constructor(
+    @Inject(READ_MODEL_OPTIONS) private readonly options: MetadataReadModelOptions,
+    @Inject(METADATA_CLIENT) private readonly client: MetadClient,
+    @Inject(DiscoveryService) private readonly discoveryService: DiscoveryService,
+    @Inject(ModuleRef) private readonly moduleRef: ModuleRef,
+  ) {
+    checkOptions('MetadataReadModelModule', options, {
+      dataSource: () => null,
+      schemaPrefix: optional((value) => (value === '' ? null : nameCheck(value))),
+      bufferBytesMax: optional(integer(0, Number.MAX_SAFE_INTEGER)),
+      backoff: () => null,
+      timeoutMs: optional(integer(timeoutMsMin, timerMsMax)),
+    });
+  }
+
+  /** Several modules may list one class, and then share its handle. */
+  register(type: Type): ReadModelInstance {
+    const known = this.instances.get(type);
+    if (known !== undefined) return known;
+    const model = defineModel(type);
+    for (const { model: other } of this.instances.values()) {
+      if (other.name !== model.name || other.version !== model.version) continue;
+      throw new Error(`${other.className} and ${model.className} have the same name and version`);
+    }
+    const instance = new ReadModelInstance(model, () => this.findSurroundings(type));
+    this.instances.set(type, instance);
+    return instance;
+  }
+
+  async onApplicationBootstrap(): Promise<void> {
+    try {
+      this.checkAllAreListed();
+      for (const instance of this.instances.values()) await instance.start();
+    } catch (error) {
+      await this.onModuleDestroy();
+      throw error;
+    }
+  }
+
+  /** Runs before TypeORM and the client close their connections. */
+  async onModuleDestroy(): Promise<void> {
+    await Promise.all(Array.from(this.instances.values(), (instance) => instance.stop()));
+  }
+
+  private checkAllAreListed(): void {
+    for (const { metatype } of this.discoveryService.getProviders()) {
+      if (!isReadModelClass(metatype) || this.instances.has(metatype)) continue;
+      throw new Error(
+        `list ${metatype.name} in MetadataReadModelModule.forFeature, or it never runs`,
+      );
+    }
+  }
+
+  private findSurroundings(type: Type): ModelSurroundings {
+    const {
+      schemaPrefix = '',
+      backoff = backoffDefault,
+      timeoutMs = timeoutMsDefault,
+      bufferBytesMax,
+    } = this.options;
+    const { client, logger } = this;
+    const handler = this.findHandler(type);
+    const dataSource = this.findDataSource();
+    return {
+      handler,
+      client,
+      dataSource,
+      logger,
+      schemaPrefix,
+      backoff,
+      timeoutMs,
+      bufferBytesMax,
+    };
+  }
+
+  private findHandler(type: Type): ReadModelHandler {
+    const wrapper = this.discoveryService.getProviders().find(({ token }) => token === type);
+    if (wrapper === undefined) throw new Error(`add ${type.name} to the providers of a module`);
+    if (!wrapper.isDependencyTreeStatic() || wrapper.isTransient)
+      throw new Error(`${type.name} must not be request-scoped or transient`);
+    return wrapper.instance as ReadModelHandler;
+  }
+
+  private findDataSource(): DataSource {
+    const { dataSource = 'default' } = this.options;
+    if (typeof dataSource !== 'string') return dataSource;
+    // These are the tokens of `@nestjs/typeorm`, on which the client does not depend.
+    const token = dataSource === 'default' ? DataSource : `${dataSource}DataSource`;
+    try {
+      return this.moduleRef.get<DataSource>(token, { strict: false });
+    } catch (cause) {
+      throw new Error(`read models need the ${dataSource} data source of TypeOrmModule`, { cause });
+    }
+  }
+}

@@ -1,0 +1,41 @@
+import { SetMetadata } from '@nestjs/common';
+import type { RecordBody } from '@metad/contract';
+import { READ_MODEL_METADATA } from '../cqrs/event-listeners.js';
+import type { EntityType, Tables } from './tables/index.js';
+
+export interface ReadModelOptions {
+  /** Lower-case letters, digits, hyphens and underscores. With the version, it names the schema. */
+  readonly name: string;
+  /** Raise it whenever the entities or the meaning of the rows change. Each version has its own tables. */
+  readonly version: number;
+  /** TypeORM entities or `EntitySchema`s. The application's own data source must not list them. */
+  readonly entities: readonly EntityType[];
+  /**
+   * What the rows depend on. With `records`, a handler uses only `change.record`, in any order, and a
+   * build reads a snapshot. With `history`, a build replays the whole log.
+   */
+  readonly needs: 'records' | 'history';
+}
+
+/** A deleted record whose history an administrator has erased. */
+export interface Erasure {
+  readonly kind: string;
+  readonly id: string;
+}
+
+/** The methods of a class with `@ReadModel`. Each runs in the transaction that saves the checkpoint. */
+export interface ReadModelHandler {
+  /** Receives the events that `@EventsHandler` lists. */
+  handle(event: object, tables: Tables): Promise<void> | void;
+  /** Required with `needs: 'history'`, because keeping erased values must be a decision. */
+  onErased?(erasure: Erasure, tables: Tables): Promise<void> | void;
+  /**
+   * Receives each record that existed at the horizon of a trimmed log, before the retained events. With
+   * `needs: 'records'`, it receives the records of the kinds that have no event for a put.
+   */
+  onBase?(record: RecordBody, horizon: Date, tables: Tables): Promise<void> | void;
+}
+
+/** Makes an `@EventsHandler` class fill tables of its own. List it in `MetadataReadModelModule.forFeature`. */
+export const ReadModel = (options: ReadModelOptions): ClassDecorator =>
+  SetMetadata(READ_MODEL_METADATA, options);

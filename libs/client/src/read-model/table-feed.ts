@@ -1,0 +1,158 @@
+import { setTimeout as after } from 'node:timers/promises';
+import type { LoggerService } from '@nestjs/common';
+import type { BackoffOptions } from '../call/backoff.js';
+import type { FollowedMessage } from '../cqrs/batch-handler.js';
+import { batchSizeMax, EventSubscription } from '../cqrs/event-subscription.js';
+import type { MetadClient } from '../metad-client.js';
+import { BatchApplier } from './batch-applier.js';
+import { FeedCheckpoints, type FeedName } from './feed-checkpoints.js';
+import { BuildMessages, limitMessage, LiveMessages, type MessageSource } from './feed-messages.js';
+import type { ModelCaller } from './model-caller.js';
+import type { ModelDefinition } from './model-definition.js';
+import { ModelLog } from './model-log.js';
+import type { FeedRow, ModelState } from './model-state.js';
+import type { ModelStore } from './model-store.js';
+import type { ReadModelError } from './read-model-handle.js';
+import { TableBuffer } from './tables/index.js';
+
+export interface FeedDependencies {
+  readonly model: ModelDefinition;
+  readonly client: Pick<MetadClient, 'watch'>;
+  readonly store: ModelStore;
+  readonly caller: ModelCaller;
+  readonly logger: Pick<LoggerService, 'warn' | 'error'>;
+  readonly backoff: BackoffOptions;
+  readonly bufferBytesMax: number | undefined;
+  /** Called after this instance has changed the feed's row. */
+  onChanged(row: FeedRow): void;
+}
+
+/** Nobody reads the scratch tables, so their batches may wait for further entries. */
+const buildLingerMs = 100;
+/** The live tables change hands this many times sooner than a build, which loses its buffer thereby. */
+const liveStandbyDivisor = 5;
+
+/** The subscription that fills one set of a read model's tables. Every instance runs it, and one advances. */
+export class TableFeed {
+  readonly log: ModelLog;
+  private readonly subscription: EventSubscription;
+  private readonly checkpoints: FeedCheckpoints;
+  private readonly applier: BatchApplier;
+  private readonly source: MessageSource;
+  private readonly standbyMs: number;
+  /** The row with which the current watch was opened. */
+  private opened: FeedRow | null = null;
+  private skips = 0;
+
+  constructor(
+    private readonly name: FeedName,
+    private readonly dependencies: FeedDependencies,
+  ) {
+    const { model, client, store, caller, logger, backoff, bufferBytesMax } = dependencies;
+    const isLive = name === 'live';
+    const buffer = new TableBuffer(store[name], { bytesMax: bufferBytesMax });
+    this.standbyMs = backoff.capMs / (isLive ? liveStandbyDivisor : 1);
+    this.log = new ModelLog(client, model);
+    this.source = isLive
+      ? new LiveMessages(this.log, (reason, signal) => this.reportLost(reason, signal))
+      : new BuildMessages(this.log, model.needs);
+    this.applier = new BatchApplier(name, store, buffer, caller);
+    this.checkpoints = new FeedCheckpoints(name, store, buffer, {
+      onSaved: (row, before) => this.onSaved(row, before),
+      onFailed: (before) => this.reportFailure(before),
+    });
+    this.subscription = new EventSubscription(
+      {
+        watch: (from, signal) => this.watch(from, signal),
+        listeners: new Map(),
+        logger,
+        batchHandler: {
+          title: isLive ? model.title : `the job of ${model.title}`,
+          lingerMs: isLive ? 0 : buildLingerMs,
+          standbyMs: this.standbyMs,
+          handle: (messages, isRepeated) =>
+            this.applier.apply(this.checkpoints.current, messages, isRepeated),
+        },
+      },
+      { name, checkpoints: this.checkpoints, from: 'snapshot', batchSize: batchSizeMax, backoff },
+    );
+    this.subscription.start();
+  }
+
+  /** A failure that only this instance knows, because it is not a handler's. */
+  get localError(): ReadModelError | null {
+    const { failure } = this.subscription;
+    if (failure === null || failure.handler !== undefined) return null;
+    return { message: failure.message, time: failure.time, record: null, position: null };
+  }
+
+  stop(): Promise<void> {
+    return this.subscription.stop();
+  }
+
+  /** Reacts to what other instances have changed. */
+  observe(state: ModelState): void {
+    const { generation, limit } = state[this.name];
+    const { opened, subscription } = this;
+    if (opened !== null && (generation !== opened.generation || limit !== opened.limit)) {
+      this.opened = null;
+      subscription.reopen();
+    }
+    if (state.model.skips.length !== this.skips) subscription.endDelay('retry');
+    this.skips = state.model.skips.length;
+  }
+
+  /** Moves the checkpoint past the entries that the model ignores, if this instance is the one that advances. */
+  requestProgress(): void {
+    this.log.requestProgress();
+  }
+
+  /** Does the same on any instance, which may take the feed over from another. */
+  forceProgress(): void {
+    this.requestProgress();
+    this.subscription.endDelay('standby');
+  }
+
+  private async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {
+    this.opened = this.checkpoints.latest;
+    let limit = this.opened?.limit ?? null;
+    for await (const message of this.source.watch(from, signal)) {
+      // Tables that begin again have no limit.
+      if (message.event === 'restart') limit = null;
+      const passed = limit === null ? message : limitMessage(message, limit);
+      if (passed !== null) yield passed;
+    }
+  }
+
+  private onSaved(row: FeedRow, before: FeedRow): void {
+    if (row.generation !== before.generation) this.opened = row;
+    this.dependencies.onChanged(row);
+  }
+
+  private async reportFailure(before: FeedRow): Promise<void> {
+    const { failure } = this.applier;
+    this.applier.failure = null;
+    if (failure === null) return;
+    if (failure.key === before.failure?.key && failure.message === before.failure.message) return;
+    await this.annotate(before, { failure });
+  }
+
+  /** The watch is opened again later, because the former cluster may return. */
+  private async reportLost(lost: string, signal: AbortSignal): Promise<void> {
+    const { latest } = this.checkpoints;
+    if (latest !== null && latest.lost !== lost) await this.annotate(latest, { lost });
+    await after(this.dependencies.backoff.capMs, undefined, { signal });
+    this.subscription.reopen();
+  }
+
+  /** Adds to the feed's row, unless its tables have changed since the row was `known`. */
+  private async annotate(known: FeedRow, notes: Partial<FeedRow>): Promise<void> {
+    const { name, dependencies } = this;
+    const state = await dependencies.store.update([name], ({ [name]: row }) =>
+      row.generation === known.generation && row.checkpoint === known.checkpoint
+        ? { [name]: { ...row, ...notes } }
+        : {},
+    );
+    dependencies.onChanged(state[name]);
+  }
+}

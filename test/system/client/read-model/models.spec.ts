@@ -1,0 +1,418 @@
+import { describe, expect, it } from '@jest/globals';
+import { EventsHandler } from '@nestjs/cqrs';
+import { EntitySchema } from 'typeorm';
+import {
+  EventSubscriptions,
+  HistoryLost,
+  MemoryCheckpointStore,
+  MetadataEventsModule,
+  ResourceAssigned,
+  ShardMoved,
+} from '@metad/client/cqrs';
+import { ReadModel } from '@metad/client/read-model';
+import { eventually } from '../../../fixtures/eventually.js';
+import {
+  Assignment,
+  historyModel,
+  recordsModel,
+  rowsOf,
+  untilState,
+  useModelRig,
+} from './model-rig.js';
+
+const rig = useModelRig({ gathered: 'prod' });
+const equal = { differingRows: 0, notCompared: null, skippedEntries: 0 };
+
+async function startReady(model, options?) {
+  const handle = await rig.start(model, options);
+  await handle.ready();
+  return handle;
+}
+
+/** Returns hooks that hold every event until `open` is called. */
+function createGate() {
+  const gate: any = { isHolding: false };
+  const opened = new Promise((resolve) => (gate.open = resolve));
+  gate.before = () => ((gate.isHolding = true), opened);
+  return gate;
+}
+
+describe('a read model', () => {
+  it('is built from the past events, and then follows the log', async () => {
+    await rig.assign('a@1', 'a@2', 'b@1');
+    const moves = await startReady(historyModel());
+    expect(await rowsOf(moves)).toEqual(['a@2*2', 'b@1*1']);
+    await moves.waitFor(await rig.assign('b@3'));
+    expect(await rowsOf(moves)).toEqual(['a@2*2', 'b@3*2']);
+    expect(await untilState(moves, 'following')).toMatchObject({ progress: null, lastError: null });
+    expect([moves.isReady(), rig.warnings, rig.errors]).toEqual([true, [], []]);
+    expect(await rig.sql(`SELECT 1 FROM pg_namespace WHERE nspname LIKE '%build'`)).toEqual([]);
+  });
+
+  it('rejects reads until its first build has ended', async () => {
+    await rig.assign('a@1');
+    const hooks = createGate();
+    const moves = await rig.start(historyModel({ hooks }));
+    await eventually('the build has begun', () => hooks.isHolding);
+    await expect(rowsOf(moves)).rejects.toThrow('read model moves has no tables yet');
+    expect([moves.isReady(), (await moves.status()).state]).toEqual([false, 'building']);
+    await expect(moves.verify()).rejects.toThrow('no tables to verify');
+    hooks.open();
+    await moves.ready();
+    expect(await rowsOf(moves)).toEqual(['a@1*1']);
+  });
+
+  it('handles each event once with two instances, each of which can wait for any write', async () => {
+    const instances = [await startReady(historyModel()), await startReady(historyModel())];
+    for (let count = 1; count <= 10; count += 1) {
+      await instances[count % 2].waitFor(await rig.assign(`a@${count}`));
+      expect(await rowsOf(instances[count % 2])).toEqual([`a@${count}*${count}`]);
+    }
+    const ignored = await rig.client.command('PlaceTenant', { tenantId: 't', cell: 'c' });
+    for (const instance of instances) await instance.waitFor(ignored.position);
+    await rig.stop(instances[0]);
+    await instances[1].waitFor(await rig.assign('a@x'));
+    expect(await rowsOf(instances[1])).toEqual(['a@x*11']);
+  });
+
+  it('ends a wait at its timeout, by its signal and at the shutdown', async () => {
+    const moves = await startReady(historyModel());
+    const future = (await rig.assign('a@1')).replace(/\d+$/, '999');
+    await expect(moves.waitFor(future, { timeoutMs: 20 })).rejects.toMatchObject({
+      code: 'DEADLINE_EXCEEDED',
+    });
+    const signal = AbortSignal.abort(new Error('no longer needed'));
+    await expect(moves.waitFor(future, { signal })).rejects.toThrow('no longer needed');
+    await expect(moves.waitFor('soon')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+    const stopped = expect(moves.waitFor(future)).rejects.toThrow('read model moves has stopped');
+    await rig.stop(moves);
+    await stopped;
+  });
+
+  it('is ignored by subscriptions', async () => {
+    const subscription = {
+      name: 'other',
+      checkpoints: new MemoryCheckpointStore(),
+      from: 'start',
+    } as const;
+    const moves = await startReady(historyModel(), {
+      imports: [MetadataEventsModule.forRoot(subscription)],
+    });
+    await moves.waitFor(await rig.assign('a@1'));
+    await eventually(
+      'the subscription has passed the event',
+      async () => (await moves.app.get(EventSubscriptions).status('other')).lag === 0,
+    );
+    expect([await rowsOf(moves), rig.errors]).toEqual([['a@1*1'], []]);
+  });
+});
+
+describe('a job', () => {
+  it('finds and mends damaged rows, and keeps the views on the tables', async () => {
+    await rig.assign('a@1', 'b@1', 'c@1');
+    const [first, second] = [await startReady(historyModel()), await startReady(historyModel())];
+    expect(await first.verify()).toMatchObject(equal);
+    await rig.sql(`CREATE VIEW public.busy AS SELECT * FROM moves_v1.assignment;
+      DELETE FROM moves_v1.assignment WHERE id = 'a/a';
+      UPDATE moves_v1.assignment SET count = 9 WHERE id = 'b/b'`);
+    const { differingRows, firstDifferences } = await second.verify();
+    expect([differingRows, firstDifferences.map(({ type }) => type).sort()]).toEqual([
+      2,
+      ['changed', 'missing'],
+    ]);
+    expect(await rowsOf(first)).toEqual(['b@1*9', 'c@1*1']);
+    expect(await first.rebuild()).toMatchObject({ differingRows: 2, notCompared: null });
+    await second.waitFor(await rig.assign('b@2'));
+    expect(await rowsOf(second)).toEqual(['a@1*1', 'b@2*2', 'c@1*1']);
+    expect(await rig.sql('SELECT id FROM public.busy')).toHaveLength(3);
+    expect(rig.errors).toEqual([]);
+  });
+
+  it('compares at one position while writes go on', async () => {
+    const instances = [await startReady(historyModel()), await startReady(historyModel())];
+    let isWriting = true;
+    const writing = (async () => {
+      for (let count = 0; isWriting; count += 1)
+        await instances[0].waitFor(await rig.assign(`r${count % 7}@${count}`));
+    })();
+    try {
+      for (const instance of instances) {
+        expect(await instance.verify()).toMatchObject(equal);
+        expect(await instance.rebuild()).toMatchObject(equal);
+      }
+    } finally {
+      isWriting = false;
+      await writing;
+    }
+  });
+
+  it('is continued by another instance, and can be cancelled', async () => {
+    await rig.assign('a@1');
+    const hooks: any = {};
+    const first = await startReady(historyModel({ hooks }));
+    hooks.before = () => Promise.reject(new Error('not now'));
+    const cancelled = expect(first.rebuild()).rejects.toThrow('the job was cancelled');
+    expect((await untilState(first, 'failing')).progress).toMatchObject({ job: 'rebuild' });
+    await expect(first.verify()).rejects.toThrow('already runs a rebuild job');
+    await first.cancel();
+    await cancelled;
+    await untilState(first, 'following');
+    await expect(first.cancel()).rejects.toThrow('no job to cancel');
+
+    const stopped = expect(first.verify()).rejects.toThrow('has stopped');
+    await untilState(first, 'failing');
+    await rig.stop(first);
+    await stopped;
+    const second = await rig.start(historyModel());
+    await untilState(second, 'following');
+    expect(await rowsOf(second)).toEqual(['a@1*1']);
+  });
+
+  it('fails and changes nothing if a foreign key leads to the tables', async () => {
+    await rig.assign('a@1');
+    const moves = await startReady(historyModel());
+    await rig.sql(`CREATE TABLE public.note (id text REFERENCES moves_v1.assignment ON DELETE CASCADE);
+      INSERT INTO public.note VALUES ('a/a'); UPDATE moves_v1.assignment SET count = 9`);
+    await expect(moves.rebuild()).rejects.toThrow('note_id_fkey');
+    await moves.waitFor(await rig.assign('b@1'));
+    expect(await rowsOf(moves)).toEqual(['a@1*9', 'b@1*1']);
+    expect(await rig.sql('SELECT * FROM public.note')).toHaveLength(1);
+  });
+});
+
+describe('a failing handler', () => {
+  it('is reported by every instance, until exactly its entry is skipped', async () => {
+    const [first, second] = [await startReady(historyModel()), await startReady(historyModel())];
+    await rig.assign('a@1');
+    const position = await rig.assign('b@much-too-long');
+    const last = await rig.assign('c@1');
+    const { lastError } = await untilState(second, 'failing');
+    expect(lastError).toMatchObject({
+      message: expect.stringContaining('too long'),
+      record: { kind: 'resource', id: 'b/b' },
+      position,
+    });
+    expect(await first.status()).toMatchObject({ state: 'failing', lastError, lag: 2 });
+    expect(rig.errors[0]).toContain(
+      `read model moves, handler Moves, record resource b/b, position ${position}`,
+    );
+    expect(await rowsOf(first)).toEqual(['a@1*1']);
+
+    await expect(first.skip({ ...lastError, position: last })).rejects.toThrow('does not fail at');
+    await first.skip(lastError);
+    await second.waitFor(last);
+    expect(await rowsOf(second)).toEqual(['a@1*1', 'c@1*1']);
+    expect(await second.verify()).toMatchObject({
+      differingRows: 0,
+      skippedEntries: 1,
+      firstSkipped: [{ record: lastError.record, position }],
+    });
+  });
+
+  it('leaves a verification uncompared, and is passed by a rebuild that does not fail', async () => {
+    const before = ({ isReplay }) => (isReplay ? null : Promise.reject(new Error('damaged row')));
+    const moves = await startReady(historyModel({ hooks: { before } }));
+    await rig.assign('a@1');
+    await untilState(moves, 'failing');
+    expect(await moves.verify()).toMatchObject({
+      differingRows: null,
+      notCompared: 'the model is failing',
+    });
+    expect(await moves.rebuild()).toMatchObject({ differingRows: 1 });
+    await untilState(moves, 'following');
+    expect(await rowsOf(moves)).toEqual(['a@1*1']);
+  });
+
+  it('can be skipped at a record of a snapshot', async () => {
+    await rig.assign('a@1', 'b@much-too-long', 'c@1');
+    const current = await rig.start(recordsModel());
+    const { lastError } = await untilState(current, 'failing');
+    expect([lastError.record.id, current.isReady()]).toEqual(['b/b', false]);
+    await current.skip(lastError);
+    await current.ready();
+    expect(await rowsOf(current)).toEqual(['a@1*1', 'c@1*1']);
+  });
+});
+
+describe('after a trim', () => {
+  it('a rebuild of the history waits, while the live tables follow', async () => {
+    const moves = await startReady(historyModel());
+    await moves.waitFor(await rig.assign('a@1', 'a@2'));
+    await rig.memory.trim();
+    expect(await moves.verify()).toMatchObject({
+      differingRows: null,
+      notCompared: expect.stringContaining('trimmed'),
+    });
+    await expect(moves.rebuild()).rejects.toThrow(/is waiting: the log is trimmed.*activate/);
+    await moves.waitFor(await rig.assign('a@3'));
+    expect([await rowsOf(moves), (await moves.status()).state]).toEqual([['a@3*3'], 'waiting']);
+    await moves.cancel();
+    await untilState(moves, 'following');
+    await expect(moves.activate()).rejects.toThrow('no result to activate');
+
+    await expect(moves.rebuild()).rejects.toThrow('is waiting');
+    expect(await moves.activate()).toMatchObject({ differingRows: 1 });
+    expect(await rowsOf(moves)).toEqual(['a@3*1']);
+    expect((await untilState(moves, 'following')).historySince).toEqual(expect.any(String));
+  });
+
+  it('a job without onBase fails and changes nothing', async () => {
+    const moves = await startReady(historyModel({ hasOnBase: false }));
+    await moves.waitFor(await rig.assign('a@1'));
+    await rig.memory.trim();
+    await expect(moves.rebuild()).rejects.toThrow('needs the method onBase');
+    await untilState(moves, 'following');
+    expect(await rowsOf(moves)).toEqual(['a@1*1']);
+  });
+
+  it('a first build without onBase waits until the code has it', async () => {
+    await rig.assign('a@1');
+    await rig.memory.trim();
+    const moves = await rig.start(historyModel({ hasOnBase: false }));
+    await untilState(moves, 'waiting');
+    await expect(moves.activate()).rejects.toThrow('needs the method onBase');
+    await rig.stop(moves);
+    expect(await rowsOf(await startReady(historyModel()))).toEqual(['a@1*0']);
+  });
+
+  it('a new version waits if an older one has more history', async () => {
+    await rig.assign('a@1');
+    const old = await startReady(historyModel());
+    await rig.memory.trim();
+    const next = await rig.start(historyModel({ version: 2 }));
+    expect((await untilState(next, 'waiting')).waitingReason).toContain('moves_v1');
+    expect(next.isReady()).toBe(false);
+    await next.activate();
+    expect([await rowsOf(old), await rowsOf(next)]).toEqual([['a@1*1'], ['a@1*0']]);
+  });
+
+  it.each([
+    ['history', historyModel, 'waiting', ['a@1*1']],
+    ['records', recordsModel, 'following', ['a@2*1']],
+  ])('a %s model that was stopped meanwhile rebuilds', async (_needs, model, state, rows) => {
+    await rig.assign('a@1');
+    await rig.stop(await startReady(model()));
+    await rig.assign('a@2');
+    await rig.memory.trim();
+    const handle = await startReady(model());
+    await untilState(handle, state);
+    expect(await rowsOf(handle)).toEqual(rows);
+  });
+});
+
+describe('after a restore', () => {
+  it('of every event, a model goes on by itself, and rejects earlier positions', async () => {
+    const moves = await startReady(historyModel());
+    const before = await rig.assign('a@1', 'a@2');
+    await moves.waitFor(before);
+    await rig.memory.restore();
+    await moves.waitFor(await rig.assign('a@3'));
+    expect(await rowsOf(moves)).toEqual(['a@3*3']);
+    await expect(moves.waitFor(before)).rejects.toMatchObject({ code: 'INCARNATION_CHANGED' });
+  });
+
+  it('to an earlier time, the history is kept until it is activated', async () => {
+    const moves = await startReady(historyModel());
+    await rig.assign('a@1');
+    const backup = rig.memory.backup();
+    await moves.waitFor(await rig.assign('a@2'));
+    await rig.memory.restore(backup);
+    expect((await untilState(moves, 'waiting')).waitingReason).toContain('lacks events');
+    await moves.cancel();
+    expect((await untilState(moves, 'waiting')).waitingReason).toContain('Call rebuild');
+    await expect(moves.rebuild()).rejects.toThrow('lacks events');
+    expect(await rowsOf(moves)).toEqual(['a@2*2']);
+    await moves.activate();
+    expect(await rowsOf(moves)).toEqual(['a@1*1']);
+  });
+
+  it('of an empty cluster, the records are kept until they are activated', async () => {
+    const backup = rig.memory.backup();
+    await rig.assign('a@1');
+    const current = await startReady(recordsModel());
+    await rig.memory.restore(backup);
+    expect((await untilState(current, 'waiting')).waitingReason).toContain('empty');
+    expect(await rowsOf(current)).toEqual(['a@1*1']);
+    await current.activate();
+    expect(await rowsOf(current)).toEqual([]);
+  });
+});
+
+describe('an erasure', () => {
+  it('of a record reaches the live tables and every replay', async () => {
+    const moves = await startReady(historyModel());
+    await rig.assign('a@1', 'b@1');
+    await rig.release('a');
+    await rig.memory.erase({ namespace: 'prod', kind: 'resource', id: 'a/a' });
+    await moves.waitFor(await rig.assign('b@2'));
+    expect(await rowsOf(moves)).toEqual(['b@2*2']);
+    expect(await moves.rebuild()).toMatchObject(equal);
+  });
+
+  it('of the namespace empties the tables unasked, also those of a later version', async () => {
+    const moves = await startReady(historyModel());
+    await rig.assign('a@1');
+    await moves.waitFor(await rig.release('a'));
+    await rig.memory.erase({ namespace: 'prod' });
+    await eventually('the tables are empty', async () => (await rowsOf(moves)).length === 0);
+    await moves.waitFor(await rig.assign('a@2'));
+    expect(await rowsOf(moves)).toEqual(['a@2*1']);
+    expect(await rowsOf(await startReady(historyModel({ version: 2 })))).toEqual(['a@2*1']);
+  });
+});
+
+describe('the start of an application', () => {
+  function modelWith(options, events: any[] = [ResourceAssigned]) {
+    @ReadModel({ name: 'moves', version: 1, entities: [Assignment], needs: 'records', ...options })
+    @EventsHandler(...events)
+    class Model {
+      handle() {}
+    }
+    return Model;
+  }
+
+  it.each([
+    [{ needs: 'history' }, undefined, 'needs the method onErased'],
+    [{ name: 'Moves' }, undefined, 'name must be a lower-case letter'],
+    [{ name: 'm'.repeat(55) }, undefined, 'needs a shorter name'],
+    [{ version: 0 }, undefined, 'version must be an integer'],
+    [{}, [HistoryLost], 'cannot handle HistoryLost'],
+    [{}, [ShardMoved], 'needs the method onBase'],
+  ])('fails for the options %j and the events %p', async (options, events, message) => {
+    await expect(rig.start(modelWith(options, events))).rejects.toThrow(message);
+  });
+
+  it('fails for a model that is no provider, or that no module lists', async () => {
+    const model = modelWith({});
+    await expect(rig.start(model, { providers: [] })).rejects.toThrow('add Model to the providers');
+    const providers = [model, historyModel()];
+    await expect(rig.start(model, { providers })).rejects.toThrow('list Moves in');
+  });
+
+  it('fails if the schema belongs to other entities or another namespace', async () => {
+    await startReady(modelWith({}));
+    const narrow = new EntitySchema({
+      name: 'assignment',
+      columns: { id: { type: 'text', primary: true } },
+    });
+    await expect(rig.start(modelWith({ entities: [narrow] }))).rejects.toThrow(
+      /node.*Raise the version/,
+    );
+    await expect(rig.start(modelWith({}), { namespace: 'test' })).rejects.toThrow(
+      'namespace was prod',
+    );
+    await startReady(modelWith({}), { namespace: 'test', options: { schemaPrefix: 'test_' } });
+  });
+
+  it('fails rather than adopt tables that have rows', async () => {
+    await rig.sql(
+      `CREATE SCHEMA moves_v1; CREATE TABLE moves_v1.assignment AS SELECT 'mine' AS id`,
+    );
+    await expect(rig.start(modelWith({}))).rejects.toThrow('already has rows');
+  });
+
+  it('warns of a history model in a spread namespace', async () => {
+    await startReady(historyModel(), { namespace: 'spread' });
+    expect(rig.warnings).toEqual([expect.stringContaining('spread namespace')]);
+  });
+});
