@@ -65,17 +65,18 @@ export function useModelRig(memoryOptions = {}) {
     client: null,
     warnings: [] as string[],
     errors: [] as string[],
+    url: (): string => database.url,
     sql: (text: string) => execute(database.url, text),
 
     /** Starts an instance of an application, and returns the handle of its model. */
     async start(
       model,
-      { options = {}, imports = [], providers = [model], namespace = 'prod' } = {},
+      { options = {}, imports = [], providers = [model], namespace = 'prod', typeOrm = {} } = {},
     ) {
       @Module({
         imports: [
           CqrsModule.forRoot(),
-          TypeOrmModule.forRoot({ type: 'postgres', url: database.url }),
+          TypeOrmModule.forRoot({ type: 'postgres', url: database.url, ...typeOrm }),
           MetadataClientModule.forRoot({ namespace, ...rig.memory.wire }),
           MetadataReadModelModule.forRoot({ backoff: { baseMs: 5, capMs: 500 }, ...options }),
           MetadataReadModelModule.forFeature([model]),
