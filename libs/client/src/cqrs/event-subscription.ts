@@ -297,6 +297,9 @@ export class EventSubscription {
 
   /** A read model stands by for as long as another instance advances, which keeps that one's buffer. */
   private async standBy(): Promise<void> {
+    // Nobody would read the watch meanwhile.
+    this.attempt.abort();
+    this.attempt = new AbortController();
     if (this.ports.batchHandler === undefined)
       return void (await this.wait('standby', this.standbyMs));
     const load = (): Promise<string | null> =>

@@ -1,0 +1,43 @@
+// Directed scenarios for the races that a random history would rarely meet, or would not notice.
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { MetadClient } from '@metad/client';
+import { ModelRunner } from '../../../../../libs/client/src/read-model/model-runner.js';
+import { TableFeed } from '../../../../../libs/client/src/read-model/table-feed.js';
+import { patch } from '../../../../fixtures/patch.js';
+import { useWorlds, type ModelWorld } from './model-world.js';
+
+const openWorld = useWorlds();
+/** With this backoff, no standby or other long delay ends during a test. */
+const endless = { capMs: 36_000_000 };
+
+afterEach(() => void jest.restoreAllMocks());
+
+async function startOne(options?): Promise<ModelWorld> {
+  const world = await openWorld(options);
+  await world.put('a');
+  world.start();
+  await world.ready(0);
+  return world;
+}
+
+const untilLogged = (world: ModelWorld, pattern: RegExp) =>
+  world.until(`${pattern} is logged`, () => world.errors.some((text) => pattern.test(text)));
+
+describe('an instance that stands by', () => {
+  it('has closed its watch', async () => {
+    const watches = [];
+    patch(MetadClient, 'watch', (_client, watch, filter, options) => {
+      const opened = watch(filter, options);
+      if (options.kinds !== undefined) watches.push(opened);
+      return opened;
+    });
+    const countOpen = (): number => watches.filter(({ ended }) => !ended).length;
+    const world = await startOne(endless);
+    await world.until('the build has ended', () => countOpen() === 1);
+    world.start();
+    await world.until('both instances watch', () => countOpen() === 2);
+    await world.put('a');
+    await world.until('only one instance watches', () => countOpen() === 1);
+    await world.settle();
+  });
+});
