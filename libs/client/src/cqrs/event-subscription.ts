@@ -194,6 +194,7 @@ export class EventSubscription {
 
   /** Makes the subscription read its checkpoint and open its watch again. */
   reopen(): void {
+    this.forgetFailures();
     this.attempt.abort();
   }
 
@@ -302,6 +303,7 @@ export class EventSubscription {
     this.attempt = new AbortController();
     if (this.ports.batchHandler === undefined)
       return void (await this.wait('standby', this.standbyMs));
+    this.forgetFailures();
     const load = (): Promise<string | null> =>
       this.options.checkpoints.load(this.options.name).catch(() => null);
     for (let stored = await load(); await this.wait('standby', this.standbyMs);) {
@@ -675,6 +677,10 @@ export class EventSubscription {
     this.saved = checkpoint;
     this.skippedTo = null;
     this.isBlockedByGap = false;
+    this.forgetFailures();
+  }
+
+  private forgetFailures(): void {
     this.failures = 0;
     this.lastError = null;
   }

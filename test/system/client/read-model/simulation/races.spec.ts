@@ -40,4 +40,34 @@ describe('an instance that stands by', () => {
     await world.until('only one instance watches', () => countOpen() === 1);
     await world.settle();
   });
+
+  it('does not report the failure after which the other instance went on', async () => {
+    const world = await startOne(endless);
+    const second = world.start();
+    await world.ready(1);
+    world.faultOf = (statement, _earlier, instance) =>
+      instance === second && statement.endsWith('FOR UPDATE') ? 'reject' : null;
+    // The second instance may not be watching yet, or may stand by before it has failed.
+    await world.until('the second instance has failed', async () => {
+      await world.waitFor(0, await world.put('a'));
+      second.handle['running'].runner['live'].forceProgress();
+      return world.errors.some((text) => text.includes('checkpoint store'));
+    });
+    world.faultOf = () => null;
+    await world.untilState('following');
+  });
+});
+
+describe('live tables that cannot follow the log', () => {
+  it('are waiting again when an outage of the database has ended', async () => {
+    const world = await startOne();
+    const restore = world.backup();
+    await world.waitFor(0, await world.put('a'));
+    await restore();
+    await world.untilState('waiting');
+    world.faultOf = () => 'reject';
+    await untilLogged(world, /^read model disks failed \(attempt/);
+    world.faultOf = () => null;
+    await world.untilState('waiting');
+  });
 });
