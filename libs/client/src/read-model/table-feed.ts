@@ -137,16 +137,20 @@ export class TableFeed {
     await this.annotate(before, { failure });
   }
 
-  /** The watch is opened again later, because the former cluster may return. */
+  /**
+   * If the tables have moved since the watch was opened, a new watch finds out whether they are lost.
+   * Otherwise it is opened later, because the former cluster may return.
+   */
   private async reportLost(lost: string, signal: AbortSignal): Promise<void> {
-    const { latest } = this.checkpoints;
-    if (latest !== null && latest.lost !== lost) await this.annotate(latest, { lost });
-    await after(this.dependencies.backoff.capMs, undefined, { signal });
-    this.subscription.reopen();
+    const { opened } = this;
+    const row =
+      opened === null || opened.lost === lost ? opened : await this.annotate(opened, { lost });
+    if (row?.lost === lost) await after(this.dependencies.backoff.capMs, undefined, { signal });
+    if (!signal.aborted) this.subscription.reopen();
   }
 
   /** Adds to the feed's row, unless its tables have changed since the row was `known`. */
-  private async annotate(known: FeedRow, notes: Partial<FeedRow>): Promise<void> {
+  private async annotate(known: FeedRow, notes: Partial<FeedRow>): Promise<FeedRow> {
     const { name, dependencies } = this;
     const state = await dependencies.store.update([name], ({ [name]: row }) =>
       row.generation === known.generation && row.checkpoint === known.checkpoint
@@ -154,5 +158,6 @@ export class TableFeed {
         : {},
     );
     dependencies.onChanged(state[name]);
+    return state[name];
   }
 }

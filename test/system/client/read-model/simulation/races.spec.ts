@@ -59,6 +59,17 @@ describe('an instance that stands by', () => {
 });
 
 describe('live tables that cannot follow the log', () => {
+  it('are noticed at once, also while a batch is being applied', async () => {
+    const world = await startOne(endless);
+    const restore = () => world.backup()();
+    world.afterEvent = () => ((world.afterEvent = () => null), restore());
+    await world.put('a');
+    await world.until('the rebuild is applied', () => {
+      return world.oracle.ageOf(world.reader.latest.position) === 1;
+    });
+    expect(world.reader.latest.rows).toEqual({ 'trail a': '+1 +2' });
+  });
+
   it('are waiting again when an outage of the database has ended', async () => {
     const world = await startOne();
     const restore = world.backup();
