@@ -94,7 +94,9 @@ export class TableFeed {
   observe(state: ModelState): void {
     const { generation, limit } = state[this.name];
     const { opened, subscription } = this;
-    if (opened !== null && (generation !== opened.generation || limit !== opened.limit)) {
+    // A job's feed changes its generation itself, and `state` may be older than that.
+    const isRebuilt = this.name === 'live' && generation !== opened?.generation;
+    if (opened !== null && (isRebuilt || limit !== opened.limit)) {
       this.opened = null;
       subscription.reopen();
     }

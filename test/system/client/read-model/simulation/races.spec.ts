@@ -82,3 +82,30 @@ describe('live tables that cannot follow the log', () => {
     await world.untilState('waiting');
   });
 });
+
+describe('the feed of a job', () => {
+  it('does not begin its snapshot again because of a state that was read before it began', async () => {
+    let earliest;
+    let snapshots = 0;
+    patch(TableFeed, 'observe', (_feed, observe, state) => observe(((earliest ??= state), state)));
+    patch(TableFeed, 'onSaved', (feed, onSaved, row, before) => {
+      onSaved(row, before);
+      if (row.generation !== before.generation && (snapshots += 1) === 1) feed.observe(earliest);
+    });
+    await startOne();
+    expect(snapshots).toBe(1);
+  });
+
+  /** Returns a model whose job has ended, in an instance whose runner has not noticed that. */
+  async function endJobUnnoticed(): Promise<ModelWorld> {
+    const world = await startOne();
+    await world.trim();
+    await world.runJob(0, 'rebuild');
+    patch(ModelRunner, 'alignFeeds', () => Promise.resolve());
+    await world.cancel(0);
+    await world.putNote();
+    await untilLogged(world, /the job of read model disks/);
+    jest.restoreAllMocks();
+    return world;
+  }
+});
