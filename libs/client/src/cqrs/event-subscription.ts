@@ -264,7 +264,9 @@ export class EventSubscription {
     return this.ports.batchHandler?.title ?? `subscription ${this.options.name}`;
   }
 
+  /** The tables of a read model go back together with their checkpoint, so nothing is a replay. */
   private get furthestKnown(): string | null {
+    if (this.ports.batchHandler !== undefined) return null;
     return furthestPosition(parseCheckpoint(this.saved), this.replayEnd);
   }
 
@@ -504,8 +506,6 @@ export class EventSubscription {
       if (batch.length >= batchSize || message.event === 'restart')
         await this.deliverBatch(batch.splice(0));
     };
-    // The handler begins with empty tables, so nothing that follows is a replay.
-    this.replayEnd = null;
     await add({ event: 'restart', reason });
     const { end, checkpoint } = await this.readSnapshot(messages, first, add);
     await this.deliverBatch([...batch, { messages: [end], checkpoint }]);

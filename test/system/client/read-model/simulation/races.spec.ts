@@ -108,4 +108,9 @@ describe('the feed of a job', () => {
     jest.restoreAllMocks();
     return world;
   }
+
+  it('does not mistake the end of the job for a loss of data', async () => {
+    const world = await endJobUnnoticed();
+    expect(world.warnings.filter((text) => !text.includes('is waiting'))).toEqual([]);
+  });
 });
