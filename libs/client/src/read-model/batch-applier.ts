@@ -41,10 +41,13 @@ export class BatchApplier {
 
   private async emptyTables(transaction: FeedTransaction): Promise<void> {
     const { store, buffer } = this;
+    const { model, live } = await store.readIn(transaction.manager);
+    // The runner stops this feed as soon as it has read the state too.
+    if (model.job === null) throw new Error('the job has ended');
     await store.build.truncate(transaction.manager);
     buffer.discard();
     buffer.markEmpty();
-    transaction.row = createBuildRow((await store.readIn(transaction.manager)).live);
+    transaction.row = createBuildRow(live);
   }
 
   /** A skipped entry is tried like any other, because the model's code may have been corrected since. */

@@ -113,4 +113,10 @@ describe('the feed of a job', () => {
     const world = await endJobUnnoticed();
     expect(world.warnings.filter((text) => !text.includes('is waiting'))).toEqual([]);
   });
+
+  it('does not begin again after the job has ended', async () => {
+    const world = await endJobUnnoticed();
+    expect(world.errors.filter((text) => !text.includes('the job has ended'))).toEqual([]);
+    await world.settle();
+  });
 });
