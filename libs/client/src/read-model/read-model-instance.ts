@@ -164,10 +164,9 @@ export class ReadModelInstance implements ReadModelHandle {
     const signals = [this.stopping.signal, ...(options.signal ? [options.signal] : [])];
     const either = new AbortController();
     const abort = (): void => either.abort(signals.find(({ aborted }) => aborted)?.reason);
-    for (const signal of signals) {
-      signal.throwIfAborted();
+    for (const signal of signals) signal.throwIfAborted();
+    for (const signal of signals)
       signal.addEventListener('abort', abort, { signal: either.signal });
-    }
     try {
       return await wait(await this.start(), either.signal);
     } finally {

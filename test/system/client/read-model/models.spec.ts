@@ -1,5 +1,7 @@
+import { getEventListeners } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
+import { Client } from 'pg';
 import { EntitySchema } from 'typeorm';
 import {
   EventSubscriptions,
@@ -87,6 +89,16 @@ describe('a read model', () => {
     const stopped = expect(moves.waitFor(future)).rejects.toThrow('read model moves has stopped');
     await rig.stop(moves);
     await stopped;
+  });
+
+  it('keeps no listener of a wait whose signal was aborted beforehand', async () => {
+    const moves = await startReady(historyModel());
+    await untilState(moves, 'following');
+    const countListeners = () => getEventListeners(moves.stopping.signal, 'abort').length;
+    const before = countListeners();
+    const signal = AbortSignal.abort(new Error('too late'));
+    await expect(moves.ready({ signal })).rejects.toThrow('too late');
+    expect(countListeners()).toBeLessThanOrEqual(before);
   });
 
   it('is ignored by subscriptions', async () => {
