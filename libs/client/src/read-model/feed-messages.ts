@@ -1,7 +1,7 @@
 /** Turns the watches of a read model into the messages that its live tables and its scratch tables need. */
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
-import { hasReached } from '../cqrs/checkpoint.js';
-import type { SnapshotEndMessage } from '../watch/watch-types.js';
+import { hasReached, startOfLog } from '../cqrs/checkpoint.js';
+import type { SnapshotEndMessage, SnapshotMessage } from '../watch/watch-types.js';
 import type { ModelLog } from './model-log.js';
 import { clampPosition, furthestOf, isSameIncarnation } from './positions.js';
 import type { ReadModelOptions } from './read-model.decorator.js';
@@ -42,6 +42,13 @@ export class LiveMessages implements MessageSource {
   }
 }
 
+const isOfTrimmedBase = (
+  message: FollowedMessage,
+): message is SnapshotMessage | SnapshotEndMessage =>
+  message.event === 'snapshot'
+    ? message.horizon !== undefined
+    : message.event === 'snapshot-end' && (message.horizons ?? []).length > 0;
+
 /**
  * The scratch tables begin with a snapshot or with the base of the log, and begin again whenever
  * their watch cannot continue. Each partition begins after its last erasure of the whole namespace.
@@ -62,6 +69,12 @@ export class BuildMessages implements MessageSource {
       const messages: AsyncIterable<FollowedMessage> = this.log.watch(next, signal);
       next = null;
       for await (const message of messages) {
+        // Reaching the erasure would come too late, because a horizon can end the job.
+        if (isOfTrimmedBase(message) && !this.hasSearched(message.position))
+          this.erasures = await this.log.findNamespaceErasures(
+            startOfLog(message.position),
+            signal,
+          );
         if (message.event === 'snapshot' && this.isErased(message.position)) continue;
         if (message.event === 'snapshot-end') {
           const end = this.skipErased(message);
@@ -82,12 +95,16 @@ export class BuildMessages implements MessageSource {
     }
   }
 
+  private hasSearched(position: string): boolean {
+    return this.erasures !== null && isSameIncarnation(this.erasures, position);
+  }
+
   private isErased(position: string): boolean {
     return hasReached(this.erasures, position);
   }
 
   private skipErased(end: SnapshotEndMessage): SnapshotEndMessage {
-    if (this.erasures === null || !isSameIncarnation(this.erasures, end.position)) return end;
+    if (!this.hasSearched(end.position)) return end;
     const horizons = (end.horizons ?? []).filter(({ position }) => !this.isErased(position));
     return { ...end, position: furthestOf(end.position, this.erasures), horizons };
   }

@@ -371,6 +371,19 @@ describe('an erasure', () => {
     expect(await rowsOf(moves)).toEqual(['a@2*1']);
     expect(await rowsOf(await startReady(historyModel({ version: 2 })))).toEqual(['a@2*1']);
   });
+
+  it('of the namespace after the horizon lets a model without onBase begin there', async () => {
+    await rig.assign('a@1');
+    await rig.memory.trim();
+    await rig.assign('a@2');
+    await rig.release('a');
+    await rig.memory.erase({ namespace: 'prod' });
+    await rig.assign('b@1');
+    const handled = [];
+    const hooks = { before: ({ change }) => handled.push(change.id) };
+    const moves = await startReady(historyModel({ hasOnBase: false, hooks }));
+    expect([handled, await rowsOf(moves)]).toEqual([['b/b'], ['b@1*1']]);
+  });
 });
 
 describe('the start of an application', () => {
