@@ -1,5 +1,5 @@
 import { setTimeout as after } from 'node:timers/promises';
-import { describeWaiting, findWaiting } from './job-rules.js';
+import { findWaiting } from './job-rules.js';
 import type { ModelRunner } from './model-runner.js';
 import type { Job, ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
@@ -13,7 +13,7 @@ export class ModelRequests {
   constructor(
     private readonly title: string,
     private readonly store: ModelStore,
-    private readonly runner: Pick<ModelRunner, 'jobs' | 'wake' | 'busyPollMs'>,
+    private readonly runner: Pick<ModelRunner, 'jobs' | 'wake' | 'busyPollMs' | 'describeWaiting'>,
   ) {}
 
   /** Starts a job, or joins a running one of the same type. */
@@ -40,7 +40,7 @@ export class ModelRequests {
       const { model } = now;
       const waiting = findWaiting(now);
       if (model.job === null || waiting === null) {
-        const remedy = describeWaiting(now) ?? 'it is not waiting';
+        const remedy = this.runner.describeWaiting(now) ?? 'it is not waiting';
         throw new Error(`${this.title} has no result to activate: ${remedy}`);
       }
       const job = { ...model.job, waiting: { ...waiting, isActivated: true } };
@@ -96,7 +96,7 @@ export class ModelRequests {
   }
 
   private throwIfWaiting(state: ModelState): void {
-    const reason = describeWaiting(state);
+    const reason = this.runner.describeWaiting(state);
     if (reason !== null) throw new Error(`${this.title} is waiting: ${reason}`);
   }
 }

@@ -92,6 +92,19 @@ export class ModelRunner {
     };
   }
 
+  /** Returns what the model waits for, or null. Only this instance knows of a low feature level. */
+  describeWaiting(state: ModelState): string | null {
+    return describeWaiting(state) ?? this.levelError?.message ?? null;
+  }
+
+  private get feeds(): TableFeed[] {
+    return [this.live ?? [], this.build?.feed ?? []].flat();
+  }
+
+  private get levelError(): Error | null {
+    return this.feeds.find(({ log }) => log.levelError)?.log.levelError ?? null;
+  }
+
   private get idlePollMs(): number {
     return this.dependencies.backoff.capMs / pollsPerBackoff;
   }
@@ -100,10 +113,8 @@ export class ModelRunner {
     state: ModelState,
   ): Pick<ReadModelStatus, 'state' | 'lastError' | 'waitingReason'> {
     const { model, live, build } = state;
-    const feeds = [this.live, this.build?.feed];
-    const levelError = feeds.find((feed) => feed?.log.levelError)?.log.levelError;
-    const waitingReason = describeWaiting(state) ?? levelError?.message ?? null;
-    const local = levelError ? null : feeds.find((feed) => feed?.localError)?.localError;
+    const waitingReason = this.describeWaiting(state);
+    const local = this.levelError ? null : this.feeds.find((feed) => feed.localError)?.localError;
     const failure = live.failure ?? build.failure ?? local ?? this.error;
     if (failure !== null) {
       const { message, time, record, position } = failure;
@@ -120,21 +131,24 @@ export class ModelRunner {
       const pauseMs = await this.step().catch((error: unknown) => this.reportError(error));
       if (pauseMs > 0) await after(pauseMs, undefined, { signal }).catch(() => undefined);
     }
-    await Promise.all([this.live?.stop(), this.build?.feed.stop()]);
+    await Promise.all(this.feeds.map((feed) => feed.stop()));
   }
 
   /** Returns the time until the next step. */
   private async step(): Promise<number> {
     const state = await this.dependencies.store.read();
     await this.alignFeeds(state);
-    this.logWaiting(describeWaiting(state));
+    this.logWaiting(this.describeWaiting(state));
     if (!this.isReady) await this.checkReadiness(state);
     const hasAdvanced = (await this.jobs.advance(state)) !== null;
     this.error = null;
     if (hasAdvanced) return 0;
     const isBusy = state.model.job !== null || !this.isReady;
-    const isStopped = ['waiting', 'failing'].includes(this.conditionOf(state).state);
-    return isBusy && !isStopped ? this.busyPollMs : this.idlePollMs;
+    return isBusy && !this.isStopped(state) ? this.busyPollMs : this.idlePollMs;
+  }
+
+  private isStopped(state: ModelState): boolean {
+    return ['waiting', 'failing'].includes(this.conditionOf(state).state);
   }
 
   private reportError(error: unknown): number {
@@ -177,9 +191,7 @@ export class ModelRunner {
   private async checkReadiness(state: ModelState): Promise<void> {
     const position = positionOf(state.live);
     if (position === null) return;
-    const isStopped =
-      describeWaiting(state) !== null || (state.live.failure ?? state.build.failure) !== null;
-    if (isStopped || (await this.containsStart(position))) {
+    if (this.isStopped(state) || (await this.containsStart(position))) {
       this.isReady = true;
       this.resolveReady();
     } else this.live?.requestProgress();

@@ -137,6 +137,18 @@ describe('below feature level 9', () => {
     await untilState(moves, 'following');
     expect(await rowsOf(moves)).toEqual(['a@1*1']);
   });
+
+  it('a history model that has tables is ready, and rejects a rebuild', async () => {
+    const earlier = await rig.start(historyModel());
+    await earlier.waitFor(await rig.assign('a@1'));
+    await rig.stop(earlier);
+    await rig.assign('a@2');
+    lowerLevel();
+    const moves = await rig.start(historyModel());
+    await moves.ready();
+    expect([await rowsOf(moves), (await moves.status()).state]).toEqual([['a@1*1'], 'waiting']);
+    await expect(moves.rebuild()).rejects.toThrow(`is waiting: ${message}`);
+  });
 });
 
 describe('an instance whose tables cannot reach the end of the log is ready', () => {
