@@ -146,7 +146,9 @@ export class TableFeed {
   private async reportLost(lost: string, signal: AbortSignal): Promise<void> {
     const { opened } = this;
     const row =
-      opened === null || opened.lost === lost ? opened : await this.annotate(opened, { lost });
+      opened === null || opened.lost === lost
+        ? opened
+        : await this.annotate(opened, { lost, failure: null });
     if (row?.lost === lost) await after(this.dependencies.backoff.capMs, undefined, { signal });
     if (!signal.aborted) this.subscription.reopen();
   }

@@ -70,6 +70,18 @@ describe('live tables that cannot follow the log', () => {
     expect(world.reader.latest.rows).toEqual({ 'trail a': '+1 +2' });
   });
 
+  it('do not report the failure at an event that a restore has removed', async () => {
+    const world = await startOne();
+    const restore = world.backup();
+    await world.waitFor(0, await world.put('a'));
+    world.afterEvent = ({ change }) => change.id === 'b' && Promise.reject(new Error('not b'));
+    await world.put('b');
+    await world.untilState('failing');
+    await restore();
+    world.instances[0].pool.kill();
+    await world.untilState('waiting');
+  });
+
   it('are waiting again when an outage of the database has ended', async () => {
     const world = await startOne();
     const restore = world.backup();
