@@ -144,7 +144,8 @@ export class ReadModelInstance implements ReadModelHandle {
     const { name, needs } = model;
     await store.open({ name, needs, namespace: shared.client.namespace, tables: live.describe() });
     // New code may have removed the cause of a halt, for example by adding `onBase`.
-    await store.update(['model'], (state) => ({ model: { ...state.model, halt: null } }));
+    if ((await store.read()).model.halt !== null)
+      await store.update(['model'], (state) => ({ model: { ...state.model, halt: null } }));
     const caller = new ModelCaller(model, handler);
     const runner = new ModelRunner({ ...shared, model, store, caller, signal });
     return (this.running = {

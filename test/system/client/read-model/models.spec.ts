@@ -192,6 +192,25 @@ describe('a job', () => {
   });
 });
 
+describe('while a long transaction of a job holds the state', () => {
+  async function whileLocked(work: () => Promise<unknown>): Promise<void> {
+    const connection = new Client(rig.url());
+    await connection.connect();
+    await connection.query(
+      `BEGIN; SELECT FROM moves_v1.metad_state WHERE name = 'model' FOR UPDATE`,
+    );
+    await work().finally(() => connection.end());
+  }
+
+  it('another instance starts and serves', async () => {
+    await rig.assign('a@1');
+    await startReady(historyModel());
+    await whileLocked(async () => {
+      expect(await rowsOf(await startReady(historyModel()))).toEqual(['a@1*1']);
+    });
+  });
+});
+
 describe('a failing handler', () => {
   it('is reported by every instance, until exactly its entry is skipped', async () => {
     const [first, second] = [await startReady(historyModel()), await startReady(historyModel())];
