@@ -79,9 +79,7 @@ export class ReadModelInstance implements ReadModelHandle {
   }
 
   ready(options: ReadModelWaitOptions = {}): Promise<void> {
-    return this.waitWith('ready', options, ({ runner }, signal) =>
-      rejectOnAbort(runner.ready, signal),
-    );
+    return this.waitWith('ready', options, ({ runner }) => runner.ready);
   }
 
   isReady(): boolean {
@@ -169,7 +167,8 @@ export class ReadModelInstance implements ReadModelHandle {
     for (const signal of signals)
       signal.addEventListener('abort', abort, { signal: either.signal });
     try {
-      return await wait(await this.start(), either.signal);
+      const waiting = this.start().then((running) => wait(running, either.signal));
+      return await rejectOnAbort(waiting, either.signal);
     } finally {
       either.abort(null);
     }

@@ -209,6 +209,16 @@ describe('while a long transaction of a job holds the state', () => {
       expect(await rowsOf(await startReady(historyModel()))).toEqual(['a@1*1']);
     });
   });
+
+  it('a signal ends a request', async () => {
+    const moves = await startReady(historyModel());
+    await whileLocked(async () => {
+      const controller = new AbortController();
+      const activating = moves.activate({ signal: controller.signal });
+      controller.abort(new Error('no longer needed'));
+      await expect(activating).rejects.toThrow('no longer needed');
+    });
+  });
 });
 
 describe('a failing handler', () => {
