@@ -71,13 +71,20 @@ export function useModelRig(memoryOptions = {}) {
     /** Starts an instance of an application, and returns the handle of its model. */
     async start(
       model,
-      { options = {}, imports = [], providers = [model], namespace = 'prod', typeOrm = {} } = {},
+      {
+        options = {},
+        imports = [],
+        providers = [model],
+        namespace = 'prod',
+        typeOrm = {},
+        connection = rig.memory.wire as object,
+      } = {},
     ) {
       @Module({
         imports: [
           CqrsModule.forRoot(),
           TypeOrmModule.forRoot({ type: 'postgres', url: database.url, ...typeOrm }),
-          MetadataClientModule.forRoot({ namespace, ...rig.memory.wire }),
+          MetadataClientModule.forRoot({ namespace, ...connection }),
           MetadataReadModelModule.forRoot({ backoff: { baseMs: 5, capMs: 500 }, ...options }),
           MetadataReadModelModule.forFeature([model]),
           ...imports,
