@@ -212,7 +212,7 @@ function applicationRows(): Row[] {
     ],
     [
       "Silence of a TypeORM checkpoint's connection (`timeoutMs`)",
-      `${seconds(ofClient('typeorm/typeorm-checkpoint-store', 'timeoutMsDefault'))} by default`,
+      `${seconds(ofClient('typeorm/postgres-transactions', 'timeoutMsDefault'))} by default`,
       'The store closes the connection unless its statement is running, and PostgreSQL ends the transaction of a frozen instance',
     ],
     [
@@ -229,6 +229,16 @@ function applicationRows(): Row[] {
       'Attempts of `EventSubscriptions.rebuild` to replace a moving checkpoint',
       count(ofClient('cqrs/event-subscription', 'rebuildAttemptsMax')),
       'The call throws',
+    ],
+    [
+      'Entries that a read model has skipped',
+      count(ofClient('read-model/model-requests', 'skipsMax')),
+      '`skip` throws',
+    ],
+    [
+      "Wait of a read model's live tables for a job to reach their position",
+      seconds(ofClient('read-model/job-driver', 'limitMsMax')),
+      'The live tables go on, and the job tries again',
     ],
     [
       'Messages that the controllers of server modules handle at once',

@@ -84,7 +84,10 @@ export function validateProjections(
     for (const name of seen) {
       const isKnown = kinds.some(({ kind }) => kind === name);
       if (!isKnown)
-        add('of', `names ${name}, which is not a built-in or custom kind of this server`);
+        add(
+          'of',
+          `names ${name}, which is not a built-in or custom kind of this server; for an applied kind, use a read model of @metad/client`,
+        );
     }
     const { name } = written;
     const kind = name.replaceAll('_', '-');

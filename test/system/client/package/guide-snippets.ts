@@ -32,7 +32,7 @@ export function gpuPoolYaml(): string {
 }
 
 /** The output of `metactl kind types` for a file of declarations. */
-const generatedKinds = (yaml = gpuPoolYaml()) =>
+export const generatedKinds = (yaml = gpuPoolYaml()) =>
   generateTypeScript(
     parseAllDocuments(yaml).reduce(
       (kinds, one) => [...kinds, parseKindDeclaration(one.toJS(), kinds)],

@@ -157,7 +157,7 @@ it('keeps two subscriptions apart', async () => {
 `;
 
 /** Compiler options of Nest 10 and early Nest 11, whose module resolution ignores `exports`. */
-const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
+export const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
 export const nodeNext = {
   ...common,
   module: 'nodenext',
