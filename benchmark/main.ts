@@ -47,6 +47,7 @@ import { selectors } from './projection/selectors.js';
 import type { VersusOptions } from './measures/versus.js';
 import { watch } from './measures/watch.js';
 import { assertCurrentEtcd, assertInstalled, CannotStart } from './peers/packages.js';
+import { readModel } from './read-model/read-model.js';
 import { README_TABLE } from './report/headlines.js';
 import { printFigures, printReport } from './report/print.js';
 import type { FigureReport, Report } from './report/report.js';
@@ -59,6 +60,8 @@ const usage = `usage: npm run bench -- <what> [options]
   rebuild                 metactl's rebuilds and verifications of a real log, beside PostgreSQL's copies
   rebuild age             the jobs with --current after 300,000 and 900,000 moves
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
+  read-model [part]       a read model's rebuild beside subscriptions and a watch, and waitFor (rates);
+                          a build of 300,000 rows (large); a single part is not saved
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
   silence                 slow calls while a node or a zone is frozen, cut off or slow
   cut-link                slow calls while the link between two of three zones is cut
@@ -144,6 +147,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
     if (load === 'age') return rebuildAsLogGrows(options);
     return load === 'load' ? rebuildUnderLoad(options, null) : rebuild(options);
   },
+  'read-model': (options, part) =>
+    part ? nothing(readModel(options, part).then(printFigures)) : readModel(options, part),
   failover,
   silence,
   'cut-link': cutLink,

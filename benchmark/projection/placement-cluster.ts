@@ -24,7 +24,7 @@ export class PlacementCluster {
 
   private constructor(
     readonly servers: MetadServers,
-    private readonly client: MetadClient,
+    readonly client: MetadClient,
     private readonly binary: string,
   ) {}
 
