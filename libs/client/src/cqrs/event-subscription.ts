@@ -406,10 +406,11 @@ export class EventSubscription {
       if (changes === null) continue;
       const entry = message.event === 'erasure' ? [message] : changes;
       cursor.reach(message.position);
-      const checkpoint = formatCheckpoint(cursor.position(), replayEnd);
+      const reached = cursor.position();
+      const checkpoint = formatCheckpoint(reached, replayEnd);
       const isReplayed = hasReached(replayEnd, message.position);
       const sagas = isReplayed ? [] : (this.ports.sagas ?? []);
-      const endsReplay = isReplayed && checkpoint === cursor.position();
+      const endsReplay = isReplayed && checkpoint === reached;
       const isHandled =
         batchHandler === undefined
           ? changes.some((change) => listeners.has(change.type)) ||
@@ -424,7 +425,7 @@ export class EventSubscription {
         await this.save(checkpoint);
       } else {
         // The position is saved with the next progress message.
-        this.skippedTo = cursor.position();
+        this.skippedTo = reached;
       }
     }
   }

@@ -24,4 +24,7 @@ export function clampPosition(position: string, limit: string): string {
 }
 
 /** Returns the partition of an entry's position. It runs for every event, so it validates nothing. */
-export const partitionOf = (position: string): string => position.split('.')[2] ?? '';
+export function partitionOf(position: string): string {
+  const end = position.lastIndexOf('.');
+  return position.slice(position.lastIndexOf('.', end - 1) + 1, end);
+}
