@@ -37,7 +37,7 @@ const tenants = 100;
 
 /** A placement is complete when it has both its status and its row in the read model. */
 const PLACEMENT_TIMES = `SELECT greatest(updated_at, written_at) AS at FROM workload w
-  JOIN public.placement p ON p.workload = w.tenant_id || '/' || w.name ORDER BY 1`;
+  JOIN placements_v1.placement p ON p.workload = w.tenant_id || '/' || w.name ORDER BY 1`;
 
 /** Runs examples/control-plane on the trace in `folder`, or on a generated one. */
 export async function example(options: VersusOptions, folder: string): Promise<FigureReport> {
@@ -49,7 +49,7 @@ export async function example(options: VersusOptions, folder: string): Promise<F
     'backlog',
     async (cluster, servers): Promise<Figure[]> => {
       const { times, cpu } = await placeBacklog(cluster, servers, trace);
-      // This load comes second, because the application's subscription reads the log from its start.
+      // This load comes second, because the application's read model reads the log from its start.
       const transactions = await measureTransactions(servers, cluster.directory, options);
       const quarters = [0, 1, 2, 3].map((at) =>
         times.slice((at * times.length) / 4, ((at + 1) * times.length) / 4),
@@ -176,10 +176,12 @@ async function placeBacklog(
   // Holding the scheduler's election keeps the start of the instances out of the measurement.
   const election = await metad.lock('scheduler');
   return withTwoInstances(cluster, async (...instances) => {
-    await queryTables(
-      cluster,
-      'ALTER TABLE public.placement ADD written_at timestamptz DEFAULT clock_timestamp()',
-    );
+    const addWriteTime = (): Promise<unknown> =>
+      queryTables(
+        cluster,
+        'ALTER TABLE placements_v1.placement ADD written_at timestamptz DEFAULT clock_timestamp()',
+      );
+    await eventually("the read model's table", addWriteTime, 60_000);
     const groups = {
       ...servers.groups?.(),
       application: instances.flatMap(({ pid }) => pid ?? []),

@@ -42,6 +42,7 @@ const VIOLATIONS = {
   'unmatched provisioned items': differing(
     'SELECT workload, machine FROM public.vm WHERE machine IS NOT NULL',
   ),
+  'placements that the read model lacks': `${RESERVED} EXCEPT SELECT workload, machine FROM placements_v1.placement`,
   'unmatched statuses': differing(
     `SELECT ${idOf('name')}, status ->> 'machine' FROM workload WHERE status ->> 'phase' = 'running'`,
   ),

@@ -13,6 +13,7 @@ import { testPort } from '../../test/fixtures/ports.js';
 import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
 
 const EXAMPLE = 'examples/control-plane';
+const PLACEMENTS = 'placements_v1.placement';
 const kinds = join(repository, EXAMPLE, 'kinds');
 
 describe('the control plane', () => {
@@ -39,7 +40,7 @@ describe('the control plane', () => {
   }
 
   const rows = (table: string) =>
-    cluster.rows('n1', `SELECT workload, machine FROM public.${table} ORDER BY 1, 2`);
+    cluster.rows('n1', `SELECT workload, machine FROM ${table} ORDER BY 1, 2`);
   const placements = [
     { workload: 'acme/db', machine: 'm2' },
     { workload: 'acme/web', machine: 'm1' },
@@ -84,17 +85,18 @@ describe('the control plane', () => {
     }
     for (const service of services) await service.says(/successfully started/);
     await follow('Try it');
-    expect(await rows('vm')).toEqual([
+    expect(await rows('public.vm')).toEqual([
       { workload: 'acme/db', machine: null },
       { workload: 'acme/web', machine: 'm2' },
     ]);
-    await eventually('three placements', async () => (await rows('placement')).length >= 3);
-    expect(await rows('placement')).toEqual(placements);
+    await eventually('three placements', async () => (await rows(PLACEMENTS)).length >= 3);
+    expect(await rows(PLACEMENTS)).toEqual(placements);
   });
 
-  it('repairs the read model with the admin job', async () => {
-    await cluster.rows('n1', "UPDATE public.placement SET machine = 'wrong'");
-    await follow('Run the admin job');
-    expect(await rows('placement')).toEqual(placements);
+  it('serves and repairs the read model', async () => {
+    await follow('Read the history');
+    await cluster.rows('n1', `UPDATE ${PLACEMENTS} SET machine = 'wrong'`);
+    await fetch(`http://127.0.0.1:${ports[3000]}/history/rebuild`, { method: 'POST' });
+    expect(await rows(PLACEMENTS)).toEqual(placements);
   });
 });

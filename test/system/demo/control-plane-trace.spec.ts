@@ -50,6 +50,9 @@ describe('the example control plane', () => {
         async () => (await fetch(path, { method: 'PUT', headers, body })).ok,
       );
       await untilPhase('running');
+      await eventually('the read model has the placement', async () =>
+        (await (await fetch(`${url}/history/t1/w1`)).text()).includes('"machine":"large"'),
+      );
     } finally {
       expect([await demo.stop(), demo.text]).toEqual([
         0,
