@@ -1,4 +1,5 @@
 import { setTimeout as after } from 'node:timers/promises';
+import { MetadError } from '@metad/contract';
 import { findWaiting } from './job-rules.js';
 import type { ModelRunner } from './model-runner.js';
 import type { Job, ModelState } from './model-state.js';
@@ -7,6 +8,9 @@ import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
 
 /** A model remembers this many skipped entries. */
 const skipsMax = 1_000;
+
+const refusal = (message: string): MetadError =>
+  new MetadError('RULE_VIOLATED', message, { rule: 'read-model-state' });
 
 /** Stores an operator's requests in a read model's state, where any instance acts on them. */
 export class ModelRequests {
@@ -20,7 +24,7 @@ export class ModelRequests {
   async runJob(type: Job['type'], signal: AbortSignal): Promise<ReadModelReport> {
     let state = await this.store.read();
     if (type === 'verify' && state.live.checkpoint === null)
-      throw new Error(`${this.title} has no tables to verify yet`);
+      throw refusal(`${this.title} has no tables to verify yet`);
     // A running job may hold its row for as long as a handler takes.
     if (state.model.job === null) {
       state = await this.store.update(['model', 'build'], (now, manager) =>
@@ -32,7 +36,7 @@ export class ModelRequests {
     this.throwIfWaiting(state);
     const running = state.model.job?.type;
     if (running === type) return this.untilEnded(state, signal);
-    throw new Error(`${this.title} already runs a ${running} job. Wait for its end, or cancel it`);
+    throw refusal(`${this.title} already runs a ${running} job. Wait for its end, or cancel it`);
   }
 
   async activate(signal: AbortSignal): Promise<ReadModelReport> {
@@ -41,7 +45,7 @@ export class ModelRequests {
       const waiting = findWaiting(now);
       if (model.job === null || waiting === null) {
         const remedy = this.runner.describeWaiting(now) ?? 'it is not waiting';
-        throw new Error(`${this.title} has no result to activate: ${remedy}`);
+        throw refusal(`${this.title} has no result to activate: ${remedy}`);
       }
       const job = { ...model.job, waiting: { ...waiting, isActivated: true } };
       return { model: { ...model, job } };
@@ -51,15 +55,14 @@ export class ModelRequests {
 
   async cancel(): Promise<void> {
     await this.store.update(['model', 'build', 'live'], (now, manager) => {
-      if (now.model.job === null) throw new Error(`${this.title} has no job to cancel`);
+      if (now.model.job === null) throw refusal(`${this.title} has no job to cancel`);
       return this.runner.jobs.end(now, manager, { error: 'the job was cancelled' });
     });
     this.runner.wake();
   }
 
   async skip({ record, position }: Pick<ReadModelError, 'record' | 'position'>): Promise<void> {
-    if (record === null)
-      throw new Error(`only a handler's failure can be skipped in ${this.title}`);
+    if (record === null) throw refusal(`only a handler's failure can be skipped in ${this.title}`);
     await this.store.update(['model'], ({ model, live, build }) => {
       const failure = [live.failure, build.failure].find(
         (one) =>
@@ -67,12 +70,10 @@ export class ModelRequests {
           one.record?.kind === record.kind &&
           one.record.id === record.id,
       );
-      if (!failure) throw new Error(`${this.title} does not fail at that record and position`);
+      if (!failure) throw refusal(`${this.title} does not fail at that record and position`);
       if (model.skips.includes(failure.key)) return {};
       if (model.skips.length >= skipsMax)
-        throw new Error(
-          `${this.title} has skipped ${skipsMax} entries. Correct it in a new version`,
-        );
+        throw refusal(`${this.title} has skipped ${skipsMax} entries. Correct it in a new version`);
       return { model: { ...model, skips: [...model.skips, failure.key] } };
     });
     this.runner.wake();
@@ -86,8 +87,7 @@ export class ModelRequests {
       const { job, outcomes } = state.model;
       const outcome = outcomes.find(({ jobId }) => jobId === id);
       if (outcome !== undefined && 'report' in outcome) return outcome.report;
-      if (job?.id !== id)
-        throw new Error(`${this.title}: ${outcome?.error ?? 'the job has ended'}`);
+      if (job?.id !== id) throw refusal(`${this.title}: ${outcome?.error ?? 'the job has ended'}`);
       this.throwIfWaiting(state);
       await after(this.runner.busyPollMs, undefined, { signal }).catch(() =>
         signal.throwIfAborted(),
@@ -97,6 +97,6 @@ export class ModelRequests {
 
   private throwIfWaiting(state: ModelState): void {
     const reason = this.runner.describeWaiting(state);
-    if (reason !== null) throw new Error(`${this.title} is waiting: ${reason}`);
+    if (reason !== null) throw refusal(`${this.title} is waiting: ${reason}`);
   }
 }

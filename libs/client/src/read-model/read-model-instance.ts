@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { DataSource, Repository } from 'typeorm';
+import { MetadError } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
 import type { BackoffOptions } from '../call/backoff.js';
 import { checkOptions, checks, integer, optional } from '../coordination/check-options.js';
@@ -178,8 +179,8 @@ export class ReadModelInstance implements ReadModelHandle {
   private createRepository(entity: EntityType): object {
     const repositoryOf = ({ store }: Running): Repository<object> =>
       store.live.dataSource.getRepository(entity);
-    const unbuilt = (cause?: unknown): Error =>
-      new Error(`${this.model.title} has no tables yet; await its ready()`, { cause });
+    const unbuilt = (): MetadError =>
+      new MetadError('RESTORING', `${this.model.title} has no tables yet; await its ready()`);
     const read = async (
       method: (typeof READING_METHODS)[number],
       args: unknown[],
@@ -190,7 +191,7 @@ export class ReadModelInstance implements ReadModelHandle {
         return (await Reflect.apply(repository[method], repository, args)) as unknown;
       } catch (error) {
         const isUndefined = (error as { code?: unknown } | null)?.code === UNDEFINED_TABLE;
-        throw isUndefined && !running.runner.isReady ? unbuilt(error) : error;
+        throw isUndefined && !running.runner.isReady ? unbuilt() : error;
       }
     };
     return {

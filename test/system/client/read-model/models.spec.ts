@@ -56,7 +56,10 @@ describe('a read model', () => {
     const hooks = createGate();
     const moves = await rig.start(historyModel({ hooks }));
     await eventually('the build has begun', () => hooks.isHolding);
-    await expect(rowsOf(moves)).rejects.toThrow('read model moves has no tables yet');
+    await expect(rowsOf(moves)).rejects.toMatchObject({
+      code: 'RESTORING',
+      message: expect.stringContaining('read model moves has no tables yet'),
+    });
     expect([moves.isReady(), (await moves.status()).state]).toEqual([false, 'building']);
     await expect(moves.verify()).rejects.toThrow('no tables to verify');
     hooks.open();
@@ -169,7 +172,10 @@ describe('a job', () => {
     await first.cancel();
     await cancelled;
     await untilState(first, 'following');
-    await expect(first.cancel()).rejects.toThrow('no job to cancel');
+    await expect(first.cancel()).rejects.toMatchObject({
+      code: 'RULE_VIOLATED',
+      message: expect.stringContaining('no job to cancel'),
+    });
 
     const stopped = expect(first.verify()).rejects.toThrow('has stopped');
     await untilState(first, 'failing');
