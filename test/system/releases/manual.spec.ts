@@ -51,6 +51,9 @@ const COPIED_PATHS = [
 /** Through these links, the suites start and pack the current build instead of building the copy. */
 const LINKED_PATHS = ['dist', 'node_modules', 'tools/packages'];
 
+/** The only output that the release's programs print in addition. The changelog announces it. */
+const NEW_WARNING = '.* WARN.*subscription placements handles HistoryLost but not RecordFound';
+
 const suiteTimeoutMs = 1_200_000;
 
 const { name, commit } = newestRelease;
@@ -96,7 +99,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
         ],
         cwd: root,
         // With UPDATE_GUIDES, the suites would accept any output.
-        env: { UPDATE_GUIDES: '0' },
+        env: { UPDATE_GUIDES: '0', GUIDE_NEW_WARNING: NEW_WARNING },
         folder: mkdtempSync(join(root, 'results-')),
       });
       expect(error).toBeNull();
