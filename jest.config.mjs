@@ -6,14 +6,11 @@ const set = process.env.METAD_TEST_SET;
 
 const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
 
-/** The suites that need more than Node, or take more than a few seconds. */
-const SYSTEM_ONLY = [
-  '<rootDir>/{test/system,examples}/**/*.spec.ts',
-  '**/*.{system,core,machine}.spec.ts',
-];
-const SETS = {
-  quick: ['**/*.spec.ts', ...SYSTEM_ONLY.map((pattern) => `!${pattern}`)],
-  system: [...SYSTEM_ONLY, '**/*.shared.spec.ts'],
+/** Patterns for the paths of the suites that need more than Node, or take more than a few seconds. */
+const SYSTEM_ONLY = '<rootDir>/(test/system|examples)/|\\.(system|core|machine)\\.spec\\.ts$';
+const LEFT_OUT = {
+  quick: [SYSTEM_ONLY],
+  system: [`^(?!.*(${SYSTEM_ONLY}|\\.shared\\.spec\\.ts$))`],
 };
 
 /**
@@ -26,8 +23,8 @@ export default {
   testEnvironment: '<rootDir>/test/jest/cpu-time-environment.mjs',
   extensionsToTreatAsEsm: ['.ts'],
   roots: ROOTS.map((folder) => `<rootDir>/${folder}`),
-  testMatch: SETS[set] ?? ['**/*.spec.ts'],
-  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/(.*/)?dist/'],
+  testMatch: ['**/*.spec.ts'],
+  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/(.*/)?dist/', ...(LEFT_OUT[set] ?? [])],
   transform: {
     '^.+\\.ts$': [
       '<rootDir>/test/jest/transform.mjs',

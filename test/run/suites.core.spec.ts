@@ -6,7 +6,7 @@ import { affectedSuites, foldersOf } from './affected-suites.js';
 import { readDurations } from './durations.js';
 import { gateSecondsMax, selectForGate } from './gate.js';
 import { partOf, partSecondsMax, partsOf } from './parts.js';
-import { isCoreSuite, readSystemSuites, totalSeconds } from './suites.js';
+import { isCoreSuite, listSuites, readSystemSuites, totalSeconds } from './suites.js';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path) => readFileSync(join(root, path), 'utf8');
@@ -20,6 +20,15 @@ const pathsOf = (some) => some.map(({ path }) => path);
 const productFolders = [...['src', 'libs', 'tools'].flatMap(foldersIn), 'deploy', 'migrations'];
 
 describe('the system suites', () => {
+  it('are in the quick set too only if they are named as shared', () => {
+    const quick = listSuites('quick');
+    expect(quick).toContain('test/run/summary.spec.ts');
+    expect(pathsOf(suites)).not.toContain('test/run/summary.spec.ts');
+    expect(pathsOf(suites).filter((path) => quick.includes(path))).toEqual(
+      pathsOf(suites).filter((path) => path.includes('.shared.')),
+    );
+  });
+
   it('cover only paths that exist', () => {
     const covered = suites.flatMap(({ covers }) => covers);
     expect(covered.filter((path) => !existsSync(join(root, path)))).toEqual([]);

@@ -76,17 +76,20 @@ function readSuite(path: string, seconds = unrecordedSeconds): Suite {
   };
 }
 
-/** Returns the suites of the system set that Jest selects with `args`, in the order of their paths. */
-export function readSystemSuites(args: readonly string[] = []): Suite[] {
+/** Returns the sorted paths of a set's suites that Jest selects with `args`. */
+export function listSuites(set: 'quick' | 'system', args: readonly string[] = []): string[] {
   const jest = join(root, 'node_modules/jest/bin/jest.js');
   const listing = execFileSync(process.execPath, [jest, ...args, '--listTests', '--json'], {
     cwd: root,
-    env: { ...process.env, METAD_TEST_SET: 'system' },
+    env: { ...process.env, METAD_TEST_SET: set },
     encoding: 'utf8',
   });
+  return (JSON.parse(listing) as string[]).map((path) => relative(root, path)).sort();
+}
+
+export function readSystemSuites(args: readonly string[] = []): Suite[] {
   const recorded = readDurations()['system'] ?? {};
-  const paths = (JSON.parse(listing) as string[]).map((path) => relative(root, path));
-  return paths.sort().map((path) => readSuite(path, recorded[path]));
+  return listSuites('system', args).map((path) => readSuite(path, recorded[path]));
 }
 
 export const isCoreSuite = ({ path }: Suite): boolean => path.endsWith('.core.spec.ts');
