@@ -20,7 +20,7 @@ const LEFT_OUT = {
 const WORKERS = { quick: 2, system: 3 };
 
 export default {
-  testEnvironment: '<rootDir>/test/jest/cpu-time-environment.mjs',
+  testEnvironment: '<rootDir>/test/jest/gate-environment.mjs',
   extensionsToTreatAsEsm: ['.ts'],
   roots: ROOTS.map((folder) => `<rootDir>/${folder}`),
   testMatch: ['**/*.spec.ts'],

@@ -67,7 +67,7 @@ async function run(options: RunOptions): Promise<RunSummary> {
 
 /** Runs Jest with servers of its own, so that a repeated suite finds nothing of the first run. */
 async function runOnce(options: RunOptions): Promise<RunSummary> {
-  const { set, stallSeed, allowsSkips, isFull, jest } = options;
+  const { set, stallSeed, allowsSkips, isFull, isGate, jest } = options;
   const folder = mkdtempSync(join(tmpdir(), 'metad-test-run-'));
   chmodSync(folder, 0o711); // PostgreSQL runs as another user.
   // From Node 22 on, the many processes of a run share their compiled code through this folder.
@@ -79,6 +79,7 @@ async function runOnce(options: RunOptions): Promise<RunSummary> {
     METAD_TEST_SET: set,
     METAD_TEST_RUN_DIR: folder,
     ...(isFull && { METAD_TEST_ALL: '1' }),
+    ...(isGate && set === 'system' && { METAD_TEST_GATE: '1' }),
   };
   const startedAt = performance.now();
   const staller = stallSeed === null ? null : new Staller(seededRandom(stallSeed));
