@@ -282,6 +282,16 @@ groups:
         annotations:
           summary: 'The reader {{ $labels.reader }} of {{ $labels.kind }} in the namespace {{ or $labels.exported_namespace $labels.namespace }} stays behind or missing'
           runbook: docs/operations/runbook.md#metadreaderbehind
+      - alert: MetadReadModelProblem
+        # A new leader counts its minute again. The range keeps that from resetting the alert.
+        expr: >-
+          max by (cluster, namespace, exported_namespace, model, problem)
+          (max_over_time(metad_read_model_problem[2m])) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The read model {{ $labels.model }} in the namespace {{ or $labels.exported_namespace $labels.namespace }} is {{ $labels.problem }}'
+          runbook: docs/operations/runbook.md#metadreadmodelproblem
       - alert: MetadNodeLeftDrained
         expr: metad_node_state{state="drained"} == 1
         for: 1h

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { AdminOperations } from '@metad/contract';
+import { READ_MODEL_REPLY_SCHEMAS } from './read-model-reply-schemas.js';
 
 const text = z.string();
 const count = z.int().min(0);
@@ -282,6 +283,7 @@ export const ADMIN_REPLY_SCHEMAS: {
     unavailablePartitions: z.array(count),
   }),
   'reader.forget': z.object({ removed: count, lapsed: count }),
+  ...READ_MODEL_REPLY_SCHEMAS,
   'quota.list': anyObject,
   'quota.set': anyObject,
   'record.set': anyObject,

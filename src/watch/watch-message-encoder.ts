@@ -1,5 +1,5 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
-import { formatLogPosition } from '@metad/contract';
+import { formatLogPosition, type ModelQuestion } from '@metad/contract';
 import {
   formatIsoTime,
   type AppliedEntry,
@@ -226,8 +226,11 @@ export interface BaseHorizon {
   readonly time: string;
 }
 
-/** The field of a progress message that answers a `confirm`, or that asks a named reader to report. */
-export type ProgressPurpose = { readonly confirmed: string } | { readonly report: true };
+/** The field of a progress message that answers a `confirm`, or that asks a named reader or a read model. */
+export type ProgressPurpose =
+  | { readonly confirmed: string }
+  | { readonly report: true }
+  | { readonly ask: ModelQuestion };
 
 /**
  * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING, CONNECTION_LOST or CLOSED, the

@@ -7,7 +7,9 @@ import {
   parseLogPosition,
   parseWithSchema,
   type ClusterLogPosition,
+  type ReadModelIdentity,
 } from '@metad/contract';
+import { modelIdentitySchema } from '@metad/contract/requests';
 import { parseWatchReader, type Reader } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
@@ -35,6 +37,7 @@ export interface OpenWatch {
   readonly changeBatches: boolean;
   readonly watchDefaults: boolean;
   readonly reader: Reader | null;
+  readonly model?: ReadModelIdentity | undefined;
 }
 
 interface CloseWatch {
@@ -57,6 +60,7 @@ const openSchema = z.strictObject({
   changeBatches: z.boolean().default(false),
   watchDefaults: z.boolean().default(false),
   reader: z.unknown().optional(),
+  model: modelIdentitySchema.optional(),
   // The transport passes a request with this field only to the node that it names.
   node: name.optional(),
 });

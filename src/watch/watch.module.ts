@@ -1,5 +1,5 @@
 import { Module } from '@nestjs/common';
-import { NamedReaders } from '@metad/state-machine';
+import { NamedReaders, RegisteredModels } from '@metad/state-machine';
 import { CommandModule } from '../command/command.module.js';
 import { ReadEventsHandler } from './read-events.handler.js';
 import { EventFeed } from './channel/event-feed.js';
@@ -14,13 +14,15 @@ import { WatchMessageEncoder } from './watch-message-encoder.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
 import { NodeReaderPorts } from './readers/node-reader-ports.js';
+import { ReadModelMetricsProvider } from './readers/read-model-metrics.provider.js';
+import { ReadModelOperations } from './readers/read-model.operations.js';
 import { ReaderMetricsProvider } from './readers/reader-metrics.provider.js';
 import { ReaderSweeper } from './readers/reader-sweeper.js';
 import { ReaderOperations } from './readers/reader.operations.js';
 import { RefusalDelayer } from './refusal-delayer.js';
 
 /**
- * Provides watches, named readers, the event feed and the `Catchup` query.
+ * Provides watches, named readers, the administration of read models, the event feed and the `Catchup` query.
  *
  * Invariants:
  * - A watch receives each partition's matching events in log order, without gaps or duplicates, or
@@ -44,6 +46,14 @@ import { RefusalDelayer } from './refusal-delayer.js';
       inject: [NodeReaderPorts],
       useFactory: (ports: NodeReaderPorts) => new NamedReaders(ports),
     },
+    {
+      provide: RegisteredModels,
+      inject: [NodeReaderPorts, NamedReaders],
+      useFactory: (ports: NodeReaderPorts, readers: NamedReaders) =>
+        new RegisteredModels(ports, readers),
+    },
+    ReadModelMetricsProvider,
+    ReadModelOperations,
     ReaderMetricsProvider,
     ReaderOperations,
     ReaderSweeper,
@@ -54,6 +64,6 @@ import { RefusalDelayer } from './refusal-delayer.js';
     WatchSessions,
     WatchConcurrencyLimits,
   ],
-  exports: [NamedReaders, SnapshotBarrier, WatchService],
+  exports: [NamedReaders, RegisteredModels, SnapshotBarrier, WatchService],
 })
 export class WatchModule {}

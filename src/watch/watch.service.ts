@@ -1,6 +1,6 @@
 import { Inject, Injectable, Optional, type OnModuleInit } from '@nestjs/common';
-import { LEVEL_OF, MetadError, requireValidName } from '@metad/contract';
-import { resolveRequestNamespace } from '@metad/contract/requests';
+import { LEVEL_OF, MetadError, parseWithSchema, requireValidName } from '@metad/contract';
+import { modelAnswerSchema, resolveRequestNamespace } from '@metad/contract/requests';
 import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import {
@@ -13,7 +13,12 @@ import {
   type WatchConsistency,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import { featureLevelError, NamedReaders, ReaderRequests } from '@metad/state-machine';
+import {
+  featureLevelError,
+  NamedReaders,
+  ReaderRequests,
+  RegisteredModels,
+} from '@metad/state-machine';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -72,6 +77,7 @@ export class WatchService implements OnModuleInit {
     @Inject(SnapshotBarrier) private readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait'>,
     private readonly readers: NamedReaders,
     @Inject(NodeReaderPorts) private readonly levels: Pick<NodeReaderPorts, 'readLevel'>,
+    private readonly models: RegisteredModels,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
     this.places = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
@@ -125,6 +131,7 @@ export class WatchService implements OnModuleInit {
     if (request['ping'] === true) return this.answerPing(namespace, request['filter']);
     if (request['confirm'] !== undefined) return this.watchConfirmer.confirm(scope, given);
     if (request['report'] !== undefined) return this.readerRequests.report(scope, given);
+    if (request['answer'] !== undefined) return this.passAnswer(scope, given);
     if (request['unregister'] !== undefined)
       return this.readerRequests.unregister(namespace, request);
     if (request['wait'] !== undefined) return this.readerRequests.checkWait(namespace, request);
@@ -163,6 +170,19 @@ export class WatchService implements OnModuleInit {
 
   close(watcher: Watcher): void {
     this.sessions.close(watcher);
+  }
+
+  /** Takes an answer from an instance of a read model. */
+  private passAnswer(scope: string, request: object): object {
+    const { answer: watchId, inbox, token, result } = parseWithSchema(modelAnswerSchema, request);
+    const model = this.inboxDelivery.find(scope, watchId, inbox)?.model;
+    if (!model)
+      throw new MetadError(
+        'NOT_FOUND',
+        "this node has no read model's watch with that id and inbox",
+      );
+    model.recordAnswer(token, result);
+    return { watchId };
   }
 
   /** Reports the `staleMs` that a watch with `filter` would have on this node. */
@@ -242,9 +262,10 @@ export class WatchService implements OnModuleInit {
       this.places,
       (filter, options) => this.adapter.watchFilter(namespace, filter, this.kinds.known, options),
     );
-    const { watchId, filter, consistency, heartbeat, watchDefaults, reader } = request;
+    const { watchId, filter, consistency, heartbeat, watchDefaults, reader, model } = request;
     if (isReplayWatch(filter, request.from)) await this.requireReplayLevel();
     const isUnnamed = reader !== null && !(await this.readers.admit(namespace, reader));
+    if (model !== undefined) await this.models.admit(namespace, model);
     await this.prepare(filter, request.from, consistency);
     const from = request.orSnapshot ? await this.chooseStart(request) : request.from;
     const watcher = this.inboxDelivery.open(scope, request, (sink) =>
@@ -255,6 +276,12 @@ export class WatchService implements OnModuleInit {
         isEnded: () => watcher.ended,
         requestReport: ({ indexes }) =>
           this.sessions.sendProgressAfter(watcher, indexes, { report: true }),
+      });
+    }
+    if (model !== undefined) {
+      watcher.model = this.models.attach(namespace, model, {
+        isEnded: () => watcher.ended,
+        send: (ask) => this.sessions.sendProgressAfter(watcher, null, { ask }),
       });
     }
     // A consumer that has left a failed node learns from `progress` that it is current again.

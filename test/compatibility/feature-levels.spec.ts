@@ -41,6 +41,7 @@ const GOLDEN_FILE_OF = {
   referenceConditions: 'reference-conditions',
   briefRepliesAfterDrops: 'dropped-replies',
   replayWatches: 'replay-watches',
+  registeredModels: 'registered-models',
 };
 
 const featuresUpTo = (last: number) =>

@@ -28,6 +28,7 @@ import {
 import { raftMetrics } from '../../src/node/raft-metrics.js';
 import { slownessMetrics } from '../../src/node/slowness-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-metrics.js';
+import { readModelMetrics } from '../../src/watch/readers/read-model-metrics.provider.js';
 import { readerMetrics } from '../../src/watch/readers/reader-metrics.provider.js';
 import { watchMetrics } from '../../src/watch/session/watch-metrics.js';
 
@@ -72,6 +73,7 @@ export function exportedMetrics(): ExportedMetric[] {
   );
   metrics.expose(watchMetrics(unread, new Map()));
   metrics.expose(readerMetrics(unread));
+  metrics.expose(readModelMetrics(unread));
   metrics.expose(bucketMetrics(unread));
   metrics.expose(waitMetrics(unread));
   metrics.expose(replayMetrics(new Map()));

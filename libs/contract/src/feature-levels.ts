@@ -137,4 +137,6 @@ export const LEVEL_OF = {
 
   /** A watch may name several kinds, start at the base, and ask for erasures. */
   replayWatches: 9,
+  /** A `readers` entry may register the version of a read model. */
+  registeredModels: 9,
 } as const;

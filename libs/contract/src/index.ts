@@ -141,3 +141,28 @@ export type {
   ReaderWaitReply,
 } from './admin/reader-replies.js';
 export { formatReaderInstance, READER_INSTANCE_PATTERN, READER_LIMITS } from './readers.js';
+export type {
+  ReadModelCondition,
+  ReadModelDropReply,
+  ReadModelFailure,
+  ReadModelIdentity,
+  ReadModelJob,
+  ReadModelJobOutcome,
+  ReadModelJobReply,
+  ReadModelJobReport,
+  ReadModelJobSelection,
+  ReadModelListReply,
+  ReadModelListRequest,
+  ReadModelProblem,
+  ReadModelSelection,
+  ReadModelShowReply,
+  ReadModelSkipReply,
+  ReadModelSkipRequest,
+  ReadModelSummary,
+} from './admin/read-model-replies.js';
+export {
+  READ_MODEL_LIMITS,
+  type ModelAnswer,
+  type ModelQuestion,
+  type ModelRequest,
+} from './read-models.js';

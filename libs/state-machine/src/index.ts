@@ -245,9 +245,15 @@ export { NamedReaders, READER_SWEEP_MS } from './readers/named-readers.js';
 export { parseWatchReader, ReaderRequests } from './readers/reader-requests.js';
 export type { NamedWatch } from './readers/named-watch.js';
 export type {
+  CallHandler,
   KindScope,
-  ReaderCallHandlers,
-  ReaderCalls,
+  LeaderCall,
+  MemberCall,
+  PeerCalls,
   ReaderPorts,
+  RecordScope,
 } from './readers/reader-ports.js';
-export type { Reader, ReadersEntryPayload, ReaderTable } from './readers/reader-table.js';
+export type { ReadersEntryPayload, ReaderTable } from './readers/reader-table.js';
+export { isModel, MODEL_KIND, type Reader } from './readers/registration.js';
+export { RegisteredModels } from './readers/models/registered-models.js';
+export type { ModelWatch } from './readers/models/model-watches.js';

@@ -13,6 +13,7 @@ import { checkFieldKeys } from './field-key-problems.js';
 import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
 import { findCutLinks, findDistantLeaders } from './link-problems.js';
 import { findPauseWarnings } from './pause-status.js';
+import { findReadModelWarnings } from './read-model-problems.js';
 import { findReaderWarnings } from './reader-problems.js';
 import { findJobProblems, findTransactionProblems, type JobList } from './stuck-work.js';
 import { fetchTableReports, findProjectionFailures, findViewWaits } from './table-problems.js';
@@ -52,10 +53,11 @@ export async function fetchFindings(
   const withDatabase = reports.filter(({ facts }) => facts.withdrawal === null);
   const leader = partitions.find(({ partition }) => partition === 0)?.leader ?? '';
   const reachableLeader = nodes.find((node) => node === leader) ?? null;
-  const [tables, jobs, readers, buckets, fieldKeys] = await Promise.all([
+  const [tables, jobs, readers, models, buckets, fieldKeys] = await Promise.all([
     fetchTableReports(requester, nodes),
     Promise.all(withDatabase.map(({ node }) => listJobs(node))),
     findReaderWarnings(requester, reports),
+    findReadModelWarnings(requester, reports),
     checkBuckets(requester, reachableLeader),
     checkFieldKeys(
       requester,
@@ -64,7 +66,7 @@ export async function fetchFindings(
     ),
   ]);
   const faults = [...findProjectionFailures(tables), ...findJobProblems(jobs, nodes)];
-  const warnings = [...findViewWaits(tables), ...readers];
+  const warnings = [...findViewWaits(tables), ...readers, ...models];
   return mergeFindings({ faults, warnings }, buckets, fieldKeys);
 }
 

@@ -48,6 +48,7 @@ export class FakeSites {
       barrier,
       null as never,
       null as never,
+      null as never,
     );
     const consensus = { linearize: async () => asLogIndex(0) };
     const directory = {

@@ -173,6 +173,7 @@ export const JOBS_ROLE: BrokerRole = {
     'projection.list',
     'projection.verifications',
     'projection.verify',
+    'read-model.list',
     'reader.list',
     'secret.status',
   ),

@@ -29,6 +29,7 @@ const admin = () => import('./cluster/admin.js');
 const members = () => import('./cluster/members.js');
 const buckets = () => import('./cluster/buckets.js');
 const readers = () => import('./cluster/readers.js');
+const readModels = () => import('./cluster/read-models.js');
 const secrets = () => import('./secrets/secrets.js');
 const quotas = () => import('./cluster/quotas.js');
 const projections = () => import('./cluster/projections.js');
@@ -393,6 +394,47 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         'verify [name]',
         'compare the rows of a projection with the state machine; exits with code 7 if they differ',
         from(projections, 'verifyProjection'),
+      ],
+    ],
+  ],
+  [
+    'read-model',
+    "inspect and rebuild the tables of applications' read models",
+    [
+      [
+        'list',
+        'show the state of each version; exits with code 7 if a partition has no leader',
+        from(readModels, 'listReadModels'),
+      ],
+      [
+        'rebuild <name>',
+        'fill new tables by replay, and apply their differences; exits with code 7 if the result must wait for activate',
+        from(readModels, 'rebuildReadModel'),
+      ],
+      [
+        'verify <name>',
+        'compare the tables with a replay; exits with code 7 if they differ or cannot be compared',
+        from(readModels, 'verifyReadModel'),
+      ],
+      [
+        'activate <name>',
+        'apply the result for which a model waits, although rows may be lost',
+        from(readModels, 'activateReadModel'),
+      ],
+      [
+        'cancel <name>',
+        'end the running job, or discard the result for which a model waits',
+        from(readModels, 'cancelReadModelJob'),
+      ],
+      [
+        'skip <name>',
+        'pass the entry at which a handler fails',
+        from(readModels, 'skipReadModelEntry'),
+      ],
+      [
+        'drop <name>',
+        'remove a version that no longer runs, with its schema',
+        from(readModels, 'dropReadModel'),
       ],
     ],
   ],

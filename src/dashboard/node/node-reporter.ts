@@ -9,7 +9,12 @@ import {
   type NodeReport,
   type ReplicaStatusTuple,
 } from '@metad/contract/node-report';
-import { NamedReaders, newestBackupTime, TransactionDriver } from '@metad/state-machine';
+import {
+  NamedReaders,
+  newestBackupTime,
+  RegisteredModels,
+  TransactionDriver,
+} from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { formatGatheredNamespaces } from '@metad/contract';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
@@ -79,6 +84,7 @@ export class NodeReporter {
     private readonly sealedValues: SealedValueMonitor,
     private readonly sampleSecrets: SampleSecretMonitor,
     private readonly readers: NamedReaders,
+    private readonly models: RegisteredModels,
   ) {}
 
   report(ageMsMax: number): NodeReport {
@@ -112,6 +118,7 @@ export class NodeReporter {
         pausedPartitions: this.machines.pausedPartitions(),
         isPauseComplete: system?.pause?.stage === 'paused',
         lateReaders: this.readers.describeLed().filter(isLateReader).length,
+        readModelProblems: this.models.describeLed().filter(({ problem }) => problem).length,
       },
       ...this.replicas(),
       ...reportTransactions(this.machines, this.clock.now(), this.transactionDriver),

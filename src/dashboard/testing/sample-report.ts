@@ -32,6 +32,7 @@ const figures: NodeReport['facts'] = {
   fieldKeysInUse: [],
   sampleSecrets: [],
   lateReaders: 0,
+  readModelProblems: 0,
   history: null,
   usage: null,
   retention: null,

@@ -5,12 +5,16 @@ import { parseWatchFilter, partitionsForFilter } from '@metad/kinds/queries';
 import {
   declaredBucketsOf,
   encodeJsonLogEntry,
+  isModel,
+  type CallHandler,
   type KindScope,
-  type ReaderCallHandlers,
-  type ReaderCalls,
+  type LeaderCall,
+  type MemberCall,
+  type PeerCalls,
   type ReaderPorts,
   type ReadersEntryPayload,
   type ReaderTable,
+  type RecordScope,
 } from '@metad/state-machine';
 import { LeaderRouter } from '../../command/leader-router.js';
 import { CLOCK } from '../../common/tokens.js';
@@ -29,9 +33,19 @@ import { SnapshotBarrier } from '../snapshot-barrier.js';
 
 const readMs = 2_000;
 /** A `check` or `led` includes a survey, which can wait for a silent node. */
-const TIMEOUT_MS = { register: 1_000, remove: 4_000, check: 4_000, survey: 1_500, led: 4_000 };
+const TIMEOUT_MS: Record<keyof PeerCalls, number> = {
+  register: 1_000,
+  remove: 4_000,
+  check: 4_000,
+  survey: 1_500,
+  led: 4_000,
+  'model-registrations': 1_000,
+  'model-survey': 1_500,
+  'model-order': 6_000,
+  'model-led': 4_000,
+};
 
-/** Connects `NamedReaders` to this node's consensus, peers and watches. */
+/** Connects `NamedReaders` and `RegisteredModels` to this node's consensus, peers and watches. */
 @Injectable()
 export class NodeReaderPorts implements ReaderPorts {
   /** When this node first served the incarnation at a feature level with named readers. */
@@ -90,7 +104,10 @@ export class NodeReaderPorts implements ReaderPorts {
 
   commit(payload: ReadersEntryPayload): Promise<readonly string[]> {
     // The calling node may have learned of the level before this one.
-    const level = Math.max(this.directory.cluster().featureLevel, LEVEL_OF.namedReaders);
+    const needed = payload.register?.some(isModel)
+      ? LEVEL_OF.registeredModels
+      : LEVEL_OF.namedReaders;
+    const level = Math.max(this.directory.cluster().featureLevel, needed);
     const stamp = createLogEntryHeaderFields(this.clock, level);
     const entry = encodeJsonLogEntry('readers', stamp, payload);
     return this.consensus.propose(this.partitionOf(payload.namespace), entry);
@@ -107,8 +124,8 @@ export class NodeReaderPorts implements ReaderPorts {
     );
   }
 
-  async readPosition({ namespace, kind }: KindScope): Promise<string> {
-    const filter = parseWatchFilter(namespace, { kind }, this.kinds);
+  async readPosition({ namespace, kind }: RecordScope): Promise<string> {
+    const filter = parseWatchFilter(namespace, kind === undefined ? {} : { kind }, this.kinds);
     const partitions = partitionsForFilter(filter, this.directory.map());
     const indexes = await this.snapshotBarrier.wait(partitions, filter);
     return formatMultiPartitionPosition(this.directory.cluster().incarnation, indexes);
@@ -128,30 +145,36 @@ export class NodeReaderPorts implements ReaderPorts {
       .map(({ name }) => name);
   }
 
-  askLeader<Call extends 'register' | 'remove' | 'check'>(
+  askLeader<Call extends LeaderCall>(
     call: Call,
-    request: ReaderCalls[Call][0],
-    local: ReaderCallHandlers[Call],
-  ): Promise<ReaderCalls[Call][1]> {
-    return this.leaderRouter.run<ReaderCalls[Call][1]>(() => ({
+    request: PeerCalls[Call][0],
+    local: CallHandler<Call>,
+  ): Promise<PeerCalls[Call][1]> {
+    return this.leaderRouter.run<PeerCalls[Call][1]>(() => ({
       partition: this.partitionOf(request.namespace),
       runLocally: () => local(request),
       sendTo: (leader) => this.peers.ask(leader, 'reader', call, request, TIMEOUT_MS[call]),
     }));
   }
 
-  async askMembers<Call extends 'survey' | 'led'>(
+  askMember<Call extends MemberCall>(
+    node: string,
     call: Call,
-    request: ReaderCalls[Call][0],
-    local: ReaderCallHandlers[Call],
-  ): Promise<ReadonlyMap<string, ReaderCalls[Call][1] | null>> {
-    const ask = (node: string): Promise<ReaderCalls[Call][1] | null> =>
-      node === this.consensus.node.self
-        ? local(request)
-        : this.peers.askOrNull(node, 'reader', call, request, TIMEOUT_MS[call]);
-    const members = this.directory.members();
-    return new Map(
-      await Promise.all(members.map(async (node) => [node, await ask(node)] as const)),
-    );
+    request: PeerCalls[Call][0],
+    local: CallHandler<Call>,
+  ): Promise<PeerCalls[Call][1] | null> {
+    return node === this.consensus.node.self
+      ? local(request)
+      : this.peers.askOrNull(node, 'reader', call, request, TIMEOUT_MS[call]);
+  }
+
+  async askMembers<Call extends MemberCall>(
+    call: Call,
+    request: PeerCalls[Call][0],
+    local: CallHandler<Call>,
+  ): Promise<ReadonlyMap<string, PeerCalls[Call][1] | null>> {
+    const ask = async (node: string) =>
+      [node, await this.askMember(node, call, request, local)] as const;
+    return new Map(await Promise.all(this.directory.members().map(ask)));
   }
 }

@@ -8,7 +8,7 @@ import {
   type ReaderListRequest,
 } from '@metad/contract';
 import { readerIdentitySchema, readerWaitSchema } from '@metad/contract/requests';
-import { NamedReaders } from '@metad/state-machine';
+import { MODEL_KIND, NamedReaders } from '@metad/state-machine';
 import { z } from 'zod';
 import {
   MutatingAdminOperation,
@@ -24,7 +24,10 @@ const forgetBody = z.strictObject({
   reader: name,
   instance: z.string().min(1).max(128).optional(),
 });
-const reader = readerIdentitySchema.extend({ kind: name });
+const reader = readerIdentitySchema.extend({
+  kind: name.or(z.literal(MODEL_KIND)),
+  modelVersion: z.int().optional(),
+});
 const registerBody = z.strictObject({
   namespace: name,
   register: z.array(reader),

@@ -185,20 +185,19 @@ export class WatchSessions {
   }
 
   /**
-   * Sends a progress message if the watch has been sent every event up to `indexes`.
+   * Sends a progress message if the watch has been sent every event up to `indexes`, unless that is null.
    * Returns false if it has not, or if its flow-control window is full.
    */
   sendProgressAfter(
     watcher: Watcher,
-    indexes: ReadonlyMap<PartitionId, number>,
+    indexes: ReadonlyMap<PartitionId, number> | null,
     purpose: ProgressPurpose,
   ): boolean {
     const { hub, messages } = this;
     if (!hub.follows(watcher) || !watcher.hasRoom) return false;
-    const isReport = 'report' in purpose;
     const isSent = (partition: PartitionId): boolean =>
       watcher.positionIn(partition, hub.cursorOf(partition)) >=
-      (indexes.get(partition) ?? Infinity);
+      (indexes === null ? 0 : (indexes.get(partition) ?? Infinity));
     if (!partitionsForFilter(watcher.filter, this.partitions).every(isSent)) return false;
     const staleMs = this.staleMsOf(watcher.filter);
     const isBehind = watcher.behind.size > 0;
@@ -213,7 +212,7 @@ export class WatchSessions {
         purpose,
       ),
       // The request for an acknowledgement reveals a reader whose inbox is gone.
-      isReport,
+      !('confirmed' in purpose),
     );
     return true;
   }

@@ -1,7 +1,7 @@
 import { ALL_NAMESPACES } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
-import type { NamedWatch } from '@metad/state-machine';
+import type { ModelWatch, NamedWatch } from '@metad/state-machine';
 import type { ChangeSelection } from '../../events/change-selection.js';
 import type { ChangeBatch } from '../change-batch.js';
 import { selectionOfFilter } from '../filter-selection.js';
@@ -64,6 +64,8 @@ export class Watcher {
   defaultsHash: string | null = null;
   /** Null unless the watch belongs to a named reader. */
   named: NamedWatch | null = null;
+  /** Null unless an instance of a read model receives its requests on the watch. */
+  model: ModelWatch | null = null;
   /** Number of messages sent to this watcher. */
   private messages = 0;
   /** The watcher's position already covers these changes, so they must precede any other message. */

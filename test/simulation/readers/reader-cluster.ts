@@ -8,7 +8,7 @@ import {
   MetadError,
 } from '@metad/contract';
 import { delay, PeriodicTask } from '@metad/foundation';
-import { NamedReaders, READER_SWEEP_MS } from '@metad/state-machine';
+import { NamedReaders, READER_SWEEP_MS, RegisteredModels } from '@metad/state-machine';
 import { ReaderTable } from '../../../libs/state-machine/src/readers/reader-table.js';
 import { LifecycleHooks } from '../../../src/common/lifecycle-hooks.js';
 import { createStubKindsRefresher } from '../../../src/consensus/kinds/testing/applied.js';
@@ -29,6 +29,7 @@ class SimulatedNode {
   /** The delay of this node's registrations. */
   registrationDelayMs = 1;
   readonly readers: NamedReaders;
+  readonly models: RegisteredModels;
   readonly service: WatchService;
   readonly connection;
   private readonly log: FakeWatchLog;
@@ -51,7 +52,9 @@ class SimulatedNode {
         callback: (error, message) =>
           callback(error, { ...message, string: () => Buffer.from(message.data).toString() }),
       });
-    this.readers = new NamedReaders(this.ports(sessions));
+    const ports = this.ports(sessions);
+    this.readers = new NamedReaders(ports);
+    this.models = new RegisteredModels(ports, this.readers);
     this.service = new WatchService(
       sessions,
       new InboxDelivery(this.connection, subjects, sessions),
@@ -63,10 +66,18 @@ class SimulatedNode {
       { expose: () => undefined },
       { wait: () => this.barrier() },
       this.readers,
+      ports,
+      this.models,
     );
-    this.sweeps = new PeriodicTask(clock, READER_SWEEP_MS, () => this.readers.sweep());
+    this.sweeps = new PeriodicTask(clock, READER_SWEEP_MS, async () => {
+      await Promise.all([this.readers.sweep(), this.models.sweep()]);
+    });
     this.service.start();
     this.sweeps.start();
+  }
+
+  get handlers() {
+    return { ...this.readers.handlers, ...this.models.handlers };
   }
 
   apply(count = this.cluster.entries.length) {
@@ -102,6 +113,10 @@ class SimulatedNode {
       if (cluster.leader !== this) throw noLeader();
       return act();
     };
+    const askMember = async (name, call, request) => {
+      const node = cluster.nodes.find((one) => one.name === name);
+      return node.isCutOff || this.isCutOff ? null : node.handlers[call](request);
+    };
     return {
       clock: cluster.clock,
       readLevel: async () => cluster.level,
@@ -116,13 +131,11 @@ class SimulatedNode {
       bucketsOf: () => [],
       askLeader: async (call, request) => {
         await this.cross(call === 'register' ? this.registrationDelayMs : 1);
-        return cluster.leader.readers.handlers[call](request);
+        return cluster.leader.handlers[call](request);
       },
+      askMember,
       askMembers: async (call, request) => {
-        const ask = async (node) => [
-          node.name,
-          node.isCutOff || this.isCutOff ? null : await node.readers.handlers[call](request),
-        ];
+        const ask = async ({ name }) => [name, await askMember(name, call, request)];
         return new Map(await Promise.all(cluster.nodes.map(ask)));
       },
     };

@@ -100,7 +100,8 @@ export class JobDriver {
     const { job } = model;
     if (job === null) return state;
     await this.dependencies.store.dropBuildSchema(manager);
-    const outcomes = [...model.outcomes, { jobId: job.id, ...result }].slice(-outcomesMax);
+    const outcome = { jobId: job.id, type: job.type, ...result };
+    const outcomes = [...model.outcomes, outcome].slice(-outcomesMax);
     const cause = findJobCause(live);
     const failedHalt = 'error' in result && cause !== null ? { cause, reason: result.error } : null;
     const halt = job.type === 'verify' ? model.halt : failedHalt;

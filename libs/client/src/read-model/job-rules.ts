@@ -29,11 +29,11 @@ export function describeWaiting(state: ModelState): string | null {
   const { model, live } = state;
   const waiting = findWaiting(state);
   if (waiting !== null && !waiting.isActivated && !live.isErased) {
-    return `${waiting.reason}. Call activate to apply the new tables, or cancel to discard them`;
+    return `${waiting.reason}. Use activate to apply the new tables, or cancel to discard them`;
   }
   const isHalted =
     model.job === null && model.halt !== null && model.halt.cause === findJobCause(live);
-  return isHalted ? `${model.halt.reason}. Call rebuild to try again` : null;
+  return isHalted ? `${model.halt.reason}. Use rebuild to try again` : null;
 }
 
 export const describeTrim = (horizon: string): string => `the log is trimmed up to ${horizon}`;

@@ -1,4 +1,5 @@
 import type { Type } from '@nestjs/common';
+import { READ_MODEL_LIMITS } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { checkOptions, integer, type Check } from '../coordination/check-options.js';
 import type { EventConstructor } from '../cqrs/event-arguments.js';
@@ -19,10 +20,8 @@ export interface ModelDefinition extends ReadModelOptions {
   readonly putEvents: ReadonlyMap<string, string>;
 }
 
-const versionMax = 99_999;
 /** PostgreSQL silently shortens a longer name. */
 const schemaNameLengthMax = 63;
-const BUILD_SUFFIX = '_build';
 
 export const nameCheck: Check = (value) =>
   typeof value === 'string' && /^[a-z][a-z0-9_-]*$/.test(value)
@@ -39,7 +38,7 @@ export function defineModel(type: Type): ModelDefinition {
   const options = Reflect.getMetadata(READ_MODEL_METADATA, type) as ReadModelOptions;
   checkOptions(`@ReadModel of ${className}`, options, {
     name: nameCheck,
-    version: integer(1, versionMax),
+    version: integer(1, READ_MODEL_LIMITS.versionMax),
     entities: (value) => (Array.isArray(value) && value.length > 0 ? null : 'must list an entity'),
     needs: (value) =>
       value === 'records' || value === 'history' ? null : "must be 'records' or 'history'",
@@ -96,9 +95,11 @@ export function checkHandler(model: ModelDefinition, handler: Partial<ReadModelH
 export const schemaStemOf = (prefix: string, name: string): string =>
   `${prefix}${name}_v`.replaceAll('-', '_');
 
+export const buildSchemaOf = (live: string): string => `${live}_build`;
+
 export function schemasOf(prefix: string, model: ModelDefinition): { live: string; build: string } {
   const live = `${schemaStemOf(prefix, model.name)}${model.version}`;
-  const build = `${live}${BUILD_SUFFIX}`;
+  const build = buildSchemaOf(live);
   if (build.length <= schemaNameLengthMax) return { live, build };
   throw new Error(
     `${model.title} needs a shorter name, because ${build} exceeds ${schemaNameLengthMax} characters`,

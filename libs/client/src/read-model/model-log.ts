@@ -12,7 +12,7 @@ interface OpenWatch extends AsyncIterable<FollowedMessage> {
   requestConfirmation(token: string): Promise<unknown> | null;
 }
 
-const isFeatureLevelError = (error: unknown): error is MetadError =>
+export const isFeatureLevelError = (error: unknown): error is MetadError =>
   error instanceof MetadError && error.details['rule'] === 'feature-level';
 
 /** Asks for a progress message that follows every write which has taken effect. The caller repeats a lost request. */

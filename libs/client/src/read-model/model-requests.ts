@@ -9,7 +9,7 @@ import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
 /** A model remembers this many skipped entries. */
 const skipsMax = 1_000;
 
-const refusal = (message: string): MetadError =>
+export const refusal = (message: string): MetadError =>
   new MetadError('RULE_VIOLATED', message, { rule: 'read-model-state' });
 
 /** Stores an operator's requests in a read model's state, where any instance acts on them. */
@@ -20,8 +20,16 @@ export class ModelRequests {
     private readonly runner: Pick<ModelRunner, 'jobs' | 'wake' | 'busyPollMs' | 'describeWaiting'>,
   ) {}
 
-  /** Starts a job, or joins a running one of the same type. */
   async runJob(type: Job['type'], signal: AbortSignal): Promise<ReadModelReport> {
+    return this.untilEnded(await this.startJob(type), signal);
+  }
+
+  async activate(signal: AbortSignal): Promise<ReadModelReport> {
+    return this.untilEnded(await this.requestActivation(), signal);
+  }
+
+  /** Starts a job, or joins a running one of the same type. */
+  async startJob(type: Job['type']): Promise<ModelState> {
     let state = await this.store.read();
     if (type === 'verify' && state.live.checkpoint === null)
       throw refusal(`${this.title} has no tables to verify yet`);
@@ -33,13 +41,15 @@ export class ModelRequests {
           : {},
       );
     }
+    this.runner.wake();
     this.throwIfWaiting(state);
     const running = state.model.job?.type;
-    if (running === type) return this.untilEnded(state, signal);
+    if (running === type) return state;
     throw refusal(`${this.title} already runs a ${running} job. Wait for its end, or cancel it`);
   }
 
-  async activate(signal: AbortSignal): Promise<ReadModelReport> {
+  /** With `jobId`, no other job's result is activated. */
+  async requestActivation(jobId?: string): Promise<ModelState> {
     const state = await this.store.update(['model'], (now) => {
       const { model } = now;
       const waiting = findWaiting(now);
@@ -47,15 +57,18 @@ export class ModelRequests {
         const remedy = this.runner.describeWaiting(now) ?? 'it is not waiting';
         throw refusal(`${this.title} has no result to activate: ${remedy}`);
       }
+      this.throwIfOtherJob(model.job, jobId);
       const job = { ...model.job, waiting: { ...waiting, isActivated: true } };
       return { model: { ...model, job } };
     });
-    return this.untilEnded(state, signal);
+    this.runner.wake();
+    return state;
   }
 
-  async cancel(): Promise<void> {
+  async cancel(jobId?: string): Promise<void> {
     await this.store.update(['model', 'build', 'live'], (now, manager) => {
       if (now.model.job === null) throw refusal(`${this.title} has no job to cancel`);
+      this.throwIfOtherJob(now.model.job, jobId);
       return this.runner.jobs.end(now, manager, { error: 'the job was cancelled' });
     });
     this.runner.wake();
@@ -82,7 +95,6 @@ export class ModelRequests {
   /** Polls the state, because another instance may conclude the job. */
   private async untilEnded(started: ModelState, signal: AbortSignal): Promise<ReadModelReport> {
     const id = started.model.job?.id;
-    this.runner.wake();
     for (let state = started; ; state = await this.store.read().catch(() => state)) {
       const { job, outcomes } = state.model;
       const outcome = outcomes.find(({ jobId }) => jobId === id);
@@ -93,6 +105,10 @@ export class ModelRequests {
         signal.throwIfAborted(),
       );
     }
+  }
+
+  private throwIfOtherJob({ id }: Job, meant: string = id): void {
+    if (id !== meant) throw refusal(`${this.title} has another job by now`);
   }
 
   private throwIfWaiting(state: ModelState): void {

@@ -74,10 +74,19 @@ export class ModelRunner {
     this.pause.abort();
   }
 
+  /** Moves the live checkpoint past the entries that the model ignores, if this instance advances it. */
+  requestProgress(): void {
+    this.live?.requestProgress();
+  }
+
   async status(): Promise<ReadModelStatus> {
     const { store, signal } = this.dependencies;
     const end = await this.log.readEnd(false, signal).catch(() => null);
-    const state = await store.read();
+    return this.statusOf(await store.read(), end);
+  }
+
+  /** `end` is the end of the log, or null if it is unknown. */
+  statusOf(state: ModelState, end: string | null): ReadModelStatus {
     const { model, live, build } = state;
     const lagOf = (row: FeedRow): number | null => {
       const position = positionOf(row);
@@ -194,7 +203,7 @@ export class ModelRunner {
     if (this.isStopped(state) || (await this.containsStart(position))) {
       this.isReady = true;
       this.resolveReady();
-    } else this.live?.requestProgress();
+    } else this.requestProgress();
   }
 
   /** A cluster that does not answer leaves the model unready, but is no failure of the model. */

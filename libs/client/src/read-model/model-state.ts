@@ -53,7 +53,7 @@ export interface Job {
   } | null;
 }
 
-export type JobOutcome = { readonly jobId: string } & (
+export type JobOutcome = { readonly jobId: string; readonly type: Job['type'] } & (
   | { readonly report: ReadModelReport }
   | { readonly error: string }
 );
@@ -119,6 +119,9 @@ export const createModelState = (identity: ModelIdentity): ModelState => ({
   live: createFeedRow(),
   build: createFeedRow(),
 });
+
+/** Returns the id by which the cluster knows a schema. */
+export const registeredIdOf = ({ id }: ModelRow): string => id.replaceAll('-', '');
 
 /** Returns the position of a feed, or null while its tables are not filled. */
 export const positionOf = ({ checkpoint }: FeedRow): string | null =>

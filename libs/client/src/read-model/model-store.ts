@@ -7,13 +7,17 @@ import {
   type ModelState,
   type RowName,
 } from './model-state.js';
-import { describeMismatch, type TableSet } from './tables/index.js';
+import { describeMismatch, quoteName, type TableSet } from './tables/index.js';
 
 /** The rows are always locked in this order, which rules out deadlock. */
 const ROW_NAMES: readonly RowName[] = ['model', 'build', 'live'];
 
-/** Schema names are checked to need no escaping, but one may be a reserved word. */
-const stateTableIn = (schema: string): string => `"${schema}".metad_state`;
+export const stateTableIn = (schema: string): string => `${quoteName(schema)}.metad_state`;
+
+/** Keeps other instances from creating or dropping a schema until the transaction ends. */
+export async function lockSchema(manager: EntityManager, schema: string): Promise<void> {
+  await manager.query('SELECT pg_advisory_xact_lock(hashtext($1))', [stateTableIn(schema)]);
+}
 
 type Rows = readonly { readonly name: RowName; readonly state: string }[];
 
@@ -49,7 +53,7 @@ export class ModelStore {
   async open(identity: ModelIdentity): Promise<void> {
     const { schema } = this.live;
     const { model } = await this.transaction(async (manager) => {
-      await manager.query('SELECT pg_advisory_xact_lock(hashtext($1))', [this.table]);
+      await lockSchema(manager, schema);
       const [found] = await manager.query<{ hasState: boolean }[]>(
         'SELECT to_regclass($2) IS NOT NULL AS "hasState" FROM pg_namespace WHERE nspname = $1',
         [schema, this.table],

@@ -6,10 +6,13 @@ import type { BackoffOptions } from '../call/backoff.js';
 import { checkOptions, checks, integer, optional } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { MetadClient } from '../metad-client.js';
+import { AdministratorRequests } from './administrator-requests.js';
 import { ModelCaller } from './model-caller.js';
 import { checkHandler, schemasOf, type ModelDefinition } from './model-definition.js';
+import { stayRegistered } from './model-registration.js';
 import { ModelRequests } from './model-requests.js';
 import { ModelRunner, type RunnerDependencies } from './model-runner.js';
+import { registeredIdOf } from './model-state.js';
 import { ModelStore } from './model-store.js';
 import {
   READING_METHODS,
@@ -39,6 +42,8 @@ interface Running {
   readonly store: ModelStore;
   readonly runner: ModelRunner;
   readonly requests: ModelRequests;
+  /** Resolves when the instance has stopped taking administrators' requests. */
+  readonly registration: Promise<void>;
 }
 
 const waitMsDefault = 30_000;
@@ -66,7 +71,7 @@ export class ReadModelInstance implements ReadModelHandle {
   async stop(): Promise<void> {
     this.stopping.abort(new Error(`${this.model.title} has stopped`));
     await this.starting?.catch(() => undefined);
-    await this.running?.runner.ended;
+    await Promise.all([this.running?.runner.ended, this.running?.registration]);
   }
 
   repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row> {
@@ -140,18 +145,21 @@ export class ReadModelInstance implements ReadModelHandle {
       );
     }
     const store = new ModelStore(live, build, timeoutMs);
-    const { name, needs } = model;
+    const { name, needs, version } = model;
     await store.open({ name, needs, namespace: shared.client.namespace, tables: live.describe() });
     // New code may have removed the cause of a halt, for example by adding `onBase`.
-    if ((await store.read()).model.halt !== null)
-      await store.update(['model'], (state) => ({ model: { ...state.model, halt: null } }));
+    let state = await store.read();
+    if (state.model.halt !== null)
+      state = await store.update(['model'], (now) => ({ model: { ...now.model, halt: null } }));
     const caller = new ModelCaller(model, handler);
     const runner = new ModelRunner({ ...shared, model, store, caller, signal });
-    return (this.running = {
-      store,
-      runner,
-      requests: new ModelRequests(model.title, store, runner),
-    });
+    const requests = new ModelRequests(model.title, store, runner);
+    const registration = stayRegistered(
+      { name, version, id: registeredIdOf(state.model), schema: schemas.live },
+      new AdministratorRequests(store, runner, requests, state),
+      { ...shared, model, signal },
+    );
+    return (this.running = { store, runner, requests, registration });
   }
 
   /** Runs `wait` with a signal that the caller's signal and the end of the model both abort. */

@@ -1,6 +1,6 @@
 import type { Clock, Random } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
-import type { MetadError } from '@metad/contract';
+import type { MetadError, ModelQuestion } from '@metad/contract';
 import type { AnyRecord } from '../compat/record-types.js';
 
 /** The part of a generated declaration that says which fields the application's types require. */
@@ -110,6 +110,8 @@ export interface ProgressMessage {
   readonly confirmed?: string;
   /** Set if the node asks a named reader to report this position. */
   readonly report?: true;
+  /** Set if the node passes a request to the instance of a read model. */
+  readonly ask?: ModelQuestion;
 }
 
 /**

@@ -1,4 +1,9 @@
-import { MetadError } from '@metad/contract';
+import {
+  MetadError,
+  type ModelAnswer,
+  type ModelQuestion,
+  type ReadModelIdentity,
+} from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
 import { copyData } from '../copy.js';
@@ -45,6 +50,8 @@ const upgradeCheckMs = 30_000;
 
 /** The option in which a named cache passes its reader. */
 export const NAMED_READER = Symbol('reader');
+/** The option in which a read model registers itself. Such a watch has no events, and so never resumes. */
+export const REGISTERED_MODEL = Symbol('read model');
 /** The option in which a cache passes the further fields of its requests. */
 export const CACHE_FIELDS = Symbol('cache fields');
 
@@ -151,7 +158,9 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
   /** The value of `from` with which the watch loads all records. */
   private readonly reloadFrom: 'snapshot' | 'base';
   /** Unlike `NewerFields`, these fields are never omitted for an older node. */
-  private readonly selection: Pick<WatchOptions, 'kinds' | 'erasures'>;
+  private readonly selection: Pick<WatchOptions, 'kinds' | 'erasures'> & {
+    readonly model?: ReadModelIdentity;
+  };
   private cancelCheck: (() => void) | null = null;
   private readonly leave: (() => void)[] = [];
   /** Number of times the watch was reopened. */
@@ -168,6 +177,7 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
     filter: RecordFilter,
     private readonly options: WatchOptions & {
       readonly [NAMED_READER]?: NamedReader | undefined;
+      readonly [REGISTERED_MODEL]?: ReadModelIdentity;
       readonly [CACHE_FIELDS]?: NewerFields;
     } = {},
   ) {
@@ -177,10 +187,11 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
     this.deliveryMonitor = new DeliveryMonitor(ports);
     this.from = options.from ?? 'now';
     this.reloadFrom = this.from === 'base' ? 'base' : 'snapshot';
-    const { kinds, erasures, signal } = options;
+    const { kinds, erasures, signal, [REGISTERED_MODEL]: model } = options;
     this.selection = copyData({
       ...(kinds !== undefined && { kinds }),
       ...(erasures && { erasures }),
+      ...(model && { model }),
     });
     const onAbort = (): void => this.close();
     signal?.addEventListener('abort', onAbort, { once: true });
@@ -250,6 +261,11 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
     this.sendToNode('report', { position })?.catch(() => undefined);
   }
 
+  /** Answers a `progress` message with `ask`. The node reports a lost answer to the administrator. */
+  answerQuestion(token: string, result: ModelAnswer): void {
+    this.sendToNode('answer', { token, result })?.catch(() => undefined);
+  }
+
   async *[Symbol.asyncIterator](): AsyncGenerator<Message, void, void> {
     try {
       for (;;) {
@@ -273,7 +289,10 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
   }
 
   /** Sends a request about the open watch to its node. Returns null while the watch is not open. */
-  private sendToNode(verb: 'confirm' | 'report', fields: object): Promise<unknown> | null {
+  private sendToNode(
+    verb: 'confirm' | 'report' | 'answer',
+    fields: object,
+  ): Promise<unknown> | null {
     const { session, node } = this;
     if (session === null || this.opening) return null;
     const request = { [verb]: session.id, inbox: session.inbox.subject, node, ...fields };
@@ -446,7 +465,8 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
     snapshotBatches: boolean,
     { orSnapshot, ...newer }: NewerFields,
   ): Promise<void> {
-    if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
+    if (this.selection.model) this.beginNow();
+    else if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
     this.cursor.reopened();
     this.deliveryMonitor.recordOpened();
@@ -504,6 +524,11 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
       this.push({ event: 'progress', position: this.cursor.position() }, '');
     }
     for (const [data, to] of early) onMessage(data, to);
+  }
+
+  private beginNow(): void {
+    this.cursor.forget();
+    this.from = 'now';
   }
 
   /** Returns false if a watch would resume with other defaults than its earlier records have. */
@@ -650,7 +675,10 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
     this.blockedSince = null;
   }
 
-  private onProgress({ position, behind, staleMs, confirmed, report }: Wire, reply: string): void {
+  private onProgress(
+    { position, behind, staleMs, confirmed, report, ask }: Wire,
+    reply: string,
+  ): void {
     this.stalenessTracker.recordReport(staleMs);
     if (behind !== true) this.stalenessTracker.recordCaughtUp();
     this.blockedSince = null;
@@ -660,6 +688,7 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
       position: String(position),
       ...(typeof confirmed === 'string' && { confirmed }),
       ...(report === true && { report }),
+      ...(ask !== undefined && { ask: ask as ModelQuestion }),
     };
     const hidden = this.options.progress !== true;
     if (hidden && this.buffer.length === 0 && this.taken === null) this.answer(reply);

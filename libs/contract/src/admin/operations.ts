@@ -11,6 +11,17 @@ import type {
   ReaderListRequest,
 } from './reader-replies.js';
 import type {
+  ReadModelDropReply,
+  ReadModelJobReply,
+  ReadModelJobSelection,
+  ReadModelListReply,
+  ReadModelListRequest,
+  ReadModelSelection,
+  ReadModelShowReply,
+  ReadModelSkipReply,
+  ReadModelSkipRequest,
+} from './read-model-replies.js';
+import type {
   ClusterReplicasReply,
   HistoryCopies,
   FeatureLevelRaiseResult,
@@ -172,6 +183,17 @@ export interface AdminOperations {
   'bucket.remove': Operation<BucketName, BucketName>;
   'reader.list': Operation<ReaderListRequest, ReaderListReply>;
   'reader.forget': Operation<ReaderForgetRequest, ReaderForgetReply>;
+  'read-model.list': Operation<ReadModelListRequest, ReadModelListReply>;
+  'read-model.show': Operation<ReadModelJobSelection, ReadModelShowReply>;
+  'read-model.rebuild': Operation<ReadModelSelection, ReadModelJobReply>;
+  'read-model.verify': Operation<ReadModelSelection, ReadModelJobReply>;
+  'read-model.activate': Operation<ReadModelJobSelection, ReadModelJobReply>;
+  'read-model.cancel': Operation<ReadModelJobSelection, ReadModelJobReply>;
+  'read-model.skip': Operation<ReadModelSkipRequest, ReadModelSkipReply>;
+  'read-model.drop': Operation<
+    ReadModelSelection & { readonly version: number },
+    ReadModelDropReply
+  >;
   'secret.status': Operation<NoArguments, SecretStatusReply>;
   'secret.activate': Operation<NoArguments, SecretActivateReply>;
   'quota.list': Operation<NoArguments>;

@@ -72,6 +72,8 @@ const figures = z.object({
   sampleSecrets: names.default([]),
   /** The named readers of the led partitions that stay behind or missing. Older releases send none. */
   lateReaders: count.default(0),
+  /** The read models of the led partitions that have a `problem`. Older releases send none. */
+  readModelProblems: count.default(0),
   /** The node's replicas whose writes are paused, including partition 0. Older releases send none. */
   pausedPartitions: z.array(count).default([]),
   /** True if partition 0 says that all partitions are paused and have ended their transactions. */

@@ -34,3 +34,8 @@ export {
   readerWaitSchema,
   unregisterReaderSchema,
 } from './reader-requests.js';
+export {
+  failedEntrySchema,
+  modelAnswerSchema,
+  modelIdentitySchema,
+} from './read-model-requests.js';

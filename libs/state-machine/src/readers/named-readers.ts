@@ -4,6 +4,7 @@ import {
   LEVEL_OF,
   MetadError,
   parseLogPosition,
+  READ_MODEL_LIMITS,
   READER_LIMITS,
   type ReaderForgetReply,
   type ReaderForgetRequest,
@@ -13,6 +14,7 @@ import {
   type ReaderWaitReply,
 } from '@metad/contract';
 import { featureLevelError } from '../feature-level.js';
+import { gatherLed } from './gather-led.js';
 import { NamedWatch, type ReportingWatch } from './named-watch.js';
 import { ReaderMonitor } from './reader-monitor.js';
 import type {
@@ -24,7 +26,7 @@ import type {
 } from './reader-ports.js';
 import { ReaderRegistrar } from './reader-registrar.js';
 import { limitStatuses, nullIfUnavailable } from './reader-rules.js';
-import { readerKeyOf, type Reader, type ReaderAddress } from './reader-table.js';
+import { isModel, readerKeyOf, type Reader, type ReaderAddress } from './registration.js';
 import { ReaderWaits } from './reader-waits.js';
 import { RegistrationBatcher } from './registration-batcher.js';
 
@@ -77,7 +79,8 @@ export class NamedReaders {
   async register(namespace: string, reader: Reader): Promise<boolean> {
     if (!(await this.isEnabled())) return false;
     const { withoutRoom, closed } = await this.batcher.register(namespace, reader);
-    if (withoutRoom.includes(readerKeyOf(reader))) throw tooManyReadersError(namespace);
+    if (withoutRoom.includes(readerKeyOf(reader)))
+      throw (isModel(reader) ? tooManyModelsError : tooManyReadersError)(namespace);
     if (closed.includes(readerKeyOf(reader)))
       throw new MetadError('NOT_FOUND', 'a reader with this id has been closed');
     return true;
@@ -103,9 +106,9 @@ export class NamedReaders {
   }
 
   /** Removes a registration at once, so the reads of its cache must already fail. */
-  async unregister(namespace: string, address: ReaderAddress): Promise<void> {
+  async unregister(namespace: string, { kind, id }: ReaderAddress): Promise<void> {
     requireSingleNamespace(namespace);
-    if (await this.isEnabled()) await this.batcher.unregister(namespace, address);
+    if (await this.isEnabled()) await this.batcher.unregister(namespace, { kind, id });
   }
 
   async checkWait(request: WaitRequest): Promise<ReaderWaitReply> {
@@ -125,21 +128,8 @@ export class NamedReaders {
     await this.requireLevel();
     const namespace = given === ALL_NAMESPACES ? undefined : given;
     const replies = await ports.askMembers('led', { namespace, kind }, this.handlers.led);
-    const answered = [...replies.values()].filter((reply) => reply !== null);
-    // During an election, two nodes may both describe a reader.
-    const byName = new Map(
-      answered
-        .flatMap(({ items }) => items)
-        .map((one) => [`${one.namespace}/${one.kind}/${one.instance}`, one]),
-    );
-    const { items, left } = limitStatuses([...byName.values()]);
-    const led = new Set(answered.flatMap(({ partitions }) => partitions));
-    const needed = namespace === undefined ? ports.partitions() : [ports.partitionOf(namespace)];
-    return {
-      items,
-      left: answered.reduce((sum, reply) => sum + reply.left, left),
-      unavailablePartitions: needed.filter((partition) => !led.has(partition)),
-    };
+    const keyOf = (one: ReaderStatus): string => `${one.namespace}/${one.kind}/${one.instance}`;
+    return gatherLed(ports, namespace, replies.values(), keyOf, limitStatuses);
   }
 
   /** Describes the readers of the partitions that this node leads, as of the last sweep or wait. */
@@ -193,6 +183,12 @@ export class NamedReaders {
 function requireSingleNamespace(namespace: string): void {
   if (namespace === ALL_NAMESPACES)
     throw invalidFieldError('namespace', `must not be ${ALL_NAMESPACES} for a named reader`);
+}
+
+function tooManyModelsError(namespace: string): MetadError {
+  const { perNamespaceMax: max, perPartitionMax } = READ_MODEL_LIMITS;
+  const message = `a namespace can have ${max} versions of read models, and a partition ${perPartitionMax}; remove old ones with metactl read-model drop`;
+  return new MetadError('QUOTA_EXCEEDED', message, { limit: 'readModels', max, namespace });
 }
 
 function tooManyReadersError(namespace: string): MetadError {

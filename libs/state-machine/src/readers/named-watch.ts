@@ -1,7 +1,7 @@
 import { parseLogPosition, type ClusterLogPosition } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { reaches } from './reader-rules.js';
-import type { Reader } from './reader-table.js';
+import type { Reader } from './registration.js';
 
 /** The longest time for which one survey waits for a reader. A later report counts in the next survey. */
 const reportMsMax = 500;

@@ -4,13 +4,10 @@ import {
   type ReaderListRequest,
   type ReaderStatus,
 } from '@metad/contract';
-import type { KindScope, LedReaders, ReaderCallHandlers, ReaderPorts } from './reader-ports.js';
+import type { KindScope, Led, ReaderCallHandlers, ReaderPorts } from './reader-ports.js';
 import { ReaderProgress } from './reader-progress.js';
-import { limitStatuses, nullIfUnavailable } from './reader-rules.js';
-import { readerKeyOf, type Registration } from './reader-table.js';
-
-/** Maximum number of kinds whose readers a sweep or a list surveys at the same time. */
-const kindsAtOnce = 32;
+import { limitStatuses, mapConcurrently, nullIfUnavailable } from './reader-rules.js';
+import { readerKeyOf, type Registration } from './registration.js';
 
 /** The registered readers of one kind in one namespace. */
 export interface ReaderGroup extends KindScope {
@@ -59,7 +56,7 @@ export class ReaderMonitor {
   }
 
   /** Surveys the selected readers, and describes them. */
-  async list(selection: ReaderListRequest): Promise<LedReaders> {
+  async list(selection: ReaderListRequest): Promise<Led<ReaderStatus>> {
     const partitions = [...this.ports.ledTables().keys()];
     const groups = await this.compareAll(this.ledGroups(selection));
     return { ...limitStatuses(this.describe(groups)), partitions };
@@ -120,14 +117,8 @@ export class ReaderMonitor {
     return { ...group, registrations: remaining ?? group.registrations };
   }
 
-  private async compareAll(groups: readonly ReaderGroup[]): Promise<ReaderGroup[]> {
-    const compared: ReaderGroup[] = [];
-    const waiting = groups.values();
-    const work = async (): Promise<void> => {
-      for (const group of waiting) compared.push(await this.compare(group));
-    };
-    await Promise.all(groups.slice(0, kindsAtOnce).map(work));
-    return compared;
+  private compareAll(groups: readonly ReaderGroup[]): Promise<ReaderGroup[]> {
+    return mapConcurrently(groups, (group) => this.compare(group));
   }
 
   private ledGroups(selection: ReaderListRequest = {}): ReaderGroup[] {

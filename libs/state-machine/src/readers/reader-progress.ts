@@ -5,7 +5,7 @@ import {
   type ReaderStatus,
 } from '@metad/contract';
 import { reaches, withClockMargin } from './reader-rules.js';
-import type { Registration } from './reader-table.js';
+import type { Registration } from './registration.js';
 
 /** A position that covers every write that was acknowledged before the monotonic time `at`. */
 export interface TimedPosition {
@@ -17,10 +17,11 @@ export interface TimedPosition {
 export class ReaderProgress {
   /** Null until the first survey. */
   isConnected: boolean | null = null;
+  /** True if the latest comparison has found the reader at the newest position. */
+  isCurrent = false;
   private report: ClusterLogPosition | null = null;
   private connectedAt: number;
   private currentAt: number;
-  private isCurrent = false;
   /** The oldest position that the reader has missed. A slow reader may never reach the newest in time. */
   private missed: TimedPosition | null = null;
   private lapse: { readonly version: number; readonly seenAt: number } | null = null;
@@ -65,6 +66,10 @@ export class ReaderProgress {
     return now - this.lapse.seenAt >= withClockMargin(maxStaleMs);
   }
 
+  behindMs(now: number, isCurrent = this.isCurrent): number {
+    return this.isConnected && isCurrent ? 0 : Math.ceil(now - this.currentAt);
+  }
+
   describe(
     namespace: string,
     registration: Registration,
@@ -74,7 +79,7 @@ export class ReaderProgress {
     const { kind, name, maxStaleMs = null } = registration;
     const connectedState = isCurrent ? 'current' : 'behind';
     const state = this.isConnected ? connectedState : 'missing';
-    const behindMs = state === 'current' ? 0 : Math.ceil(now - this.currentAt);
+    const behindMs = this.behindMs(now, isCurrent);
     const instance = formatReaderInstance(registration);
     return { namespace, kind, reader: name, instance, state, behindMs, maxStaleMs };
   }

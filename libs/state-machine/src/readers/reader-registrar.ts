@@ -5,7 +5,7 @@ import {
   type ReaderForgetRequest,
 } from '@metad/contract';
 import type { ReaderPorts, RegistrationReply, RegistrationRequest } from './reader-ports.js';
-import { readerKeyOf, type Reader, type Registration } from './reader-table.js';
+import { isModel, readerKeyOf, type Reader, type Registration } from './registration.js';
 
 /** The leader remembers this many closed readers, and forgets the oldest. */
 const closedMax = 16_384;
@@ -24,7 +24,9 @@ export class ReaderRegistrar {
     unregister,
   }: RegistrationRequest): Promise<RegistrationReply> {
     const table = await this.ports.readTable(namespace);
-    for (const address of unregister) this.rememberClosed(`${namespace}/${readerKeyOf(address)}`);
+    // A dropped read model may run again.
+    for (const address of unregister.filter((one) => !isModel(one)))
+      this.rememberClosed(`${namespace}/${readerKeyOf(address)}`);
     const isClosed = (reader: Reader): boolean =>
       this.closed.has(`${namespace}/${readerKeyOf(reader)}`);
     const closed = register.filter(isClosed).map(readerKeyOf);

@@ -15,7 +15,7 @@ import type { PartitionId } from '@metad/foundation';
 import { parseWatchFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { NamedReaders } from './named-readers.js';
 import type { NamedWatch } from './named-watch.js';
-import type { Reader } from './reader-table.js';
+import type { Reader } from './registration.js';
 
 interface OpenWatches {
   find(

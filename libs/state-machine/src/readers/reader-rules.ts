@@ -30,3 +30,20 @@ export function nullIfUnavailable(error: unknown): null {
   if (error instanceof MetadError) return null;
   throw error;
 }
+
+/** Maximum number of groups that a sweep or a list surveys at the same time. */
+const groupsAtOnce = 32;
+
+/** Returns the results in the order in which they arrive. */
+export async function mapConcurrently<Group, Result>(
+  groups: readonly Group[],
+  survey: (group: Group) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  const waiting = groups.values();
+  const work = async (): Promise<void> => {
+    for (const group of waiting) results.push(await survey(group));
+  };
+  await Promise.all(groups.slice(0, groupsAtOnce).map(work));
+  return results;
+}

@@ -1,19 +1,12 @@
-import { READER_LIMITS, type ReaderIdentity } from '@metad/contract';
-
-/** Identifies a reader within its namespace. */
-export interface ReaderAddress {
-  readonly kind: string;
-  readonly id: string;
-}
-
-export type Reader = ReaderIdentity & ReaderAddress;
-
-export interface Registration extends Reader {
-  /** The index of the entry that registered the reader or marked it as lapsed. */
-  readonly version: number;
-  /** A lapsed reader gets no confirmation until it has been registered again. */
-  readonly isLapsed?: true;
-}
+import { READ_MODEL_LIMITS, READER_LIMITS } from '@metad/contract';
+import { RegistrationSet, type RegistrationsSnapshot } from './registration-set.js';
+import {
+  isModel,
+  readerKeyOf,
+  type Reader,
+  type ReaderAddress,
+  type Registration,
+} from './registration.js';
 
 /** A change with a `version` has no effect on any other version of the registration. */
 type Target = ReaderAddress & { readonly version?: number };
@@ -27,37 +20,37 @@ export interface ReadersEntryPayload {
 
 export interface ReaderTableSnapshot {
   readonly sinceAge: number | null;
-  readonly namespaces: readonly (readonly [string, readonly Registration[]])[];
+  readonly namespaces: RegistrationsSnapshot;
+  /** Never present below feature level 9. */
+  readonly models?: RegistrationsSnapshot;
 }
 
-export const readerKeyOf = ({ kind, id }: ReaderAddress): string => `${kind}/${id}`;
-
 /**
- * The replicated registrations of named readers. They are not records and cause no events, so watches,
- * lists, exports, quotas and the history never see them. A new incarnation starts without any.
+ * The replicated registrations of named readers and read models. They are not records and cause no events, so
+ * watches, lists, exports, quotas and the history never see them. A new incarnation starts without any.
  */
 export class ReaderTable {
   /** The partition's age at its first `readers` entry, or null before that entry. */
   sinceAge: number | null = null;
-  private readonly byNamespace = new Map<string, Map<string, Registration>>();
-  private size = 0;
+  readonly models = new RegistrationSet(READ_MODEL_LIMITS);
+  private readonly readers = new RegistrationSet(READER_LIMITS);
 
+  /** Returns the namespaces that have named readers. */
   namespaces(): string[] {
-    return [...this.byNamespace.keys()];
+    return this.readers.namespaces();
   }
 
+  /** Returns the named readers of a namespace. */
   list(namespace: string): Registration[] {
-    return [...(this.byNamespace.get(namespace)?.values() ?? [])];
+    return this.readers.list(namespace);
   }
 
   find(namespace: string, address: ReaderAddress): Registration | null {
-    return this.byNamespace.get(namespace)?.get(readerKeyOf(address)) ?? null;
+    return this.setOf(address).find(namespace, address);
   }
 
   hasRoomFor(namespace: string, address: ReaderAddress): boolean {
-    if (this.find(namespace, address) !== null) return true;
-    const count = this.byNamespace.get(namespace)?.size ?? 0;
-    return count < READER_LIMITS.perNamespaceMax && this.size < READER_LIMITS.perPartitionMax;
+    return this.setOf(address).hasRoomFor(namespace, address);
   }
 
   /** Applies the entry `index`, and returns the keys of the readers that it has registered. */
@@ -68,7 +61,7 @@ export class ReaderTable {
       const found = this.find(namespace, target);
       return found !== null && found.version === (target.version ?? found.version) ? [found] : [];
     };
-    for (const found of remove.flatMap(matching)) this.remove(namespace, found);
+    for (const found of remove.flatMap(matching)) this.setOf(found).remove(namespace, found);
     for (const found of lapse.flatMap(matching))
       if (!found.isLapsed) this.put(namespace, { ...found, version: index, isLapsed: true });
     return register.flatMap((reader) => {
@@ -78,27 +71,26 @@ export class ReaderTable {
     });
   }
 
-  /** The order is that of insertion, which all replicas share. */
   capture(): ReaderTableSnapshot {
-    const namespaces = this.namespaces().map((name) => [name, this.list(name)] as const);
-    return { sinceAge: this.sinceAge, namespaces };
+    const models = this.models.capture();
+    return {
+      sinceAge: this.sinceAge,
+      namespaces: this.readers.capture(),
+      ...(models.length > 0 && { models }),
+    };
   }
 
-  restore({ sinceAge, namespaces }: ReaderTableSnapshot): void {
+  restore({ sinceAge, namespaces, models = [] }: ReaderTableSnapshot): void {
     this.sinceAge = sinceAge;
-    for (const [namespace, registrations] of namespaces)
+    for (const [namespace, registrations] of [...namespaces, ...models])
       for (const registration of registrations) this.put(namespace, registration);
   }
 
   private put(namespace: string, registration: Registration): void {
-    if (this.find(namespace, registration) === null) this.size += 1;
-    const registrations = this.byNamespace.get(namespace) ?? new Map<string, Registration>();
-    this.byNamespace.set(namespace, registrations.set(readerKeyOf(registration), registration));
+    this.setOf(registration).put(namespace, registration);
   }
 
-  private remove(namespace: string, address: ReaderAddress): void {
-    const registrations = this.byNamespace.get(namespace);
-    if (registrations?.delete(readerKeyOf(address))) this.size -= 1;
-    if (registrations?.size === 0) this.byNamespace.delete(namespace);
+  private setOf(address: ReaderAddress): RegistrationSet {
+    return isModel(address) ? this.models : this.readers;
   }
 }

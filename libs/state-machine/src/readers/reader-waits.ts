@@ -9,7 +9,7 @@ import {
 import type { ReaderMonitor } from './reader-monitor.js';
 import type { ReaderPorts, WaitRequest } from './reader-ports.js';
 import { limitStatuses, withClockMargin } from './reader-rules.js';
-import type { Registration } from './reader-table.js';
+import type { Registration } from './registration.js';
 
 /** The reason of a wait names at most this many readers. */
 const namedMax = 10;

@@ -1,6 +1,6 @@
 import { MetadError } from '@metad/contract';
 import type { RegistrationReply, RegistrationRequest } from './reader-ports.js';
-import type { Reader, ReaderAddress } from './reader-table.js';
+import type { Reader, ReaderAddress } from './registration.js';
 
 const readersPerBatchMax = 200;
 /** Maximum number of waiting batches of one namespace. Further requests fail with OVERLOADED. */

@@ -24,40 +24,64 @@ const absenceMsMax = 60_000;
 const ENDED = new Set(['done', 'ready', 'failed', 'cancelled']);
 export const hasJobEnded = ({ state }: JobRow): boolean => ENDED.has(state);
 
-/**
- * Displays the progress of a job until it ends, and returns its final status, even if the job
- * failed.
- */
-export async function showJobProgressUntilDone(
-  session: MetactlSession,
-  node: string,
-  jobId: string,
+/** What one poll has found. A job has ended, for its follower, once it has a `result`. */
+export interface JobProgress<Result> {
+  readonly counts: {
+    readonly done: number;
+    readonly total: number;
+    readonly remainingMs?: number | null | undefined;
+  } | null;
+  readonly note: string;
+  readonly result: Result | null;
+}
+
+/** Displays a job's progress until it has a result. `poll` returns null if nobody answers. */
+export async function showProgressUntilDone<Result>(
   title: string,
-): Promise<JobRow> {
-  const progress = new ProgressBar(title, 'entries');
+  poll: () => Promise<JobProgress<Result> | null>,
+  absenceMessage: string,
+): Promise<Result> {
+  const bar = new ProgressBar(title, 'entries');
   const startedAt = performance.now();
   let heardAt = startedAt;
   try {
     for (;;) {
-      const facts: JobRow | null = await session
-        .adminOrNull(node, 'job', 'show', { jobId })
-        .catch(ignoreRestoring);
-      if (facts !== null) {
+      const progress = await poll();
+      if (progress !== null) {
         heardAt = performance.now();
-        const note = facts.reason ?? (facts.state === 'running' ? '' : facts.state);
-        progress.update(facts.done ?? 0, facts.total ?? 0, note, facts.remainingMs);
-        if (hasJobEnded(facts)) return facts;
+        const { counts, note, result } = progress;
+        if (counts !== null) bar.update(counts.done, counts.total, note, counts.remainingMs);
+        if (result !== null) return result;
       } else if (performance.now() - heardAt > absenceMsMax) {
-        throw new CliTimeoutError(
-          `stopped waiting for job ${jobId}: node ${node} has not responded for ${absenceMsMax / 1_000} s`,
-        );
+        throw new CliTimeoutError(`${absenceMessage} for ${absenceMsMax / 1_000} s`);
       }
       const pollMs = (performance.now() - startedAt) * POLL.share;
       await sleep(Math.min(Math.max(pollMs, POLL.msMin), POLL.msMax));
     }
   } finally {
-    progress.end();
+    bar.end();
   }
+}
+
+/** Follows a projection's job, and returns its final status, even if the job failed. */
+export function showJobProgressUntilDone(
+  session: MetactlSession,
+  node: string,
+  jobId: string,
+  title: string,
+): Promise<JobRow> {
+  const poll = async (): Promise<JobProgress<JobRow> | null> => {
+    const job: JobRow | null = await session
+      .adminOrNull(node, 'job', 'show', { jobId })
+      .catch(ignoreRestoring);
+    if (job === null) return null;
+    const { done, total, remainingMs, reason, state } = job;
+    const note = reason ?? (state === 'running' ? '' : state);
+    const counts = { done: done ?? 0, total: total ?? 0, remainingMs };
+    return { counts, note, result: hasJobEnded(job) ? job : null };
+  };
+  const absence = `stopped waiting for job ${jobId}: node ${node} has not responded`;
+  return showProgressUntilDone(title, poll, absence);
 }
 
 /** A node that is reopening its database answers RESTORING, and resumes its jobs afterwards. */

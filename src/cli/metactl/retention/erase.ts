@@ -4,6 +4,7 @@ import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
 import { formatTableCell } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { describeModelsBehindErasure } from './erased-models.js';
 import {
   describeHistoryRows,
   describeTrimmedHistory,
@@ -61,6 +62,8 @@ export const eraseHistory = subcommandWithRequestTimeout(
         const others = now ? `, and remove ${describeTrimmedHistory(trimmed)}` : '';
         return `Permanently erase ${subject} (${describeHistoryRows(items)})${others}?`;
       },
+      findRemains: async ({ items }) =>
+        items.length === 0 ? [] : describeModelsBehindErasure(session),
       conclusion({ items, found, buckets = [] }, isChecked) {
         if (items.length === 0) return 'Nothing was erased.';
         if (found === false) {

@@ -38,6 +38,8 @@ interface Removal<Reply> {
   question(preview: Reply): string | null;
   /** Returns the closing message. `isChecked` is true if every node has confirmed the removal. */
   conclusion(reply: Reply, isChecked: boolean): string;
+  /** Returns warnings about other places that may still have the data, once the removal is committed. */
+  findRemains?(reply: Reply): Promise<readonly string[]>;
 }
 
 /** Previews a removal, asks for confirmation, sends the removal and waits, as the flags demand. */
@@ -67,6 +69,8 @@ export async function runRemoval<Reply extends { readonly targets: readonly Rete
   if (isTable && yes) removal.print(printer, reply);
   const check = wait ? await waitForNodes(session, reply.targets, waitMs ?? defaultWaitMs) : null;
   if (!isTable) printer.value({ ...reply, ...(check && { check }) });
+  for (const warning of (await removal.findRemains?.(reply)) ?? [])
+    printer.note(`warning: ${warning}`);
   if (check?.done === false) {
     const lines = [
       'the removal is committed and continues in the background, but it is not complete:',

@@ -366,7 +366,7 @@ describe('after a restore', () => {
     await rig.memory.restore(backup);
     expect((await untilState(moves, 'waiting')).waitingReason).toContain('lacks events');
     await moves.cancel();
-    expect((await untilState(moves, 'waiting')).waitingReason).toContain('Call rebuild');
+    expect((await untilState(moves, 'waiting')).waitingReason).toContain('Use rebuild');
     await expect(moves.rebuild()).rejects.toThrow('lacks events');
     expect(await rowsOf(moves)).toEqual(['a@2*2']);
     await moves.activate();

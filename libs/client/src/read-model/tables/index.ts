@@ -10,3 +10,4 @@ export { TableBuffer } from './table-buffer.js';
 export { describeMismatch, type TablesDescription } from './table-description.js';
 export { TableSet } from './table-set.js';
 export type { EntityType, RowToPut, Tables } from './tables.js';
+export { quoteName } from './sql.js';

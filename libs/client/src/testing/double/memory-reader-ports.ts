@@ -1,6 +1,6 @@
 import { formatMultiPartitionPosition } from '@metad/contract';
 import { parseWatchFilter, partitionsForFilter } from '@metad/kinds/queries';
-import { encodeJsonLogEntry, type KindScope, type ReaderPorts } from '@metad/state-machine';
+import { encodeJsonLogEntry, type ReaderPorts, type RecordScope } from '@metad/state-machine';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 /**
@@ -28,11 +28,12 @@ export function createMemoryReaderPorts(
     countWatches,
     bucketsOf: () => [],
     askLeader: (_call, request, local) => local(request),
+    askMember: (_node, _call, request, local) => local(request),
     askMembers: async (_call, request, local) => new Map([['memory', await local(request)]]),
   };
 }
 
-function positionOf(state: MemoryPartitions, { namespace, kind }: KindScope): string {
+function positionOf(state: MemoryPartitions, { namespace, kind }: RecordScope): string {
   const partitions = partitionsForFilter(parseWatchFilter(namespace, { kind }, state), state);
   const indexes = new Map(partitions.map((one) => [one, state.machine(one).appliedIndex()]));
   return formatMultiPartitionPosition(state.incarnation, indexes);

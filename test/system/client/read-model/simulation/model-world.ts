@@ -258,7 +258,7 @@ export class ModelWorld {
       const reason = statuses[0]?.waitingReason;
       if (reason && remedy === null) {
         await this.reader.read();
-        remedy = reason.includes('Call activate') ? this.activate(0) : this.runJob(0, 'rebuild');
+        remedy = reason.includes('Use activate') ? this.activate(0) : this.runJob(0, 'rebuild');
         void remedy.then(() => (remedy = null));
       }
       const isDone = (status): boolean => status?.state === 'following' && status.lag === 0;

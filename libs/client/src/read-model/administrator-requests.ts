@@ -1,0 +1,118 @@
+import { setTimeout as after } from 'node:timers/promises';
+import type {
+  ModelAnswer,
+  ModelRequest,
+  ReadModelCondition,
+  ReadModelJobOutcome,
+} from '@metad/contract';
+import { hasReached } from '../cqrs/checkpoint.js';
+import { dropVersion } from './drop-version.js';
+import { findWaiting } from './job-rules.js';
+import type { ModelRequests } from './model-requests.js';
+import type { ModelRunner } from './model-runner.js';
+import { positionOf, type JobOutcome, type ModelState } from './model-state.js';
+import type { ModelStore } from './model-store.js';
+
+/** A status waits for this long until the tables have reached the end of the log. */
+const catchUpMsMax = 400;
+const catchUpPollMs = 50;
+/** After this time, a status is given from the state that was last read. */
+const statusMsMax = 700;
+
+/** Carries out the requests that a node passes on from administrators. */
+export class AdministratorRequests {
+  /** All waiting statuses share one read, so that they do not pile up while the database is silent. */
+  private reading: Promise<void> | null = null;
+
+  constructor(
+    private readonly store: ModelStore,
+    private readonly runner: Pick<ModelRunner, 'statusOf' | 'requestProgress'>,
+    private readonly requests: ModelRequests,
+    private latest: ModelState,
+  ) {}
+
+  /** A request that changes something is stored before this method resolves. */
+  async perform(request: ModelRequest): Promise<ModelAnswer> {
+    const { requests, store } = this;
+    const jobOf = ({ model }: ModelState): ModelAnswer => ({ jobId: model.job?.id });
+    switch (request.action) {
+      case 'status':
+        return { condition: await this.readCondition(request.position) };
+      case 'outcome': {
+        const { outcomes } = (await store.read()).model;
+        const found = outcomes.findLast(({ jobId }) => jobId === (request.jobId ?? jobId));
+        return { outcome: found === undefined ? null : describeOutcome(found) };
+      }
+      case 'rebuild':
+      case 'verify':
+        return jobOf(await requests.startJob(request.action));
+      case 'activate':
+        return jobOf(await requests.requestActivation(request.jobId));
+      case 'cancel':
+        await requests.cancel(request.jobId);
+        return { jobId: request.jobId };
+      case 'skip':
+        await requests.skip(request.failure);
+        return {};
+      case 'drop':
+        return { isSchemaDropped: await dropVersion(store, request.other) };
+      default:
+        throw new Error('this release of @metad/client does not know the request');
+    }
+  }
+
+  private async readCondition(end: string | null): Promise<ReadModelCondition> {
+    const timer = new AbortController();
+    const timeout = after(statusMsMax, undefined, { signal: timer.signal }).catch(() => undefined);
+    await Promise.race([this.catchUp(end), timeout]);
+    timer.abort();
+    const { model, live, build } = this.latest;
+    const { state, position, progress, lastError, waitingReason } = this.runner.statusOf(
+      this.latest,
+      end,
+    );
+    const job = model.job && {
+      jobId: model.job.id,
+      type: model.job.type,
+      handled: build.handled,
+      lag: progress?.lag ?? null,
+      isFailing: build.failure !== null,
+      isWaiting: findWaiting(this.latest)?.isActivated === false,
+    };
+    return { state, position, holdsErasedRows: live.isErased, job, lastError, waitingReason };
+  }
+
+  private async catchUp(end: string | null): Promise<void> {
+    const endsAt = performance.now() + catchUpMsMax;
+    const mayReachEnd = ({ live }: ModelState): boolean =>
+      live.checkpoint !== null && live.failure === null && live.lost === null;
+    const isDone = (): boolean =>
+      end === null || !mayReachEnd(this.latest) || hasReached(positionOf(this.latest.live), end);
+    await this.refresh();
+    if (!isDone()) this.runner.requestProgress();
+    while (!isDone() && performance.now() < endsAt) {
+      await after(catchUpPollMs);
+      await this.refresh();
+    }
+  }
+
+  /** The runner reports a database that fails. */
+  private refresh(): Promise<void> {
+    return (this.reading ??= this.store
+      .read()
+      .then(
+        (state) => void (this.latest = state),
+        () => undefined,
+      )
+      .finally(() => (this.reading = null)));
+  }
+}
+
+function describeOutcome({ jobId, type, ...result }: JobOutcome): ReadModelJobOutcome {
+  if ('error' in result) return { jobId, type, report: null, error: result.error };
+  const firstDifferences = result.report.firstDifferences.map((one) => ({
+    ...one,
+    key: JSON.stringify(one.key),
+  }));
+  return { jobId, type, report: { ...result.report, firstDifferences }, error: null };
+}

@@ -1,0 +1,67 @@
+import type { EntityManager } from 'typeorm';
+import type { ReadModelIdentity } from '@metad/contract';
+import { buildSchemaOf } from './model-definition.js';
+import { refusal } from './model-requests.js';
+import { registeredIdOf } from './model-state.js';
+import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
+import { quoteName } from './tables/index.js';
+
+const DEPENDENT_OBJECTS_STILL_EXIST = '2BP01';
+/** A waiting `DROP` would block the readers behind it, and the administrator waits for 5 s. */
+const lockTimeoutMs = 3_000;
+
+/**
+ * Drops the schemas of another version of the store's model. Returns false if this database has no
+ * schema with that version's id. Throws if anything but the version's own tables depends on them.
+ */
+export function dropVersion(store: ModelStore, other: ReadModelIdentity): Promise<boolean> {
+  return store.transaction(async (manager) => {
+    await manager.query(`SET LOCAL lock_timeout = ${lockTimeoutMs}`);
+    await lockSchema(manager, other.schema);
+    if (!(await isOtherVersion(store, manager, other))) return false;
+    try {
+      await dropUnlessNeeded(manager, other.schema);
+    } catch (error) {
+      const { code, detail = '' } = error as { code?: string; detail?: string };
+      if (code !== DEPENDENT_OBJECTS_STILL_EXIST) throw error;
+      const dependents = detail.replaceAll('\n', '; ');
+      throw refusal(`the schema ${other.schema} was not dropped, because ${dependents}`);
+    }
+    await manager.query(`DROP SCHEMA IF EXISTS ${quoteName(buildSchemaOf(other.schema))} CASCADE`);
+    return true;
+  });
+}
+
+/** Any service of the namespace can register a schema's name, so only the stored state counts. */
+async function isOtherVersion(
+  store: ModelStore,
+  manager: EntityManager,
+  { schema, id }: ReadModelIdentity,
+): Promise<boolean> {
+  const table = stateTableIn(schema);
+  const found = await manager.query<unknown[]>('SELECT 1 WHERE to_regclass($1) IS NOT NULL', [
+    table,
+  ]);
+  if (found.length === 0 || schema === store.live.schema) return false;
+  const { model: own } = await store.readIn(manager);
+  const { model } = await store.readIn(manager, table);
+  return (
+    registeredIdOf(model) === id && model.name === own.name && model.namespace === own.namespace
+  );
+}
+
+/** Without CASCADE, PostgreSQL itself refuses if a view, a foreign key or a column needs an object. */
+async function dropUnlessNeeded(manager: EntityManager, schema: string): Promise<void> {
+  const [{ tables, types }] = await manager.query<[{ tables: string; types: string | null }]>(
+    `SELECT
+      (SELECT string_agg(format('%I.%I', nspname, relname), ', ') FROM pg_class
+        WHERE relnamespace = n.oid AND relkind IN ('r', 'p')) AS tables,
+      (SELECT string_agg(format('%I.%I', nspname, typname), ', ') FROM pg_type
+        WHERE typnamespace = n.oid AND typtype = 'e') AS types
+      FROM pg_namespace n WHERE nspname = $1`,
+    [schema],
+  );
+  await manager.query(`DROP TABLE ${tables}`);
+  if (types !== null) await manager.query(`DROP TYPE ${types}`);
+  await manager.query(`DROP SCHEMA ${quoteName(schema)}`);
+}

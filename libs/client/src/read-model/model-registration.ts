@@ -1,0 +1,54 @@
+import { setTimeout as after } from 'node:timers/promises';
+import {
+  MetadError,
+  type ModelAnswer,
+  type ModelQuestion,
+  type ReadModelIdentity,
+} from '@metad/contract';
+import { REGISTERED_MODEL } from '../watch/watch.js';
+import type { AdministratorRequests } from './administrator-requests.js';
+import { isFeatureLevelError } from './model-log.js';
+import type { RunnerDependencies } from './model-runner.js';
+
+type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'backoff' | 'signal'>;
+
+/**
+ * Keeps the watch without events that registers a model and brings its administrators' requests, until
+ * the signal aborts. `RegisteredModels` in the state machine is the other side. The model runs without it too.
+ */
+export async function stayRegistered(
+  identity: ReadModelIdentity,
+  requests: Pick<AdministratorRequests, 'perform'>,
+  { model, client, logger, backoff, signal }: Dependencies,
+): Promise<void> {
+  const options = { kinds: [], progress: true, signal, [REGISTERED_MODEL]: identity };
+  const answering = new Set<Promise<void>>();
+  let warning: string | null = null;
+  while (!signal.aborted) {
+    try {
+      const watch = client.watch({}, options);
+      const answer = async ({ token, request }: ModelQuestion): Promise<void> =>
+        watch.answerQuestion(token, await requests.perform(request).catch(describeError));
+      for await (const message of watch) {
+        if (message.event !== 'progress' || message.ask === undefined) continue;
+        const answered: Promise<void> = answer(message.ask).then(
+          () => void answering.delete(answered),
+        );
+        answering.add(answered);
+      }
+    } catch (error) {
+      const text = `administrators cannot see ${model.title}: ${describeError(error).error?.message}`;
+      if (text !== warning && !isFeatureLevelError(error) && !signal.aborted) logger.warn(text);
+      warning = text;
+    }
+    await after(backoff.capMs, undefined, { signal }).catch(() => undefined);
+  }
+  await Promise.all(answering);
+}
+
+const describeError = (error: unknown): ModelAnswer => ({
+  error: {
+    message: error instanceof Error ? error.message : String(error),
+    isRefusal: error instanceof MetadError && error.code === 'RULE_VIOLATED',
+  },
+});

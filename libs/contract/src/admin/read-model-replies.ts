@@ -1,0 +1,126 @@
+/** What the instances of one version of an application's read model state about it. */
+export interface ReadModelIdentity {
+  readonly name: string;
+  readonly version: number;
+  /** A random text that is stored in the schema, and tells it from one of the same name elsewhere. */
+  readonly id: string;
+  readonly schema: string;
+}
+
+export interface ReadModelFailure {
+  readonly message: string;
+  /** The time of the first failure, in ISO 8601 format. */
+  readonly time: string;
+  /** The record for which a handler fails, or null if the failure is not a handler's. */
+  readonly record: { readonly kind: string; readonly id: string } | null;
+  readonly position: string | null;
+}
+
+export interface ReadModelJob {
+  readonly jobId: string;
+  readonly type: 'rebuild' | 'verify';
+  /** The number of records and events that the job has handled. */
+  readonly handled: number;
+  /** The number of log entries that the job has yet to read, or null if it is unknown. */
+  readonly lag: number | null;
+  /** True while a handler fails in the job. */
+  readonly isFailing: boolean;
+  /** True while the job has a result that waits for its activation. */
+  readonly isWaiting: boolean;
+}
+
+/** What an instance reports about its model. */
+export interface ReadModelCondition {
+  readonly state: 'building' | 'following' | 'rebuilding' | 'failing' | 'waiting';
+  /** The position up to which the live tables contain the log, or null before the first build. */
+  readonly position: string | null;
+  /** True while the live tables still have the rows of an erased namespace. */
+  readonly holdsErasedRows: boolean;
+  readonly job: ReadModelJob | null;
+  readonly lastError: ReadModelFailure | null;
+  readonly waitingReason: string | null;
+}
+
+export interface ReadModelJobReport {
+  /** The rows that differ or, in a rebuild, that were changed. Null if nothing was compared. */
+  readonly differingRows: number | null;
+  readonly firstDifferences: readonly {
+    readonly table: string;
+    /** The row's primary key, as JSON. */
+    readonly key: string;
+    readonly type: 'missing' | 'extra' | 'changed';
+    readonly columns: readonly string[];
+  }[];
+  /** Why the live tables were not compared at the job's position, or null if they were. */
+  readonly notCompared: string | null;
+  readonly skippedEntries: number;
+  readonly firstSkipped: readonly ReadModelFailure[];
+}
+
+/** How a job has ended. It has either a report or an error. */
+export interface ReadModelJobOutcome extends Pick<ReadModelJob, 'jobId' | 'type'> {
+  readonly report: ReadModelJobReport | null;
+  readonly error: string | null;
+}
+
+export type ReadModelProblem = 'failing' | 'waiting' | 'behind' | 'missing';
+
+export interface ReadModelSummary extends ReadModelIdentity, Omit<ReadModelCondition, 'state'> {
+  readonly namespace: string;
+  /** A version is `missing` if no instance of it is connected to a node that answers. */
+  readonly state: ReadModelCondition['state'] | 'missing';
+  readonly instances: number;
+  /** The time since the tables were last found current, or 0 if they are. It restarts when a leader changes. */
+  readonly behindMs: number;
+  /** What has been wrong for over a minute. Only a name without a running version has `missing`. */
+  readonly problem: ReadModelProblem | null;
+}
+
+export interface ReadModelListRequest {
+  readonly namespace?: string | undefined;
+}
+
+export interface ReadModelListReply {
+  /** The versions by namespace, name and number. If not all fit, those with a problem are listed. */
+  readonly items: readonly ReadModelSummary[];
+  /** The number of versions that do not fit into `items`. */
+  readonly left: number;
+  /** The partitions whose registrations could not be read. */
+  readonly unavailablePartitions: readonly number[];
+}
+
+/** Selects one version. Without `version` and `id`, that is the only one that runs. */
+export interface ReadModelSelection {
+  readonly namespace: string;
+  readonly name: string;
+  readonly version?: number | undefined;
+  /** The beginning of the id. It is needed if several databases have the same version. */
+  readonly id?: string | undefined;
+}
+
+export interface ReadModelJobSelection extends ReadModelSelection {
+  readonly jobId?: string | undefined;
+}
+
+export interface ReadModelSkipRequest extends ReadModelSelection {
+  /** The failure to skip, as `lastError` has shown it. The default is the current one. */
+  readonly failure?: Pick<ReadModelFailure, 'record' | 'position'> | undefined;
+}
+
+export interface ReadModelShowReply extends ReadModelIdentity, ReadModelCondition {
+  /** How the job `jobId`, or else the latest job, has ended. Null if the model does not know. */
+  readonly outcome: ReadModelJobOutcome | null;
+}
+
+export interface ReadModelJobReply extends ReadModelIdentity {
+  readonly jobId: string;
+}
+
+export interface ReadModelSkipReply extends ReadModelIdentity {
+  readonly skipped: Pick<ReadModelFailure, 'record' | 'position'>;
+}
+
+export interface ReadModelDropReply extends ReadModelIdentity {
+  /** False if no instance of another version has found the schema, which may therefore remain. */
+  readonly isSchemaDropped: boolean;
+}

@@ -1,0 +1,44 @@
+// What a node and an instance of a read model exchange on the instance's watch without events.
+import type {
+  ReadModelCondition,
+  ReadModelFailure,
+  ReadModelIdentity,
+  ReadModelJob,
+  ReadModelJobOutcome,
+} from './admin/read-model-replies.js';
+
+export const READ_MODEL_LIMITS = {
+  /** The two limits on registrations are rules of the log, so they change only with a feature level. */
+  perNamespaceMax: 128,
+  perPartitionMax: 4_096,
+  versionMax: 99_999,
+  /** Maximum number of versions in one list. */
+  listedMax: 200,
+  /** A node shortens every text of an instance to this many characters. */
+  textCharsMax: 500,
+  /** A model has a `problem` once it has been failing, waiting, behind or missing for this long. */
+  problemMs: 60_000,
+} as const;
+
+export type ModelRequest =
+  /** The instance briefly waits for its tables to reach `position`, and then reports in any case. */
+  | { readonly action: 'status'; readonly position: string | null }
+  | { readonly action: 'outcome' | 'activate' | 'cancel'; readonly jobId?: string | undefined }
+  | { readonly action: ReadModelJob['type'] }
+  | { readonly action: 'skip'; readonly failure: Pick<ReadModelFailure, 'record' | 'position'> }
+  | { readonly action: 'drop'; readonly other: ReadModelIdentity };
+
+/** An answer has `error`, or the field that belongs to the request's action. */
+export interface ModelAnswer {
+  readonly error?: { readonly message: string; readonly isRefusal: boolean } | undefined;
+  readonly condition?: ReadModelCondition | undefined;
+  readonly outcome?: ReadModelJobOutcome | null | undefined;
+  readonly jobId?: string | undefined;
+  readonly isSchemaDropped?: boolean | undefined;
+}
+
+/** The field `ask` of a progress message. The instance returns the token with its answer. */
+export interface ModelQuestion {
+  readonly token: string;
+  readonly request: ModelRequest;
+}

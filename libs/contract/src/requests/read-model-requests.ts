@@ -1,0 +1,100 @@
+// The parts of the watch protocol that concern read models. An application wrote every text in them.
+import { z } from 'zod';
+import { parseLogPosition } from '../position.js';
+import { READ_MODEL_LIMITS, type ModelAnswer } from '../read-models.js';
+import { INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
+
+const { textCharsMax, versionMax } = READ_MODEL_LIMITS;
+const examplesMax = 10;
+
+const name = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
+const count = z.int().min(0);
+const text = z
+  .string()
+  .transform((given) =>
+    given.length > textCharsMax ? `${given.slice(0, textCharsMax - 1)}…` : given,
+  );
+const examples = <Item extends z.ZodType>(item: Item) =>
+  z.array(item).transform((items) => items.slice(0, examplesMax));
+
+function isPosition(given: string): boolean {
+  try {
+    parseLogPosition(given);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+const position = z.string().refine(isPosition, 'must be a position').nullable();
+const jobType = z.enum(['rebuild', 'verify']);
+
+export const modelIdentitySchema = z.strictObject({
+  name,
+  version: z.int().min(1).max(versionMax),
+  id: z.string().regex(/^[a-z0-9]{32}$/, 'must be 32 lower-case letters and digits'),
+  schema: z.string().regex(/^[a-z][a-z0-9_]{0,62}$/, 'must be the name of a schema'),
+});
+
+/** `skip` compares these fields with the model's own, so they are never shortened. */
+export const failedEntrySchema = z.object({
+  record: z.object({ kind: name, id: z.string().max(4_096) }).nullable(),
+  position,
+});
+
+const failure = failedEntrySchema.extend({ message: text, time: z.iso.datetime() });
+
+const condition = z.object({
+  state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
+  position,
+  holdsErasedRows: z.boolean(),
+  job: z
+    .object({
+      jobId: name,
+      type: jobType,
+      handled: count,
+      lag: count.nullable(),
+      isFailing: z.boolean(),
+      isWaiting: z.boolean(),
+    })
+    .nullable(),
+  lastError: failure.nullable(),
+  waitingReason: text.nullable(),
+});
+
+const difference = z.object({
+  table: text,
+  key: text,
+  type: z.enum(['missing', 'extra', 'changed']),
+  columns: examples(text),
+});
+
+const report = z.object({
+  differingRows: count.nullable(),
+  firstDifferences: examples(difference),
+  notCompared: text.nullable(),
+  skippedEntries: count,
+  firstSkipped: examples(failure),
+});
+
+/** Unknown fields are dropped, so that a later client may send more. */
+const answer: z.ZodType<ModelAnswer> = z
+  .object({
+    error: z.object({ message: text, isRefusal: z.boolean() }),
+    condition,
+    outcome: z
+      .object({ jobId: name, type: jobType, report: report.nullable(), error: text.nullable() })
+      .nullable(),
+    jobId: name,
+    isSchemaDropped: z.boolean(),
+  })
+  .partial();
+
+export const modelAnswerSchema = z.strictObject({
+  answer: z.string(),
+  inbox: z.string(),
+  // The transport passes the request only to this node.
+  node: z.string(),
+  token: z.string(),
+  result: answer,
+});

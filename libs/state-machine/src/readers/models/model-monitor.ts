@@ -1,0 +1,104 @@
+import {
+  parseLogPosition,
+  READ_MODEL_LIMITS,
+  type ReadModelIdentity,
+  type ReadModelListRequest,
+  type ReadModelSummary,
+} from '@metad/contract';
+import type { Led, ReaderPorts } from '../reader-ports.js';
+import { mapConcurrently, nullIfUnavailable } from '../reader-rules.js';
+import { readerAsModel } from '../registration.js';
+import { ModelProgress } from './model-progress.js';
+import type { ModelSurvey } from './model-survey.js';
+
+interface ModelGroup {
+  readonly namespace: string;
+  readonly models: readonly ReadModelIdentity[];
+}
+
+const keyOf = (namespace: string, { id }: ReadModelIdentity): string => `${namespace}/${id}`;
+
+/** Follows the read models of the partitions that this node leads. It writes no entries. */
+export class ModelMonitor {
+  private readonly progress = new Map<string, ModelProgress>();
+
+  constructor(
+    private readonly ports: Pick<ReaderPorts, 'clock' | 'ledTables' | 'readPosition'>,
+    private readonly survey: ModelSurvey,
+  ) {}
+
+  /** Surveys the selected models, and describes them. */
+  async list({ namespace }: ReadModelListRequest): Promise<Led<ReadModelSummary>> {
+    const partitions = [...this.ports.ledTables().keys()];
+    const groups = this.ledGroups(namespace);
+    await mapConcurrently(groups, (group) => this.compare(group));
+    return { ...limitSummaries(this.describe(groups)), partitions };
+  }
+
+  /** Describes the models as of their last survey. */
+  describe(groups = this.ledGroups()): ReadModelSummary[] {
+    return groups.flatMap(({ namespace, models }) => {
+      const progressOf = (model: ReadModelIdentity): ModelProgress | undefined =>
+        this.progress.get(keyOf(namespace, model));
+      const isGone = (model: ReadModelIdentity): boolean =>
+        (progressOf(model)?.missingMs ?? 0) >= READ_MODEL_LIMITS.problemMs;
+      return models.flatMap((model) => {
+        const versions = models.filter(({ name }) => name === model.name);
+        const last = versions.toSorted((a, b) => a.version - b.version).at(-1);
+        const description = progressOf(model)?.describe(model === last && versions.every(isGone));
+        return description === undefined ? [] : [{ namespace, ...model, ...description }];
+      });
+    });
+  }
+
+  async sweep(): Promise<void> {
+    const groups = this.ledGroups();
+    const keys = new Set(
+      groups.flatMap(({ namespace, models }) => models.map((one) => keyOf(namespace, one))),
+    );
+    for (const key of this.progress.keys()) if (!keys.has(key)) this.progress.delete(key);
+    await mapConcurrently(groups, (group) => this.compare(group));
+  }
+
+  private async compare({ namespace, models }: ModelGroup): Promise<void> {
+    const { clock } = this.ports;
+    const at = clock.monotonic();
+    const position = await this.ports.readPosition({ namespace }).catch(nullIfUnavailable);
+    const running = await this.survey({ namespace, ids: models.map(({ id }) => id), position });
+    const newest = position === null ? null : { position: parseLogPosition(position), at };
+    for (const model of models) {
+      const key = keyOf(namespace, model);
+      const progress = this.progress.get(key) ?? new ModelProgress(clock);
+      this.progress.set(key, progress);
+      progress.recordSurvey(running.get(model.id), newest);
+    }
+  }
+
+  private ledGroups(selected?: string): ModelGroup[] {
+    return [...this.ports.ledTables().values()].flatMap(({ models }) =>
+      models
+        .namespaces()
+        .filter((namespace) => namespace === (selected ?? namespace))
+        .map((namespace) => ({ namespace, models: models.list(namespace).map(readerAsModel) })),
+    );
+  }
+}
+
+const compareText = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
+
+const compareNames = (a: ReadModelSummary, b: ReadModelSummary): number =>
+  compareText(a.namespace, b.namespace) || compareText(a.name, b.name) || a.version - b.version;
+
+/** Keeps the versions that fit into a reply, preferring those with a problem. */
+export function limitSummaries(all: readonly ReadModelSummary[]): {
+  items: ReadModelSummary[];
+  left: number;
+} {
+  const items = all
+    .toSorted(
+      (a, b) => Number(a.problem === null) - Number(b.problem === null) || compareNames(a, b),
+    )
+    .slice(0, READ_MODEL_LIMITS.listedMax)
+    .sort(compareNames);
+  return { items, left: all.length - items.length };
+}

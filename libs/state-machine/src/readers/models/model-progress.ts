@@ -1,0 +1,81 @@
+import {
+  parseLogPosition,
+  READ_MODEL_LIMITS,
+  type ReadModelCondition,
+  type ReadModelProblem,
+  type ReadModelSummary,
+} from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import type { SurveyedModel } from '../reader-ports.js';
+import { ReaderProgress, type TimedPosition } from '../reader-progress.js';
+
+const NO_CONDITION = {
+  state: 'missing',
+  position: null,
+  holdsErasedRows: false,
+  job: null,
+  lastError: null,
+  waitingReason: null,
+} as const;
+
+type Description = Omit<ReadModelSummary, 'namespace' | 'name' | 'version' | 'id' | 'schema'>;
+
+const isStopped = (state: ReadModelSummary['state']): state is 'failing' | 'waiting' =>
+  state === 'failing' || state === 'waiting';
+
+/** What a leader has learned about one version of a read model. A new leader starts without it. */
+export class ModelProgress {
+  private tables: ReaderProgress;
+  private condition: ReadModelCondition | null = null;
+  private instances = 0;
+  /** The last time at which the version was found running, and at which it was neither failing nor waiting. */
+  private runningAt: number;
+  private workingAt: number;
+
+  constructor(private readonly clock: Pick<Clock, 'monotonic' | 'now'>) {
+    this.runningAt = this.workingAt = clock.monotonic();
+    this.tables = new ReaderProgress(this.runningAt);
+  }
+
+  get missingMs(): number {
+    return this.condition === null ? this.clock.monotonic() - this.runningAt : 0;
+  }
+
+  /** `surveyed` is undefined if the version has no instances. One that was too busy to answer keeps its condition. */
+  recordSurvey(surveyed: SurveyedModel | undefined, newest: TimedPosition | null): void {
+    const now = this.clock.monotonic();
+    this.instances = surveyed?.instances ?? 0;
+    this.condition = surveyed === undefined ? null : (surveyed.condition ?? this.condition);
+    const { state, position } = this.condition ?? NO_CONDITION;
+    if (state !== 'missing') this.runningAt = now;
+    if (state !== 'missing' && !isStopped(state)) this.workingAt = now;
+    // Tables that do not exist yet are not behind.
+    if (state === 'building') this.tables = new ReaderProgress(now);
+    const report = position === null ? null : parseLogPosition(position);
+    this.tables.recordSurvey(state === 'missing' ? [] : [report], now);
+    this.tables.compare(newest);
+  }
+
+  /** `isLastOfMissingName` says that this version stands for a name of which none has run for a while. */
+  describe(isLastOfMissingName: boolean): Description {
+    const condition = this.condition ?? NO_CONDITION;
+    const { state, lastError } = condition;
+    const now = this.clock.monotonic();
+    // The error's own time outlasts a change of the leader.
+    const failingMs = lastError === null ? 0 : this.clock.now() - Date.parse(lastError.time);
+    const liveFailingMs = condition.job?.isFailing ? 0 : failingMs;
+    const isBehind = state !== 'building' && !this.tables.isCurrent;
+    const behindMs = isBehind ? Math.max(1, this.tables.behindMs(now), liveFailingMs) : 0;
+    const [problem, problemMs]: [ReadModelProblem, number] = isStopped(state)
+      ? [state, Math.max(now - this.workingAt, failingMs)]
+      : state === 'missing'
+        ? [state, isLastOfMissingName ? this.missingMs : 0]
+        : ['behind', behindMs];
+    return {
+      ...condition,
+      instances: this.instances,
+      behindMs,
+      problem: problemMs >= READ_MODEL_LIMITS.problemMs ? problem : null,
+    };
+  }
+}

@@ -1,0 +1,120 @@
+import {
+  ALL_NAMESPACES,
+  LEVEL_OF,
+  type ReadModelIdentity,
+  type ReadModelListReply,
+  type ReadModelListRequest,
+  type ReadModelSummary,
+} from '@metad/contract';
+import { featureLevelError } from '../../feature-level.js';
+import { gatherLed } from '../gather-led.js';
+import type { NamedReaders } from '../named-readers.js';
+import type { ModelCallHandlers, ReaderPorts } from '../reader-ports.js';
+import { nullIfUnavailable } from '../reader-rules.js';
+import { modelAsReader, readerAsModel } from '../registration.js';
+import { limitSummaries, ModelMonitor } from './model-monitor.js';
+import { ModelOperator } from './model-operator.js';
+import { createModelSurvey } from './model-survey.js';
+import { ModelWatches, type AskingWatch, type ModelWatch } from './model-watches.js';
+
+/**
+ * One node's part in the administration of applications' read models.
+ *
+ * A model is registered like a named reader, but once for each schema, and only `drop` removes it. Each
+ * instance keeps a watch without events, because the delivery of events stops while a handler fails. A node
+ * sends requests on that watch, and the instance answers on the watch subject. A service therefore needs
+ * no further permission at the broker, and no further import in another account.
+ */
+export class RegisteredModels {
+  /** Answers the calls of other nodes. */
+  readonly handlers: ModelCallHandlers;
+  readonly operator: ModelOperator;
+  private readonly watches: ModelWatches;
+  private readonly monitor: ModelMonitor;
+
+  constructor(
+    private readonly ports: ReaderPorts,
+    private readonly readers: Pick<NamedReaders, 'admit' | 'register' | 'unregister'>,
+  ) {
+    const watches = (this.watches = new ModelWatches(ports.clock));
+    this.handlers = {
+      'model-survey': async (request) => ({ models: await watches.survey(request) }),
+      'model-order': async (order) => ({ answer: await watches.pass(order) }),
+      'model-led': (request) => this.monitor.list(request),
+      'model-registrations': async ({ namespace }) => ({
+        models: (await ports.readTable(namespace)).models.list(namespace).map(readerAsModel),
+      }),
+    };
+    const survey = createModelSurvey(ports, this.handlers['model-survey']);
+    this.monitor = new ModelMonitor(ports, survey);
+    this.operator = new ModelOperator({
+      clock: ports.clock,
+      survey,
+      readRegistered: (namespace) => this.readRegistered(namespace),
+      unregister: (namespace, model) => readers.unregister(namespace, modelAsReader(model)),
+      readEnd: (namespace) => ports.readPosition({ namespace }).catch(nullIfUnavailable),
+      pass: async (node, order) =>
+        (await ports.askMember(node, 'model-order', order, this.handlers['model-order']))?.answer ??
+        null,
+    });
+  }
+
+  /** Registers a model before a watch opens. If the leader is unavailable, a sweep does so. */
+  async admit(namespace: string, model: ReadModelIdentity): Promise<void> {
+    await this.requireLevel();
+    await this.readers.admit(namespace, modelAsReader(model));
+  }
+
+  attach(namespace: string, model: ReadModelIdentity, watch: AskingWatch): ModelWatch {
+    return this.watches.attach(namespace, model, watch);
+  }
+
+  async list({ namespace: given }: ReadModelListRequest): Promise<ReadModelListReply> {
+    const { ports } = this;
+    await this.requireLevel();
+    const namespace = given === ALL_NAMESPACES ? undefined : given;
+    const replies = await ports.askMembers('model-led', { namespace }, this.handlers['model-led']);
+    const keyOf = (one: ReadModelSummary): string => `${one.namespace}/${one.id}`;
+    return gatherLed(ports, namespace, replies.values(), keyOf, limitSummaries);
+  }
+
+  /** Describes the models of the partitions that this node leads, as of the last sweep or list. */
+  describeLed(): ReadModelSummary[] {
+    return this.monitor.describe();
+  }
+
+  /** Registers the running models that lack a registration, and surveys those of the led partitions. */
+  async sweep(): Promise<void> {
+    const namespaces = new Set(this.watches.open().map(({ namespace }) => namespace));
+    const registrations = [...namespaces].map((namespace) =>
+      this.registerLacking(namespace).catch(nullIfUnavailable),
+    );
+    await Promise.all([...registrations, this.monitor.sweep()]);
+  }
+
+  /** An instance must answer first, because a node that was frozen still has the watches of dropped versions. */
+  private async registerLacking(namespace: string): Promise<void> {
+    const registered = new Set((await this.readRegistered(namespace)).map(({ id }) => id));
+    const lacking = this.watches
+      .open()
+      .filter((one) => one.namespace === namespace && !registered.has(one.model.id));
+    await Promise.all(
+      lacking.map(async (one) => {
+        if ((await one.ask({ action: 'status', position: null })) !== null)
+          await this.readers.register(namespace, modelAsReader(one.model));
+      }),
+    );
+  }
+
+  private async readRegistered(namespace: string): Promise<readonly ReadModelIdentity[]> {
+    await this.requireLevel();
+    const call = 'model-registrations';
+    return (await this.ports.askLeader(call, { namespace }, this.handlers[call])).models;
+  }
+
+  private async requireLevel(): Promise<void> {
+    const needed = LEVEL_OF.registeredModels;
+    const level = await this.ports.readLevel(needed);
+    if (level < needed) throw featureLevelError('the administration of read models', needed, level);
+  }
+}

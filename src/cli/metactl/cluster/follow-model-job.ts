@@ -1,0 +1,103 @@
+import {
+  MetadError,
+  type ReadModelJobOutcome,
+  type ReadModelJobReply,
+  type ReadModelShowReply,
+} from '@metad/contract';
+import { EXIT_CODES, isTransientError, NoRespondersError, type ExitCode } from '../../errors.js';
+import type { OutputTableRow } from '../output/table.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { showProgressUntilDone, type JobProgress } from './follow-job.js';
+
+/** A handler is retried, so a job is given up only after it has been failing for this long. */
+const failingMsMax = 15_000;
+
+interface Result extends Partial<Pick<ReadModelJobOutcome, 'report'>> {
+  /** The job of a model that is `failing` or `waiting` has not ended, but needs an administrator. */
+  readonly state: 'done' | 'failed' | 'failing' | 'waiting';
+  readonly reason?: string | undefined;
+}
+
+/** Shows the progress of a read model's job, prints its result, and sets the exit code. */
+export async function followModelJob(
+  session: MetactlSession,
+  verb: 'rebuild' | 'verify' | 'activate',
+  { name, version, id, jobId }: ReadModelJobReply,
+): Promise<void> {
+  const { printer, namespace } = session;
+  const startedAt = performance.now();
+  let workingAt = startedAt;
+  const poll = async (): Promise<JobProgress<Result> | null> => {
+    const shown = await session
+      .admin('_any', 'read-model', 'show', { namespace, name, id, jobId })
+      .catch(ignoreAbsence);
+    if (shown === null) return null;
+    const job = shown.job?.jobId === jobId ? shown.job : null;
+    if (job?.isFailing !== true) workingAt = performance.now();
+    const done = job?.handled ?? 0;
+    return {
+      counts: job && { done, total: job.lag === null ? Infinity : done + job.lag },
+      note: job?.isFailing ? `failing: ${shown.lastError?.message}` : '',
+      result: resultOf(shown, jobId, performance.now() - workingAt >= failingMsMax),
+    };
+  };
+  const absence = `stopped waiting for job ${jobId}: no instance of read model ${name} has responded`;
+  const result = await showProgressUntilDone(`${verb} ${name}`, poll, absence);
+  const seconds = Number(((performance.now() - startedAt) / 1_000).toFixed(1));
+  const about = { model: name, version };
+  if (printer.format !== 'table') printer.value({ ...about, ...result, seconds, jobId });
+  else printer.record({ ...about, ...verdictOf(verb, result), seconds, jobId });
+  const command = (action: string): string =>
+    `metactl read-model ${action} ${name} --model-version ${version} -n ${namespace}`;
+  if (result.state === 'waiting') printer.note(`to apply the new tables: ${command('activate')}`);
+  if (result.state === 'failing')
+    printer.note(`the job keeps trying; to pass the entry: ${command('skip')}`);
+  process.exitCode = exitCodeOf(verb, result);
+}
+
+/** Any instance continues a job, so the job outlasts a deployment of its service and a restart of a node. */
+function ignoreAbsence(error: unknown): null {
+  const isSilent =
+    error instanceof MetadError &&
+    (error.code === 'DEADLINE_EXCEEDED' || error.details['rule'] === 'read-model-missing');
+  if (isSilent || isTransientError(error) || error instanceof NoRespondersError) return null;
+  throw error;
+}
+
+function resultOf(shown: ReadModelShowReply, jobId: string, keepsFailing: boolean): Result | null {
+  const { outcome, job, lastError, waitingReason } = shown;
+  if (outcome?.report) return { state: 'done', report: outcome.report };
+  if (outcome?.error) return { state: 'failed', reason: outcome.error };
+  if (job?.jobId !== jobId) return null;
+  if (job.isWaiting) return { state: 'waiting', reason: waitingReason ?? undefined };
+  return keepsFailing ? { state: 'failing', reason: lastError?.message } : null;
+}
+
+function verdictOf(verb: string, { state, reason, report }: Result): OutputTableRow {
+  if (!report) return { state, reason };
+  const { differingRows, firstDifferences, notCompared, skippedEntries, firstSkipped } = report;
+  const comparison = differingRows === 0 ? 'equal' : 'DIFFERS';
+  return {
+    state,
+    [verb === 'verify' ? 'live tables' : 'tables before']:
+      notCompared === null ? comparison : `not compared, because ${notCompared}`,
+    ...((differingRows ?? 0) > 0 && {
+      [verb === 'verify' ? 'differing rows' : 'changed rows']: differingRows,
+      'first rows': firstDifferences
+        .map(({ table, key, type, columns }) =>
+          `${table} ${key} ${type} ${columns.join(',')}`.trimEnd(),
+        )
+        .join('; '),
+    }),
+    ...(skippedEntries > 0 && {
+      'skipped entries': skippedEntries,
+      'first skipped': firstSkipped.map(({ record }) => `${record?.kind} ${record?.id}`).join('; '),
+    }),
+  };
+}
+
+function exitCodeOf(verb: string, { state, report }: Result): ExitCode {
+  if (state === 'failed' || state === 'failing') return EXIT_CODES.serverFault;
+  const isSound = state === 'done' && (verb !== 'verify' || report?.differingRows === 0);
+  return isSound ? EXIT_CODES.done : EXIT_CODES.degraded;
+}

@@ -1,0 +1,205 @@
+import {
+  ALL_NAMESPACES,
+  READ_MODEL_LIMITS,
+  type ReadModelSelection,
+  type ReadModelSummary,
+} from '@metad/contract';
+import { formatDuration } from '../../../common/format-duration.js';
+import { CheckFailedError, UsageError } from '../../errors.js';
+import {
+  NAMESPACE_FLAG,
+  NAMESPACE_OR_ALL_FLAG,
+  subcommandWithRequestTimeout,
+  type SubcommandAction,
+} from '../action.js';
+import { booleanFlag, integerFlag, stringFlag, type FlagValues } from '../flags.js';
+import { confirm } from '../input/confirm.js';
+import {
+  fieldColumn,
+  fieldColumns,
+  markColumnToTruncateFirst,
+  type OutputTableColumn,
+} from '../output/table.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { followModelJob } from './follow-model-job.js';
+
+/** A request may include several surveys of the instances, each of which can wait for a silent one. */
+const requestTimeoutMs = 30_000;
+
+const modelColumn = (
+  title: string,
+  of: (model: ReadModelSummary) => unknown,
+): OutputTableColumn => ({
+  title,
+  of: (row) => of(row as unknown as ReadModelSummary),
+});
+
+const STATE_COLUMNS = [
+  fieldColumn('state'),
+  modelColumn('behind', ({ behindMs }) => (behindMs < 1_000 ? null : formatDuration(behindMs))),
+  markColumnToTruncateFirst(
+    modelColumn('error', ({ lastError, waitingReason }) => lastError?.message ?? waitingReason),
+  ),
+];
+
+export const listReadModels = subcommandWithRequestTimeout(
+  { namespace: NAMESPACE_OR_ALL_FLAG },
+  async (session) => {
+    const { printer } = session;
+    const namespace = session.namespaceOrNull === null ? ALL_NAMESPACES : session.namespace;
+    const reply = await session.admin('_any', 'read-model', 'list', { namespace });
+    const { items, left, unavailablePartitions } = reply;
+    const versions = new Set(items.map((one) => `${one.namespace}/${one.name}/${one.version}`));
+    const columns = [
+      ...(namespace === ALL_NAMESPACES ? fieldColumns('namespace') : []),
+      { ...fieldColumn('name'), isWhole: true } as const,
+      fieldColumn('version'),
+      ...(versions.size < items.length ? [modelColumn('id', ({ id }) => id.slice(0, 8))] : []),
+      ...STATE_COLUMNS,
+    ];
+    printer.rows(
+      items.map((one) => ({ ...one })),
+      columns,
+    );
+    if (left > 0) printer.note(`Versions not listed: ${left}.`);
+    if (unavailablePartitions.length === 0) return;
+    throw new CheckFailedError(
+      `the list may be incomplete, because no leader answered for partition ${unavailablePartitions.join(', ')}`,
+    );
+  },
+);
+
+const SELECTION_FLAGS = {
+  namespace: NAMESPACE_FLAG,
+  modelVersion: integerFlag(
+    '<n>',
+    'the version of the model (default: the only one that runs)',
+    1,
+    READ_MODEL_LIMITS.versionMax,
+  ),
+  id: stringFlag('<id>', 'the id that list shows if several databases have the same version'),
+};
+const DETACH_FLAG = booleanFlag('print the job id and return without waiting');
+const YES_FLAG = booleanFlag('do not ask for confirmation');
+
+const selectionOf = (
+  { namespace }: MetactlSession,
+  { modelVersion, id }: FlagValues<typeof SELECTION_FLAGS>,
+  name: string,
+): ReadModelSelection => ({ namespace, name, version: modelVersion, id });
+
+const jobSubcommand = (type: 'rebuild' | 'verify'): SubcommandAction =>
+  subcommandWithRequestTimeout(
+    { ...SELECTION_FLAGS, detach: DETACH_FLAG },
+    async (session, flags, name) => {
+      const job = await session.admin(
+        '_any',
+        'read-model',
+        type,
+        selectionOf(session, flags, name),
+      );
+      if (flags.detach) session.printer.record(job);
+      else await followModelJob(session, type, job);
+    },
+    requestTimeoutMs,
+  );
+export const rebuildReadModel = jobSubcommand('rebuild');
+export const verifyReadModel = jobSubcommand('verify');
+
+export const activateReadModel = subcommandWithRequestTimeout(
+  { ...SELECTION_FLAGS, yes: YES_FLAG, detach: DETACH_FLAG },
+  async (session, flags, name) => {
+    const selection = selectionOf(session, flags, name);
+    const { id, version, job, waitingReason } = await session.admin(
+      '_any',
+      'read-model',
+      'show',
+      selection,
+    );
+    // Without a result, the instance refuses and names the remedy.
+    if (job?.isWaiting === true && !flags.yes) {
+      session.printer.note(
+        `Version ${version} of read model ${name} is waiting: ${waitingReason}.`,
+      );
+      await confirm('Apply the new tables? Rows that only the live tables have are lost for good.');
+    }
+    const jobId = job?.isWaiting === true || flags.yes ? job?.jobId : 'none';
+    const activated = await session.admin('_any', 'read-model', 'activate', {
+      ...selection,
+      id,
+      jobId,
+    });
+    if (flags.detach) session.printer.record(activated);
+    else await followModelJob(session, 'activate', activated);
+  },
+  requestTimeoutMs,
+);
+
+export const cancelReadModelJob = subcommandWithRequestTimeout(
+  SELECTION_FLAGS,
+  async (session, flags, name) => {
+    const { printer } = session;
+    const reply = await session.admin(
+      '_any',
+      'read-model',
+      'cancel',
+      selectionOf(session, flags, name),
+    );
+    if (printer.format !== 'table') return printer.value(reply);
+    printer.text(`Cancelled the job of version ${reply.version} of read model ${name}.`);
+  },
+  requestTimeoutMs,
+);
+
+export const skipReadModelEntry = subcommandWithRequestTimeout(
+  SELECTION_FLAGS,
+  async (session, flags, name) => {
+    const { printer } = session;
+    const reply = await session.admin(
+      '_any',
+      'read-model',
+      'skip',
+      selectionOf(session, flags, name),
+    );
+    if (printer.format !== 'table') return printer.value(reply);
+    const { version, skipped } = reply;
+    printer.record({
+      model: name,
+      version,
+      skipped: `${skipped.record?.kind} ${skipped.record?.id}`,
+      position: skipped.position,
+    });
+    printer.note(
+      'The tables lack this change until the handler is corrected and the model is rebuilt.',
+    );
+  },
+  requestTimeoutMs,
+);
+
+export const dropReadModel = subcommandWithRequestTimeout(
+  {
+    ...SELECTION_FLAGS,
+    modelVersion: { ...SELECTION_FLAGS.modelVersion, about: 'the version to drop (required)' },
+    yes: YES_FLAG,
+  },
+  async (session, flags, name) => {
+    const { printer, namespace } = session;
+    if (flags.modelVersion === undefined) throw new UsageError('drop requires --model-version');
+    const title = `version ${flags.modelVersion} of read model ${name} in ${namespace}`;
+    if (!flags.yes) await confirm(`Permanently drop ${title}, with its tables?`);
+    const reply = await session.admin(
+      '_any',
+      'read-model',
+      'drop',
+      selectionOf(session, flags, name),
+    );
+    if (printer.format !== 'table') return printer.value(reply);
+    if (reply.isSchemaDropped)
+      return printer.text(`Dropped ${title}, and its schema ${reply.schema}.`);
+    printer.text(`Removed the registration of ${title}.`);
+    printer.text(
+      `Its schema ${reply.schema} remains, because no running instance of another version has found it.`,
+    );
+  },
+  requestTimeoutMs,
+);

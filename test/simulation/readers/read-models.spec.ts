@@ -1,0 +1,264 @@
+// The nodes' side of read models. The instances here are scripted, and have no database.
+import { describe, expect, it } from '@jest/globals';
+import { READ_MODEL_LIMITS } from '@metad/contract';
+import { seededRandom } from '@metad/foundation';
+import { REGISTERED_MODEL } from '../../../libs/client/src/watch/watch.js';
+import { ReaderCluster } from './reader-cluster.js';
+
+const BILLING = { namespace: 'prod', name: 'billing' };
+const identityOf = (version, id = String(version).padStart(32, 'a'), name = 'billing') => ({
+  name,
+  version,
+  id,
+  schema: `${name}_v${version}`,
+});
+
+function start() {
+  const cluster = new ReaderCluster([1, 2], seededRandom(1));
+  cluster.level = 9;
+  const { clock } = cluster;
+  const finish = async (promise) => {
+    let isSettled = false;
+    const settle = () => (isSettled = true);
+    promise.then(settle, settle);
+    while (!isSettled) await clock.advance(50);
+    return promise;
+  };
+
+  /** Starts an instance, which is current unless its `condition` says otherwise. */
+  const run = async (identity = identityOf(1), condition = {}) => {
+    const process = await cluster.connect();
+    const options = { kinds: [], progress: true, [REGISTERED_MODEL]: identity };
+    const watch = process.client.watch({}, options);
+    const instance = { ...process, watch, condition, requests: [], result: {}, error: null };
+    const answer = (request) => {
+      if (request.action !== 'status') {
+        instance.requests.push(request);
+        return instance.result;
+      }
+      const following = { state: 'following', position: request.position, holdsErasedRows: false };
+      const idle = { job: null, lastError: null, waitingReason: null };
+      return { condition: { ...following, ...idle, ...instance.condition } };
+    };
+    const serve = async () => {
+      for await (const { ask } of watch)
+        if (ask) watch.answerQuestion(ask.token, answer(ask.request));
+    };
+    serve().catch((error) => (instance.error = error));
+    await clock.advance(100);
+    return instance;
+  };
+  const list = async () => (await finish(cluster.nodes[1].models.list({}))).items;
+  const operate = (method, ...args) => finish(cluster.nodes[2].models.operator[method](...args));
+  const failure = (message) => ({
+    state: 'failing',
+    position: 'm1.aa.1.0',
+    lastError: {
+      message,
+      time: new Date(clock.now()).toISOString(),
+      record: { kind: 'tenant', id: 't1' },
+      position: 'm1.aa.1.1',
+    },
+  });
+  return { cluster, clock, finish, run, list, operate, failure };
+}
+
+describe('registration', () => {
+  it('leaves one entry for a hundred deployments, and none while a model is idle', async () => {
+    const { cluster, clock, run, list } = start();
+    let previous = await run();
+    for (let deployment = 0; deployment < 100; deployment += 1) {
+      const next = await run();
+      previous.watch.close();
+      previous = next;
+    }
+    await clock.advance(120_000);
+    expect(await list()).toMatchObject([
+      { ...identityOf(1), state: 'following', instances: 1, behindMs: 0, problem: null },
+    ]);
+    expect(cluster.entries).toHaveLength(1);
+  });
+
+  it('keeps models apart from named readers', async () => {
+    const { cluster, finish, run, list } = start();
+    const { client, connection } = await run();
+    const { readers } = cluster.leader;
+    expect((await finish(readers.list({}))).items).toEqual([]);
+    expect(await finish(client.waitForReaders('tenant'))).toMatchObject({
+      covered: [],
+      unnamedWatches: 0,
+    });
+    connection.cut();
+    const forgotten = readers.forget({ namespace: 'prod', reader: 'billing' });
+    await expect(finish(forgotten)).rejects.toThrow('has no reader billing');
+    expect(await list()).toHaveLength(1);
+  });
+
+  it('refuses a version beyond the limit, and still registers named readers', async () => {
+    const { cluster, finish, run } = start();
+    const register = Array.from({ length: READ_MODEL_LIMITS.perNamespaceMax }, (_, at) => ({
+      kind: '@model',
+      id: String(at),
+    }));
+    cluster.table.apply({ namespace: 'prod', register }, 1, 0);
+    const { client, error } = await run();
+    expect(error).toMatchObject({ code: 'QUOTA_EXCEEDED', details: { limit: 'readModels' } });
+    await finish(client.cache('tenant', { reader: 'gateway' }).ready());
+    expect(cluster.table.list('prod')).toHaveLength(1);
+  });
+
+  it('registers later if the leader was unavailable, and not below level 9', async () => {
+    const { cluster, clock, run, list } = start();
+    cluster.level = 8;
+    expect((await run()).error).toMatchObject({ details: { rule: 'feature-level' } });
+    cluster.level = 9;
+    cluster.leader.isCutOff = true;
+    await run();
+    await clock.advance(3_000);
+    expect(cluster.entries).toEqual([]);
+    cluster.leader.isCutOff = false;
+    await clock.advance(11_000);
+    expect(await list()).toMatchObject([{ state: 'following' }]);
+  });
+});
+
+describe('problems', () => {
+  it.each([
+    ['failing', (failure) => failure('no')],
+    ['waiting', () => ({ state: 'waiting', waitingReason: 'the log is trimmed' })],
+    ['behind', () => ({ position: 'm1.aa.1.0' })],
+  ])('reports a model that is %s after a minute, until it recovers', async (problem, create) => {
+    const { clock, run, list, failure } = start();
+    const instance = await run(identityOf(1), create(failure));
+    await clock.advance(50_000);
+    expect(await list()).toMatchObject([{ problem: null }]);
+    await clock.advance(20_000);
+    expect(await list()).toMatchObject([{ problem }]);
+    instance.condition = {};
+    expect(await list()).toMatchObject([{ problem: null, behindMs: 0 }]);
+  });
+
+  it('does not count a long first build', async () => {
+    const { clock, run, list } = start();
+    const instance = await run(identityOf(1), { state: 'building', position: null });
+    await clock.advance(120_000);
+    expect(await list()).toMatchObject([{ state: 'building', behindMs: 0, problem: null }]);
+    instance.condition = { position: 'm1.aa.1.0' };
+    expect(await list()).toMatchObject([{ state: 'following', problem: null }]);
+  });
+
+  it('keeps the age of a failure when the leader changes', async () => {
+    const { cluster, clock, run, list, failure } = start();
+    await run(identityOf(1), failure('no'));
+    await clock.advance(120_000);
+    cluster.leader = cluster.nodes[2];
+    const [model] = await list();
+    expect(model.problem).toBe('failing');
+    expect(model.behindMs).toBeGreaterThanOrEqual(120_000);
+  });
+
+  it('reports a name only while none of its versions runs, and then once', async () => {
+    const { clock, run, list } = start();
+    (await run()).watch.close();
+    const second = await run(identityOf(2));
+    await clock.advance(120_000);
+    expect(await list()).toMatchObject([
+      { state: 'missing', problem: null },
+      { state: 'following', problem: null },
+    ]);
+    second.pause();
+    await clock.advance(90_000);
+    expect(await list()).toMatchObject([
+      { state: 'missing', problem: null },
+      { state: 'missing', problem: 'missing' },
+    ]);
+  });
+
+  it('prefers an instance that works, and shortens an error', async () => {
+    const { run, list, failure } = start();
+    await run(identityOf(1), failure('x'.repeat(20_000)));
+    expect((await list())[0].lastError.message).toHaveLength(READ_MODEL_LIMITS.textCharsMax);
+    await run();
+    expect(await list()).toMatchObject([{ state: 'following', instances: 2 }]);
+  });
+});
+
+describe('requests', () => {
+  it('reach one instance that answers, of the only version that runs', async () => {
+    const { run, operate } = start();
+    (await run()).watch.close();
+    const instances = [
+      await run(identityOf(2)),
+      await run(identityOf(2)),
+      await run(identityOf(2)),
+    ];
+    for (const instance of instances) instance.result = { jobId: 'j1' };
+    instances[0].pause();
+    expect(await operate('control', 'rebuild', BILLING)).toEqual({ ...identityOf(2), jobId: 'j1' });
+    expect(instances.flatMap(({ requests }) => requests)).toEqual([{ action: 'rebuild' }]);
+    await expect(operate('control', 'rebuild', { ...BILLING, version: 1 })).rejects.toThrow(
+      'no instance of version 1 of read model billing is running',
+    );
+  });
+
+  it('need the version if several run, and the id if several schemas have it', async () => {
+    const { run, operate } = start();
+    await run();
+    await run(identityOf(2));
+    const other = await run(identityOf(2, 'b'.repeat(32)));
+    const verify = (selection) => operate('control', 'verify', { ...BILLING, ...selection });
+    await expect(verify({})).rejects.toThrow('version is required');
+    await expect(verify({ version: 2 })).rejects.toThrow('bbbbbbbb (billing_v2)');
+    await expect(verify({ version: 3 })).rejects.toThrow('its versions are 1, 2');
+    await expect(verify({ name: 'search' })).rejects.toThrow('has no read model search');
+    await verify({ id: 'bbbb' });
+    expect(other.requests).toEqual([{ action: 'verify' }]);
+  });
+
+  it('name the failure to skip, so that a late request skips no other', async () => {
+    const { run, operate, failure } = start();
+    const instance = await run();
+    await expect(operate('skip', BILLING)).rejects.toThrow('is not failing');
+    instance.condition = failure('no');
+    await operate('skip', BILLING);
+    expect(instance.requests).toEqual([
+      { action: 'skip', failure: { record: { kind: 'tenant', id: 't1' }, position: 'm1.aa.1.1' } },
+    ]);
+  });
+});
+
+describe('drop', () => {
+  const FIRST = { ...BILLING, version: 1 };
+
+  it('refuses while an instance runs, is frozen, or moves to another node', async () => {
+    const { cluster, run, operate } = start();
+    const instance = await run();
+    await expect(operate('drop', FIRST)).rejects.toThrow('still runs');
+    for (const node of [...cluster.nodes]) cluster.restart(node);
+    await expect(operate('drop', FIRST)).rejects.toThrow('still runs');
+    instance.pause();
+    await expect(operate('drop', FIRST)).rejects.toThrow('still runs');
+  });
+
+  it('keeps the registration if another version refuses to drop the schema', async () => {
+    const { run, list, operate } = start();
+    (await run()).watch.close();
+    const second = await run(identityOf(2));
+    second.result = { error: { message: 'a view depends on it', isRefusal: true } };
+    await expect(operate('drop', FIRST)).rejects.toThrow('a view depends on it');
+    expect(await list()).toHaveLength(2);
+    second.result = { isSchemaDropped: true };
+    expect(await operate('drop', FIRST)).toMatchObject({ isSchemaDropped: true });
+    expect(second.requests.at(-1)).toEqual({ action: 'drop', other: identityOf(1) });
+    expect(await list()).toMatchObject([{ version: 2 }]);
+  });
+
+  it('removes only the registration without an instance, and lets the version return', async () => {
+    const { run, list, operate } = start();
+    (await run()).watch.close();
+    expect(await operate('drop', FIRST)).toEqual({ ...identityOf(1), isSchemaDropped: false });
+    expect(await list()).toEqual([]);
+    await run();
+    expect(await list()).toHaveLength(1);
+  });
+});
