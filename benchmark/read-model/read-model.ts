@@ -29,7 +29,7 @@ const FULL = {
 };
 const QUICK = { placements: 500, events: 1_500, sampled: 100, waits: 4, rows: 3_000, rounds: 1 };
 type Size = typeof FULL;
-/** A bound that holds about half of the rows of the short log. */
+/** A bound that holds about a quarter of the rows of the short log. */
 const smallBufferBytesPerRow = 64;
 
 const rate = (name: string, value: number): Figure => ({ name, unit: 'events/s', value });

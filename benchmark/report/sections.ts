@@ -677,6 +677,33 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'read-model',
+    group: 'administration',
+    title: 'Read models',
+    method:
+      'The log has 30,000 events of 10,000 placements, on three idle nodes. The handlers read and write two rows for each event. ' +
+      'A rebuild is timed from the call to its report, a subscription with tables over 1,000 events. ' +
+      'The build of 300,000 rows has one node. A wait runs from the reply to a write, on the slower of two instances. The figures are medians.',
+    figures: [
+      ['read model', 'Rebuild of a read model', 'events/s'],
+      ['subscription with tables', 'Subscription with the same tables', 'events/s'],
+      ['subscription with tables and batches', 'The same with `batchSize: 1000`', 'events/s'],
+      ['subscription without work', 'Subscription whose handler does nothing', 'events/s'],
+      ['projection rebuild', '`metactl projection rebuild placement`', 'events/s'],
+      ['bare watch', 'Watch of that kind', 'events/s'],
+      ['many rows', 'Build of 300,000 rows', 'events/s'],
+      ['heap with many rows', 'Its memory', 'MB'],
+      [
+        'small buffer',
+        'Build with a `bufferBytesMax` of 640 kB, which the rows exceed',
+        'events/s',
+      ],
+      ['heap with small buffer', 'Its memory', 'MB'],
+      ['waitFor after a change', '`waitFor` after a change', 'ms'],
+      ['waitFor after no change', '`waitFor` after a write that changed nothing', 'ms'],
+    ],
+  },
+  {
     what: 'rebuild-age',
     group: 'administration',
     title: 'Routine jobs as the log grows',
