@@ -28,7 +28,7 @@ describe('an instance that stands by', () => {
     const watches = [];
     patch(MetadClient, 'watch', (_client, watch, filter, options) => {
       const opened = watch(filter, options);
-      if (options.kinds !== undefined) watches.push(opened);
+      if (options.kinds?.length > 0) watches.push(opened);
       return opened;
     });
     const countOpen = (): number => watches.filter(({ ended }) => !ended).length;
