@@ -6,9 +6,10 @@ import { EventBusModule } from '../events/event-bus.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { restrictGuardToCommands, restrictInterceptorToCommands } from './command-enhancers.js';
 import { EventDelivery } from './event-delivery.js';
+import { LostEventStore } from './lost-event-store.js';
 
 /** Loads the modules, guards and interceptors that an application passes to `serve()`. */
-@Module({ imports: [EventBusModule, ProjectionModule], providers: [EventDelivery] })
+@Module({ imports: [EventBusModule, ProjectionModule], providers: [EventDelivery, LostEventStore] })
 export class ApplicationModule {
   static forRoot({ imports, guards, interceptors }: ApplicationNestComponents): DynamicModule {
     const providers: Provider[] = [

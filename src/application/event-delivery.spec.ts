@@ -1,6 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@metad/client';
 import { PositionCompacted } from '../events/event-source.js';
+import { LostEventCounter } from '../events/lost-event-counter.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { EventCursors } from './event-cursors.js';
 import { EventDelivery } from './event-delivery.js';
@@ -14,6 +15,10 @@ const NEW_LAYOUT = {
   forks: [],
   former: ['second'],
   formerLayouts: [{ ...FORKS[1], startIndexes: [0, 17] }],
+};
+const UNDELIVERED_PARTITION = {
+  ...NEW_LAYOUT,
+  formerLayouts: [{ ...NEW_LAYOUT.formerLayouts[0], lastIndexes: [9, 30, 6] }],
 };
 
 /** Delivers a log of 40 entries. `stored` holds the database's cursors by incarnation. */
@@ -38,6 +43,7 @@ async function deliver(stored, { atStart = 31, lowest = 0, ...cluster } = {}) {
   };
   const log = jest.fn();
   const metrics = new MetricsRegistry({ node: 'n1', cluster: 'c' });
+  const lostEvents = new LostEventCounter(systemClock);
   const delivery = Reflect.construct(EventDelivery, [
     {},
     {},
@@ -56,6 +62,7 @@ async function deliver(stored, { atStart = 31, lowest = 0, ...cluster } = {}) {
     systemClock,
     { warn: log, error: log },
     metrics,
+    lostEvents,
   ]);
   delivery.onApplicationBootstrap();
   await delivery.deliverAll();
@@ -64,6 +71,8 @@ async function deliver(stored, { atStart = 31, lowest = 0, ...cluster } = {}) {
     .getSingleMetric('metad_handler_skipped_entries_total')
     ?.get();
   const skipped = metric?.values.reduce((sum, { value }) => sum + value, 0);
+  const warned = lostEvents.recent().map(({ handler, count }) => [handler, count]);
+  expect(warned).toEqual(skipped ? [[null, skipped]] : []);
   return { first, skipped, logged: log.mock.calls.length };
 }
 
@@ -79,6 +88,7 @@ describe('event delivery', () => {
     ['a restore of a trimmed log', { second: 20 }, { lowest: 25 }, 26, 5, 1],
     ['a change of the layout and further writes', { second: 30 }, NEW_LAYOUT, 18, 0, 0],
     ['a change of the layout while the handlers lag', { second: 26 }, NEW_LAYOUT, 18, 4, 1],
+    ['a change from a partition without a cursor', { second: 30 }, UNDELIVERED_PARTITION, 18, 6, 1],
     ['handlers are added in a new layout', {}, NEW_LAYOUT, 32, 31, 1],
     ['a return to an older database', { now: 5 }, { forks: [] }, 6, 0, 0],
     ['the loss of the database', {}, { forks: [] }, 32, 31, 1],

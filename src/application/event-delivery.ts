@@ -33,6 +33,7 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ApplicationHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
+import { LostEventCounter } from '../events/lost-event-counter.js';
 import { ProjectionService, type ConnectedReadModel } from '../projection/projection.service.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { eventDeliveryMetrics } from './event-delivery-metrics.js';
@@ -72,7 +73,6 @@ export class EventDelivery implements OnApplicationBootstrap {
   private readonly observed = new Map<PartitionId, number>();
   private observedAt = -Infinity;
   private failure: { reason: string; at: number; isDenied: boolean } | null = null;
-  private readonly skippedEntries = { trimmed: 0, no_cursor: 0 };
   private isStopped = false;
 
   constructor(
@@ -86,6 +86,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
     private readonly metrics: MetricsRegistry,
+    private readonly lostEvents: LostEventCounter,
   ) {
     const onError = (error: unknown): void => this.recordFailure(error);
     this.passes = new PeriodicTask(clock, pollMs, () => this.deliverAll(), onError);
@@ -94,7 +95,7 @@ export class EventDelivery implements OnApplicationBootstrap {
   }
 
   onApplicationBootstrap(): void {
-    this.metrics.expose(eventDeliveryMetrics(this.skippedEntries));
+    this.metrics.expose(eventDeliveryMetrics(this.lostEvents));
     const { log } = this.raft;
     for (const { partition } of log.recovered()) {
       this.indexAtStart.set(partition, log.partition(partition).lastIndex());
@@ -110,6 +111,7 @@ export class EventDelivery implements OnApplicationBootstrap {
   private start(): void {
     if (!this.handlers.exist) return;
     if (this.projections !== null) return this.passes.start();
+    this.lostEvents.lacksDatabase = true;
     this.logger.warn(
       "the application's event handlers receive no committed events, because their progress is " +
         'stored in the database and this node has none; set DATABASE_URL',
@@ -240,7 +242,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     } catch (error) {
       if (!(error instanceof PositionCompacted)) throw error;
       const lowest = await this.source.lowestCursor(partition);
-      this.skippedEntries.trimmed += Math.max(0, lowest - after);
+      this.lostEvents.countSkipped('trimmed', lowest - after);
       this.logger.error(
         { partition, from: after + 1, to: lowest },
         'log entries were deleted before their events were delivered, so the event handlers of ' +
@@ -284,12 +286,12 @@ export class EventDelivery implements OnApplicationBootstrap {
     const formerCursors = await cursors.list(layout.incarnation);
     if (formerCursors.length === 0) return null;
     // Every layout has a partition 1, so the gaps are reported once.
-    for (const cursor of partition === 1 ? formerCursors : []) {
-      const last = layout.lastIndexes[cursor.partition] ?? 0;
-      if (cursor.index >= last) continue;
-      this.skippedEntries.no_cursor += last - cursor.index;
+    for (const [formerPartition, last] of partition === 1 ? layout.lastIndexes.entries() : []) {
+      const index = formerCursors.find((one) => one.partition === formerPartition)?.index ?? 0;
+      if (formerPartition === 0 || index >= last) continue;
+      this.lostEvents.countSkipped('no_cursor', last - index);
       this.logger.warn(
-        { partition: cursor.partition, from: cursor.index + 1, to: last },
+        { partition: formerPartition, from: index + 1, to: last },
         'the layout was changed before these entries of a former partition were delivered, so the ' +
           'event handlers of the application will never receive their events',
       );
@@ -337,7 +339,7 @@ export class EventDelivery implements OnApplicationBootstrap {
       return 0;
     }
     if (index > 0) {
-      this.skippedEntries.no_cursor += index;
+      this.lostEvents.countSkipped('no_cursor', index);
       this.logger.warn(
         { partition, from: 1, to: index },
         'the database has no event cursor, so the event handlers of the application start after ' +

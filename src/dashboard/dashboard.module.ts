@@ -2,6 +2,7 @@ import { Module } from '@nestjs/common';
 import { DiskUsageModule } from '../admin/disk-usage/disk-usage.module.js';
 import { FindingsModule } from '../admin/health/findings.module.js';
 import { CommandModule } from '../command/command.module.js';
+import { EventBusModule } from '../events/event-bus.module.js';
 import { HttpModule } from '../http/http.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { WatchModule } from '../watch/watch.module.js';
@@ -24,6 +25,7 @@ import { DashboardStreamController } from './serving/dashboard-stream.controller
   imports: [
     CommandModule,
     DiskUsageModule,
+    EventBusModule,
     FindingsModule,
     HttpModule,
     ProjectionModule,

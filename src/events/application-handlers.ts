@@ -7,12 +7,15 @@ import { handledEventsOf, isProjection } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { isCommittedEventClass } from './event-ids.js';
+import { LostEventCounter } from './lost-event-counter.js';
 
 /** How long a handler may take for one event. After that, delivery continues with the next one. */
 export const eventHandlerTimeoutMs = 30_000;
 
 /** The metadata key under which `@Saga` stores its properties. `@nestjs/cqrs` does not export it. */
 const SAGA_METADATA = '__saga__';
+
+class HandlerTimeout extends Error {}
 
 interface Subscription {
   readonly name: string;
@@ -30,6 +33,7 @@ export class ApplicationHandlers implements OnApplicationBootstrap {
     private readonly discovery: DiscoveryService,
     private readonly moduleRef: ModuleRef,
     private readonly exceptions: UnhandledExceptionBus,
+    private readonly lostEvents: LostEventCounter,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Pick<Logger, 'error'>,
   ) {}
@@ -51,6 +55,7 @@ export class ApplicationHandlers implements OnApplicationBootstrap {
         ? () => instance as IEventHandler
         : () => this.moduleRef.resolve(type, undefined, { strict: false });
       this.subscriptions.push({ name: type.name, events, resolve });
+      this.lostEvents.register(type.name);
     }
   }
 
@@ -66,12 +71,15 @@ export class ApplicationHandlers implements OnApplicationBootstrap {
     let cancelTimeout = (): void => undefined;
     const timeout = new Promise<never>((_resolve, reject) => {
       const fail = (): void =>
-        reject(new Error(`the handler took more than ${eventHandlerTimeoutMs} ms`));
+        reject(new HandlerTimeout(`the handler took more than ${eventHandlerTimeoutMs} ms`));
       cancelTimeout = this.clock.after(eventHandlerTimeoutMs, fail);
     });
+    // The time limit also covers the creation of a scoped handler, whose factory may hang.
+    const handle = async (): Promise<unknown> => (await resolve()).handle(event);
     try {
-      await Promise.race([(await resolve()).handle(event), timeout]);
+      await Promise.race([handle(), timeout]);
     } catch (exception) {
+      this.lostEvents.countFailure(name, exception instanceof HandlerTimeout ? 'timeout' : 'error');
       const { type, partition, index } = event;
       this.logger.error(
         { err: exception, handler: name, event: type, partition, index },

@@ -3,6 +3,7 @@ import { DiscoveryModule } from '@nestjs/core';
 import { CqrsModule } from '@nestjs/cqrs';
 import { ApplicationHandlers } from './application-handlers.js';
 import { EventIds } from './event-ids.js';
+import { LostEventCounter } from './lost-event-counter.js';
 import { OrderedEventPublisher } from './ordered-event-publisher.js';
 
 /** The only instance of `CqrsModule` in a node. Nest identifies a dynamic module by reference. */
@@ -11,7 +12,7 @@ export const NODE_CQRS_MODULE = CqrsModule.forRoot({ eventIdProvider: new EventI
 /** Provides Nest's command, query and event buses, with ordered delivery of committed events. */
 @Module({
   imports: [NODE_CQRS_MODULE, DiscoveryModule],
-  providers: [OrderedEventPublisher, ApplicationHandlers],
-  exports: [CqrsModule, ApplicationHandlers],
+  providers: [OrderedEventPublisher, ApplicationHandlers, LostEventCounter],
+  exports: [CqrsModule, ApplicationHandlers, LostEventCounter],
 })
 export class EventBusModule {}

@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { Global, Injectable, Module, Scope, type Provider } from '@nestjs/common';
+import { Global, Inject, Injectable, Module, Scope, type Provider } from '@nestjs/common';
 import { EventBus, EventsHandler, ofType, Saga, UnhandledExceptionBus } from '@nestjs/cqrs';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { ManualClock } from '@metad/client/testing';
@@ -12,6 +12,7 @@ import { CLOCK, LOGGER } from '../common/tokens.js';
 import * as server from '../index.js';
 import { ApplicationHandlers, eventHandlerTimeoutMs } from './application-handlers.js';
 import { EventBusModule } from './event-bus.module.js';
+import { LostEventCounter } from './lost-event-counter.js';
 
 @KindEvent('door')
 class Opened extends CommittedEvent {}
@@ -146,6 +147,33 @@ describe('an event that is published to the application', () => {
     await published;
     expect(reported.sort()).toEqual(['Error: no', 'Error: the handler took more than 30000 ms']);
     expect(logged).toMatchObject([{ event: 'Opened', index: 7 }, { event: 'Opened' }]);
+    expect([...module.get(LostEventCounter).failedEvents]).toEqual([
+      ['Handler', { error: 1, timeout: 1 }],
+    ]);
+  });
+
+  it.each([
+    ['fails', () => Promise.reject(new Error('no')), { error: 1, timeout: 0 }],
+    ['hangs', () => new Promise(() => undefined), { error: 0, timeout: 1 }],
+  ])('is counted as lost if the creation of a scoped handler %s', async (_how, create, counts) => {
+    @EventsHandler(Opened)
+    class Scoped {
+      constructor(@Inject('connection') readonly connection: unknown) {}
+      handle() {}
+    }
+    const { bus, clock } = await start(
+      Scoped,
+      { provide: 'connection', useFactory: create, scope: Scope.REQUEST },
+      handlerOf(Opened, () => undefined),
+    );
+    const published = bus.publish(eventOf('Opened')) as Promise<void>;
+    await new Promise(setImmediate);
+    await clock.advance(eventHandlerTimeoutMs);
+    await published;
+    expect(Object.fromEntries(module.get(LostEventCounter).failedEvents)).toEqual({
+      Scoped: counts,
+      Handler: { error: 0, timeout: 0 },
+    });
   });
 
   it("leaves an application's own events to Nest", async () => {

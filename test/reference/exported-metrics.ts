@@ -78,7 +78,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(waitMetrics(unread));
   metrics.expose(replayMetrics(new Map()));
   metrics.expose(projectionMetrics(unread));
-  metrics.expose(eventDeliveryMetrics({}));
+  metrics.expose(eventDeliveryMetrics(part));
   metrics.expose(auditMetrics({} as never, {} as never));
   metrics.expose(verificationMetrics(unread));
   metrics.expose(rejectedRequestMetrics(new Map()));

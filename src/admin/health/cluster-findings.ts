@@ -11,6 +11,7 @@ import {
 import { checkBuckets } from './bucket-problems.js';
 import { checkFieldKeys } from './field-key-problems.js';
 import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
+import { findHandlerWarnings } from './handler-problems.js';
 import { findCutLinks, findDistantLeaders } from './link-problems.js';
 import { findPauseWarnings } from './pause-status.js';
 import { findReadModelWarnings } from './read-model-problems.js';
@@ -34,6 +35,7 @@ export const deriveFindings = ({ reports, partitions }: ClusterReports): Finding
     ...findDistantLeaders(reports, partitions),
     ...findDamagedBackups(reports),
     ...findSampleSecrets(reports),
+    ...findHandlerWarnings(reports),
     ...reports
       .filter(({ facts }) => facts.fieldKeysInUse === null && facts.state !== 'starting')
       .map(({ node }) => `${node} is still checking that its secret values are readable`),

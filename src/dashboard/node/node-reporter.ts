@@ -33,6 +33,7 @@ import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
 import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
 import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { LocalEntrySource } from '../../events/local-entry-source.js';
+import { LostEventCounter } from '../../events/lost-event-counter.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
@@ -82,6 +83,7 @@ export class NodeReporter {
     private readonly links: LinkMonitor,
     private readonly backupVerifications: BackupVerificationStore,
     private readonly sealedValues: SealedValueMonitor,
+    private readonly lostEvents: LostEventCounter,
     private readonly sampleSecrets: SampleSecretMonitor,
     private readonly readers: NamedReaders,
     private readonly models: RegisteredModels,
@@ -114,6 +116,8 @@ export class NodeReporter {
         waits: this.waitMonitor.reports(),
         backupVerifications: this.backupVerifications.list(),
         fieldKeysInUse: this.sealedValues.keysInUse(),
+        handlerLosses: this.lostEvents.recent(),
+        handlersLackDatabase: this.lostEvents.lacksDatabase,
         sampleSecrets: this.sampleSecrets.settings(),
         pausedPartitions: this.machines.pausedPartitions(),
         isPauseComplete: system?.pause?.stage === 'paused',

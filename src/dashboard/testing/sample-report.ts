@@ -30,6 +30,8 @@ const figures: NodeReport['facts'] = {
   isPauseComplete: false,
   backupVerifications: [],
   fieldKeysInUse: [],
+  handlerLosses: [],
+  handlersLackDatabase: false,
   sampleSecrets: [],
   lateReaders: 0,
   readModelProblems: 0,

@@ -17,6 +17,7 @@ const storeUsage = z.object({ bytes: count.nullable(), bytesPerDay: z.number().n
 
 export const maxReplicasPerStatusReport = 8_192;
 export const maxTransactionPartsPerStatusReport = 32;
+export const maxHandlerLossesPerStatusReport = 16;
 
 const recordName = z.object({ namespace: name, id: text(4_096) });
 
@@ -31,6 +32,18 @@ const kindWait = z.object({
   unchecked: why,
 });
 export type KindWaitReport = z.output<typeof kindWait>;
+
+/** A time in milliseconds since 1970 that `Date` can format. */
+const time = count.max(8.64e15);
+
+/**
+ * The events that each of the application's handlers has lost, until an hour after its latest loss.
+ * If `handler` is null, `count` is the number of log entries that all handlers have skipped.
+ */
+export const handlerLossesSchema = z
+  .array(z.object({ handler: name.nullable(), count, firstAt: time, lastAt: time }))
+  .max(maxHandlerLossesPerStatusReport);
+export type HandlerLoss = z.output<typeof handlerLossesSchema>[number];
 
 /**
  * The metrics in a node's status report. Each field has the same name as in the component that
@@ -68,6 +81,9 @@ const figures = z.object({
     .default([]),
   /** The ids of the keys that seal current values on the node, or null until it has found them all. */
   fieldKeysInUse: z.array(name).nullable().default([]),
+  /** Older releases send neither of the next two fields. */
+  handlerLosses: handlerLossesSchema.default([]),
+  handlersLackDatabase: z.boolean().default(false),
   /** The settings that contain a secret from metad's samples. Older releases send none. */
   sampleSecrets: names.default([]),
   /** The named readers of the led partitions that stay behind or missing. Older releases send none. */
