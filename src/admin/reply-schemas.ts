@@ -98,6 +98,10 @@ const job = z
         equalsLive: z.boolean().nullish(),
         differingRows: count.nullish().describe('Rows in which the replaced tables differed'),
         lostHistoryRows: count.optional().describe('History rows that the new table lacks'),
+        lostIndexes: z
+          .array(z.object({ name: text, statement: text, cause: text, node: text.optional() }))
+          .optional()
+          .describe('The indexes of an administrator that the job could not keep'),
       })
       .nullable(),
     createdAt: time,

@@ -80,6 +80,8 @@ export { ProjectionRebuilder } from './rebuild/projection-rebuilder.js';
 export { VerificationFailed } from './rebuild/rebuild-verifier.js';
 export type { RebuildRecordSource, RebuildOptions } from './rebuild/rebuild-ports.js';
 export { IndexBuildFailed } from './rebuild/deferred-indexes.js';
+export type { LostIndex } from './rebuild/index-copy-plan.js';
+export { RejectedRows } from './processor/rejected-rows.js';
 export type { InheritedRows } from './rebuild/snapshot-load.js';
 export { receiveRecords } from './rebuild/record-pages.js';
 export { readAppendedRows } from './rebuild/row-scan.js';

@@ -66,6 +66,8 @@ describe('the tables of several nodes', () => {
       createdAt: at,
       finishedAt: at,
       equal,
+      lostIndexes: [],
+      lostIndexCount: 0,
     });
     const verified = (...jobs: JobSummary[]) =>
       buildProjectionViews(

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { VerificationReport } from '@metad/projection';
+import { maxLostIndexesPerJobSummary } from '@metad/contract/node-report';
+import type { LostIndex, VerificationReport } from '@metad/projection';
 import type { Job } from '../../projection/jobs/job-store.js';
 import type { ProjectionStatus } from '../../projection/projection-status.js';
 
@@ -23,6 +24,13 @@ export function summarizeProjection(status: ProjectionStatus) {
 }
 
 export function summarizeJob(job: Job) {
-  const report: { verification?: VerificationReport } | null = job.report;
-  return { ...job, equal: report?.verification?.equal ?? null };
+  const report: { verification?: VerificationReport; lostIndexes?: LostIndex[] } | null =
+    job.report;
+  const lost = report?.lostIndexes ?? [];
+  return {
+    ...job,
+    equal: report?.verification?.equal ?? null,
+    lostIndexes: lost.slice(0, maxLostIndexesPerJobSummary),
+    lostIndexCount: lost.length,
+  };
 }

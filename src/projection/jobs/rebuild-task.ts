@@ -3,8 +3,10 @@ import {
   describeFailure,
   IndexBuildFailed,
   ProjectionRebuilder,
+  RejectedRows,
   VerificationFailed,
   type JobGroupMember,
+  type LostIndex,
   type PartitionRecordsAtLogIndex,
   type ProjectionJobThrottle,
   type ProjectionVersion,
@@ -21,6 +23,9 @@ import type { VersionCleaner } from './version-cleaner.js';
 
 const COPIED_DAMAGE =
   'the new table does not match the checkpoint of the old one; rows older than the log were copied, and may be wrong';
+
+/** Maximum number of lost indexes in a report. The node's log has all of them. */
+const reportedIndexesMax = 100;
 
 /** What the checks of the new tables contribute to the job's report. */
 interface Findings {
@@ -50,13 +55,25 @@ export class RebuildTask implements JobTask {
   /** If an index cannot be created last, builds the tables again with their indexes first. */
   async run(): Promise<JobOutcome> {
     try {
-      return await this.attempt();
+      return await this.attemptDespiteCopies();
     } catch (error) {
       if (!(error instanceof IndexBuildFailed)) throw error;
       const reason = `the rebuild of ${this.job.projection} starts again and maintains its indexes while it loads the rows: ${error.message}`;
       this.ports.onTrouble(reason, null);
       await this.rebuilder.restartWithIndexes();
-      return this.attempt();
+      return this.attemptDespiteCopies();
+    }
+  }
+
+  /** Repeats `attempt` if the copy of an administrator's index may have rejected a row. */
+  private async attemptDespiteCopies(): Promise<JobOutcome> {
+    for (;;) {
+      try {
+        return await this.attempt();
+      } catch (error) {
+        if (!(error instanceof RejectedRows)) throw error;
+        if (!(await this.rebuilder.restartWithoutCopies(error.cause))) throw error;
+      }
     }
   }
 
@@ -68,7 +85,10 @@ export class RebuildTask implements JobTask {
     const refusal = this.findReasonToRefuse(findings);
     const report = { ...findings, activated: false };
     if (refusal !== null) return { state: 'failed', reason: refusal, report };
-    if (!this.job.options.activate) return { state: 'ready', reason: null, report };
+    if (!this.job.options.activate) {
+      await this.rebuilder.copyIndexes();
+      return { state: 'ready', reason: null, report: { ...report, ...this.reportIndexes() } };
+    }
 
     const replaced = live?.version ?? null;
     const areCheckpointsEqual = await this.activate(replaced, findings);
@@ -77,8 +97,13 @@ export class RebuildTask implements JobTask {
     return {
       state: 'done',
       reason: hasCopiedDamage ? COPIED_DAMAGE : notice,
-      report: { ...findings, ...comparison, activated: true, replaced },
+      report: { ...findings, ...comparison, ...this.reportIndexes(), activated: true, replaced },
     };
+  }
+
+  private reportIndexes(): { readonly lostIndexes?: readonly LostIndex[] } {
+    const lostIndexes = this.rebuilder.lostIndexes.slice(0, reportedIndexesMax);
+    return lostIndexes.length > 0 ? { lostIndexes } : {};
   }
 
   private async check(live: ProjectionVersion | undefined): Promise<Findings> {

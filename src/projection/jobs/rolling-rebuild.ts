@@ -1,6 +1,6 @@
 import { isSameSchema, MetadError, type NodeSchema } from '@metad/contract';
 import { delay } from '@metad/foundation';
-import { describeFailure } from '@metad/projection';
+import { describeFailure, type LostIndex } from '@metad/projection';
 import type { PeerNodeAdminClient, ProjectionEngineDependencies } from '../projection-ports.js';
 import {
   isJobUnfinished,
@@ -36,7 +36,12 @@ type NodeJob = Pick<
 > & {
   readonly reason?: string;
   readonly createdAt: string;
+  readonly report?: IndexReport | null;
 };
+
+interface IndexReport {
+  readonly lostIndexes?: readonly LostIndex[];
+}
 
 const pollIntervalMs = 500;
 
@@ -114,6 +119,7 @@ export class RollingRebuild {
       const part = await this.show(step);
       step.state = part.state;
       this.measure(part);
+      if (!isPendingState(part.state)) this.addLostIndexes(step.node, part);
       await saveJob(this.ports.database, this.job);
     } catch (error) {
       this.job.reason = `${step.node}: ${describeFailure(error)}`;
@@ -145,6 +151,13 @@ export class RollingRebuild {
 
   private show({ node, jobId }: NodeRebuildProgress): Promise<NodeJob> {
     return this.ports.peers.ask<NodeJob>(node, 'job', 'show', { jobId });
+  }
+
+  private addLostIndexes(node: string, part: NodeJob): void {
+    const added = (part.report?.lostIndexes ?? []).map((index) => ({ ...index, node }));
+    if (added.length === 0) return;
+    const report: IndexReport | null = this.job.report;
+    this.job.report = { ...report, lostIndexes: [...(report?.lostIndexes ?? []), ...added] };
   }
 
   private measure(part: NodeJob): void {

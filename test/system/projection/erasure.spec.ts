@@ -178,6 +178,26 @@ describe('an erase entry', () => {
     await node.proven();
   });
 
+  it('reaches the error of an index that a rebuild has lost', async () => {
+    begin();
+    await write(marked(), deletion);
+    const lostIndexes = [`22P02: invalid input "${MARK}"`, '42703: no column'].map((cause) => ({
+      name: 'mine',
+      statement: 'CREATE INDEX',
+      cause,
+    }));
+    await node.sql(`INSERT INTO projection_job (job_id, node, kind, projection, state, report)
+      VALUES ('j', 'n1', 'rebuild', 'resource', 'done', '${JSON.stringify({ lostIndexes })}')`);
+    expect(await holders()).toContain('projection_job');
+    await obstaclesAre(erase(), []);
+    expect((await node.projections.jobs.show('j')).report).toEqual({
+      lostIndexes: [
+        { ...lostIndexes[0], cause: expect.stringContaining('erasure') },
+        lostIndexes[1],
+      ],
+    });
+  });
+
   it('keeps erased rows out of the tables of a rollback that is cancelled', async () => {
     begin();
     await write(placed('acme', 'cell'));

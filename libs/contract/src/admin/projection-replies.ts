@@ -68,6 +68,17 @@ interface JobReportReply {
   readonly differingRows?: number | null | undefined;
   /** Number of history rows that the new table lacks. */
   readonly lostHistoryRows?: number | undefined;
+  /** The indexes of an administrator that the job could not keep. Absent if there are none. */
+  readonly lostIndexes?: readonly LostIndexReply[] | undefined;
+}
+
+interface LostIndexReply {
+  readonly name: string;
+  /** Creates the index on the new table. */
+  readonly statement: string;
+  readonly cause: string;
+  /** In the report of a roll-out, the node whose table lacks the index. */
+  readonly node?: string | undefined;
 }
 
 /** A rebuild, rollback or verification. A verification that finds differences ends as `done`. */

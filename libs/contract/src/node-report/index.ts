@@ -18,6 +18,7 @@ const storeUsage = z.object({ bytes: count.nullable(), bytesPerDay: z.number().n
 export const maxReplicasPerStatusReport = 8_192;
 export const maxTransactionPartsPerStatusReport = 32;
 export const maxHandlerLossesPerStatusReport = 16;
+export const maxLostIndexesPerJobSummary = 5;
 
 const recordName = z.object({ namespace: name, id: text(4_096) });
 
@@ -209,6 +210,12 @@ const job = z.object({
    * they differ. Null if the job has run no verification.
    */
   equal: z.boolean().nullable(),
+  /** The first of the `lostIndexCount` indexes that the job could not keep. Older releases send none. */
+  lostIndexes: z
+    .array(z.object({ name, statement: text(1_000), cause: text(240) }))
+    .max(maxLostIndexesPerJobSummary)
+    .default([]),
+  lostIndexCount: count.default(0),
 });
 
 /** One recently applied or rejected command. */

@@ -65,19 +65,30 @@ export class DeferredIndexes {
     this.isAnalyzed = true;
   }
 
+  /** Makes the next call of `analyzeOnce` analyze the tables again. */
+  outdateStatistics(): void {
+    this.isAnalyzed = false;
+  }
+
   /** Creates all absent indexes. Calls `write` before and after each, when the tables are writable. */
   async createAll(write: () => Promise<void>): Promise<void> {
     do await write();
     while (await this.createNext());
   }
 
-  /**
-   * Creates one index, which blocks writes to its table. Returns false if none was absent.
-   * Throws `IndexBuildFailed` if another attempt is unlikely to succeed.
-   */
+  /** Creates one index with `build`. Returns false if none was absent. */
   async createNext({ isBTreeOnly = false } = {}): Promise<boolean> {
     const text = (await this.findAbsent()).find((one) => !isBTreeOnly || !/\sUSING\s/.test(one));
     if (text === undefined) return false;
+    await this.build(text);
+    return true;
+  }
+
+  /**
+   * Runs a statement that creates or drops an index, which blocks writes to its table. Throws
+   * `IndexBuildFailed` if another attempt is unlikely to succeed.
+   */
+  async build(text: string): Promise<void> {
     await this.throttle.turn();
     try {
       await queueIndexBuild(this.ports.database, () => this.create(text));
@@ -86,10 +97,10 @@ export class DeferredIndexes {
       this.failedAttempts += 1;
       if (classifySqlError(cause) === 'unavailable' && this.failedAttempts < attemptsMax)
         throw cause;
+      this.failedAttempts = 0;
       throw new IndexBuildFailed(`failed to create an index: ${describeFailure(cause)}`, { cause });
     }
     this.failedAttempts = 0;
-    return true;
   }
 
   /** Deletes all rows of the new tables, resets their checkpoints, and creates the absent indexes. */
@@ -104,7 +115,7 @@ export class DeferredIndexes {
       for (const text of absent) await session.run({ text });
     };
     await this.ports.database.transaction(work, { durable: true });
-    this.isAnalyzed = false;
+    this.outdateStatistics();
   }
 
   /** Returns the statements that create the absent indexes. */

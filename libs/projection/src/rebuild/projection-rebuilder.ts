@@ -1,5 +1,7 @@
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import { DeferredIndexes } from './deferred-indexes.js';
+import { IndexCopier } from './index-copier.js';
+import type { LostIndex } from './index-copy-plan.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import { RebuildLoader } from './rebuild-loader.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
@@ -30,6 +32,7 @@ interface RebuildProgress {
 export class ProjectionRebuilder {
   private readonly writer: RebuildWriter;
   private readonly indexes: DeferredIndexes;
+  private readonly copier: IndexCopier;
   private readonly loader: RebuildLoader;
   private readonly verifier: RebuildVerifier;
   private readonly switcher: RebuildSwitcher;
@@ -45,12 +48,19 @@ export class ProjectionRebuilder {
     this.writer = new RebuildWriter(...job, targets);
     this.indexes = new DeferredIndexes(ports, version, throttle);
     this.loader = new RebuildLoader(...job, this.writer, targets);
-    this.verifier = new RebuildVerifier(...job, targets, this.writer, this.loader, this.indexes);
-    this.switcher = new RebuildSwitcher(...job, targets, this.writer, this.loader, this.indexes);
+    this.copier = new IndexCopier(ports, version, this.indexes);
+    const parts = [...job, targets, this.writer, this.loader, this.indexes] as const;
+    this.verifier = new RebuildVerifier(...parts);
+    this.switcher = new RebuildSwitcher(...parts, this.copier);
   }
 
   get hasCopiedRows(): boolean {
     return this.loader.hasCopiedRows;
+  }
+
+  /** The administrator's indexes that `copyIndexes` or `activate` could not keep. */
+  get lostIndexes(): readonly LostIndex[] {
+    return this.copier.lost;
   }
 
   progress(): RebuildProgress {
@@ -76,12 +86,25 @@ export class ProjectionRebuilder {
     this.release();
   }
 
+  /**
+   * Drops the copies of an administrator's indexes, which may be the cause of a rejected row. If
+   * there were any, returns true, and the job starts again with `build`, which keeps the rows.
+   */
+  restartWithoutCopies(rejection: unknown): Promise<boolean> {
+    return this.withRetry(() => this.copier.dropCopies(rejection));
+  }
+
   verify(): Promise<VerificationReport> {
     return this.verifier.verify();
   }
 
   checkForLostCommits(): Promise<void> {
     return this.verifier.checkForLostCommits();
+  }
+
+  /** Copies an administrator's indexes ahead of `activate`, which copies any that are absent. */
+  async copyIndexes(): Promise<void> {
+    await this.withRetry(() => this.copier.copyAll(() => this.loader.drainBacklog()));
   }
 
   activate(): Promise<boolean | null> {

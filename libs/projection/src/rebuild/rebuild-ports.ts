@@ -29,6 +29,8 @@ export interface RebuildPorts {
   isCompacted?(error: unknown): boolean;
   /** Removes erased rows from the existing history tables, before a rebuild can copy them. */
   applyMissedErasures?(throttle: ProjectionJobThrottle): Promise<void>;
+  /** Logs a problem that does not end the job. */
+  onTrouble?(reason: string, error: unknown): void;
 }
 
 export interface RebuildRecordSource extends StateMachineRecordSource {

@@ -4,6 +4,7 @@ import type { Checkpoint, ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion } from '../processor/projection-version.js';
 import type { DeferredIndexes } from './deferred-indexes.js';
+import type { IndexCopier } from './index-copier.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import type { RebuildLoader } from './rebuild-loader.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
@@ -39,6 +40,7 @@ export class RebuildSwitcher {
     private readonly writer: RebuildWriter,
     private readonly loader: RebuildLoader,
     private readonly indexes: DeferredIndexes,
+    private readonly copier: IndexCopier,
   ) {}
 
   /**
@@ -64,13 +66,16 @@ export class RebuildSwitcher {
       const outcome = await this.targets.waitForRunningVersion(
         new Map([...this.version.cursors].map(([partition, { index }]) => [partition, index])),
       );
-      await this.loader.catchUp();
+      // The administrator's indexes come last, so that one which was added during the job is found.
+      do await this.loader.catchUp();
+      while (await this.copier.copyAll(() => this.loader.drainBacklog()));
       return processor.exclusive(async () => {
         let comparison = null as Comparison | null;
         await activateProjectionVersion(database, this.version, async (session, inUse) => {
           wasJoined = session.isExclusive === true;
           const running = await this.catchUpWithLive(session, inUse, outcome === 'stalled');
           if (running && this.options.compareWithLive !== false) comparison = this.compare(running);
+          await this.copier.exchangeNames(session);
         });
         processor.replace(this.version);
         this.writer.backlog.release();

@@ -43,6 +43,13 @@ export class AheadOfLiveError extends Error {
   }
 }
 
+/** Thrown to delay the switch until an administrator's new index is visible and can be copied. */
+export class UncommittedIndexError extends Error {
+  constructor(table: string, pid: number) {
+    super(`waiting for database session ${pid}, which is creating an index on ${table}`);
+  }
+}
+
 /** Maximum number of times that the horizon may overtake a rebuild in a row before it fails. */
 export const overtakenMax = 10;
 /**
@@ -199,8 +206,8 @@ export class RebuildWriter {
         const isTransient = classifySqlError(error) === 'unavailable' && isRetryableError(error);
         const isUnread =
           error instanceof NodeBehindError || this.ports.isUnreachable?.(error) === true;
-        const isAhead = error instanceof AheadOfLiveError;
-        if (!isFenced && !isOvertaken && !isTransient && !isUnread && !isAhead) throw error;
+        const isEarly = error instanceof AheadOfLiveError || error instanceof UncommittedIndexError;
+        if (!isFenced && !isOvertaken && !isTransient && !isUnread && !isEarly) throw error;
         if (isOvertaken) this.overtakenRetries += 1;
         this.waitReason = describeFailure(error);
         await sleepBeforeRetry(this.ports.clock, attempt);

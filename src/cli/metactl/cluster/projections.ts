@@ -393,6 +393,7 @@ function verdictOf(facts: JobRow): OutputTableRow {
     equalsLive,
     differingRows,
     lostHistoryRows = 0,
+    lostIndexes = [],
     verification,
   } = reportOf(facts);
   return {
@@ -414,6 +415,12 @@ function verdictOf(facts: JobRow): OutputTableRow {
     ...(lostHistoryRows > 0 && {
       [activated ? 'history rows lost' : 'history rows to lose']: lostHistoryRows,
     }),
+    ...Object.fromEntries(
+      lostIndexes.map(({ name, node, statement, cause }) => [
+        `lost index ${name}${node === undefined ? '' : ` on ${node}`}`,
+        `${statement}; -- ${cause}`,
+      ]),
+    ),
     ...(activated !== undefined && {
       'in use': activated ? switchedTo : 'still the version before',
     }),

@@ -26,6 +26,7 @@ import {
   type StatusLabel,
 } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
+import { LostIndexes } from './lost-indexes.js';
 
 const finishedMax = 8;
 
@@ -134,7 +135,7 @@ const JobTable = createTableComponent<JobSummary>(
   'Finished jobs, newest first',
   ({ jobId }) => jobId,
   [
-    ['Job', ({ kind, projection, reason }) => [`${KINDS[kind]} of ${projection}`, reason]],
+    ['Job', (job) => [`${KINDS[job.kind]} of ${job.projection}`, jobNotes(job)]],
     ['Node', ({ node }) => node],
     ['State', ({ state }) => <StatusBadge is={STATES[state]} />],
     ['Entries', ({ done }) => formatCount(done), 'r'],
@@ -145,6 +146,9 @@ const JobTable = createTableComponent<JobSummary>(
     ],
   ],
 );
+
+const jobNotes = (job: JobSummary) =>
+  job.lostIndexCount === 0 ? job.reason : [job.reason, <LostIndexes {...job} />];
 
 function JobPanel(job: JobSummary) {
   const { kind, projection, node, version, state, done, total, reason, remainingMs } = job;
@@ -176,6 +180,7 @@ function JobPanel(job: JobSummary) {
         <div class="acts">{jobButtons(job, title)}</div>
       </dl>
       {reason !== null && reason !== 'paused' && <p class="muted small">{reason}</p>}
+      <LostIndexes {...job} />
     </article>
   );
 }

@@ -81,6 +81,16 @@ const stepsOf = (job: Job): string[] =>
   );
 
 describe('a rebuild on all nodes', () => {
+  it('reports the indexes that each node has lost', async () => {
+    for (const name of ['n1', 'n3'])
+      await node(name).sql('CREATE UNIQUE INDEX one_id ON resource_v1 (resource_id)');
+    const job = await node('n1').projections.jobs.rebuildAll('resource', fromLog);
+    expect(await node('n1').finished(job)).toMatchObject({
+      state: 'done',
+      report: { lostIndexes: ['n1', 'n3'].map((node) => ({ node, name: 'one_id' })) },
+    });
+  });
+
   it('is a single job that rebuilds one node after another', async () => {
     const { jobs } = node('n1').projections;
     const job = await jobs.rebuildAll('resource', fromLog);
