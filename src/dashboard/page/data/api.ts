@@ -14,6 +14,8 @@ export class ApiError extends Error {
     readonly status: number,
     message: string,
     readonly faults: readonly RequestFieldError[] = [],
+    /** The name of the violated rule, such as `feature-level`. */
+    readonly rule?: string,
   ) {
     super(message);
   }
@@ -121,14 +123,15 @@ export const runAdminOperation = <Reply>(node: string, noun: string, verb: strin
 
 interface ErrorReply {
   readonly message: string;
-  readonly details?: { readonly faults?: readonly RequestFieldError[] };
+  readonly details?: { readonly faults?: readonly RequestFieldError[]; readonly rule?: string };
 }
 
 async function errorOf(response: Response): Promise<ApiError> {
   try {
     const { error } = (await response.json()) as { error: ErrorReply };
     const { message, details } = error;
-    return new ApiError(response.status, wordsFor(response.status) ?? message, details?.faults);
+    const text = wordsFor(response.status) ?? message;
+    return new ApiError(response.status, text, details?.faults, details?.rule);
   } catch {
     return new ApiError(response.status, `the node returned HTTP ${response.status}`);
   }

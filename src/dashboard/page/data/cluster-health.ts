@@ -50,11 +50,17 @@ export const findClusterProblems = ({ nodes, comers, partitions, placement, proj
     ...findStuckRecords(nodes).map((stuck) => ({ ...stuck, tone: 'warn' as const })),
   ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
 
+/** The views that have the details of the findings that only give a count. */
+const FINDING_VIEWS = [
+  [/^\d+ named reader/, '#/readers'],
+  [/^\d+ read model/, '#/projections'],
+] as const;
+
 /** Turns a finding into a sentence. The name of a node keeps its case. */
 function findingProblem(tone: ClusterProblem['tone'], text: string, nodes: readonly NodeView[]): ClusterProblem {
   const [firstWord] = text.split(/[ :]/, 1);
   const initial = nodes.some(({ node }) => node === firstWord) ? text.charAt(0) : text.charAt(0).toUpperCase();
-  const href = /^\d+ named reader/.test(text) ? '#/readers' : '#/overview';
+  const href = FINDING_VIEWS.find(([pattern]) => pattern.test(text))?.[1] ?? '#/overview';
   return { tone, text: `${initial}${text.slice(1)}.`, href };
 }
 

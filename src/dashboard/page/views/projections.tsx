@@ -17,6 +17,7 @@ import {
   pluralize,
   formatRate,
 } from '../parts/format.js';
+import { JobProgress } from '../parts/job-progress.js';
 import {
   PageSection,
   Button,
@@ -27,11 +28,12 @@ import {
 } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import { LostIndexes } from './lost-indexes.js';
+import { ReadModelSection } from '../read-models/read-models.js';
 
 const finishedMax = 8;
 
-/** The view of all projections: their lag, their verification results and their jobs. */
-export function ProjectionsPage({ projections, jobs, at }: DashboardState) {
+/** The view of all projections and read models: their lag, verification results and jobs. */
+export function ProjectionsPage({ projections, jobs, nodes, at }: DashboardState) {
   const open = jobs.filter(isOpen);
   const over = jobs.filter((job) => !isOpen(job)).slice(0, finishedMax);
   const all = projections.flatMap(({ name, tables }) =>
@@ -55,6 +57,7 @@ export function ProjectionsPage({ projections, jobs, at }: DashboardState) {
           ))}
         </PageSection>
       )}
+      <ReadModelSection nodes={nodes} at={at} />
       {all.length > 0 && (
         <PageSection title="Tables">
           <ProjectionTable rows={all} />
@@ -154,9 +157,7 @@ function JobPanel(job: JobSummary) {
   const { kind, projection, node, version, state, done, total, reason, remainingMs } = job;
   const title = `${KINDS[kind]} of ${projection} on ${node}`;
   const share = total > 0 ? done / total : state === 'ready' ? 1 : 0;
-  const percent = `${Math.floor(share * 100)} %`;
   const figures = {
-    Done: percent,
     Entries: `${formatCount(done)} of ${formatCount(total)}`,
     ...(kind !== 'verify' && { Distance: pluralize(total - done, 'entry', 'entries') }),
     Rate: `${formatRate(job.rate)}/s`,
@@ -169,16 +170,9 @@ function JobPanel(job: JobSummary) {
         <StatusBadge is={STATES[state]} />
         {kind === 'rebuild' && <span class="sub">into version {version}</span>}
       </div>
-      <progress class={state} aria-label={title} value={share} />
-      <dl class="job-figures">
-        {Object.entries(figures).map(([name, value]) => (
-          <div>
-            <dt>{name}</dt>
-            <dd>{value}</dd>
-          </div>
-        ))}
-        <div class="acts">{jobButtons(job, title)}</div>
-      </dl>
+      <JobProgress title={title} share={share} isStopped={state === 'paused'} figures={figures}>
+        {jobButtons(job, title)}
+      </JobProgress>
       {reason !== null && reason !== 'paused' && <p class="muted small">{reason}</p>}
       <LostIndexes {...job} />
     </article>

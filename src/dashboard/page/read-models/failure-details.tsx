@@ -1,0 +1,27 @@
+import type { ReadModelFailure } from '@metad/contract';
+import { formatDateTime } from '../parts/format.js';
+import { TruncatedText } from '../parts/parts.js';
+import { recordSearchToUrlFragment } from '../records/record-address.js';
+
+interface FailureParts {
+  readonly namespace: string;
+  readonly failure: ReadModelFailure;
+}
+
+/** Renders the error of a read model, with a link to the record for which its handler fails. */
+export const FailureDetails = ({ namespace, failure: { message, time, record } }: FailureParts) => (
+  <div class="model-failure">
+    <p class="small">
+      Failing since <time>{formatDateTime(time)}</time>
+      {record !== null && (
+        <>
+          {` at the ${record.kind} `}
+          <a href={recordSearchToUrlFragment({ ...record, namespace })}>
+            <TruncatedText text={record.id} />
+          </a>
+        </>
+      )}
+    </p>
+    <samp class="long-value">{message}</samp>
+  </div>
+);

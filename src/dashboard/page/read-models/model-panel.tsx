@@ -1,0 +1,52 @@
+import type { ReadModelJob } from '@metad/contract';
+import { formatCount, pluralize, toSentence, UNKNOWN_VALUE_TEXT } from '../parts/format.js';
+import { JobProgress } from '../parts/job-progress.js';
+import { Button, StatusBadge } from '../parts/parts.js';
+import { FailureDetails } from './failure-details.js';
+import { confirmModelAction, PANEL_ACTIONS, type ActedModel } from './model-dialog.js';
+import { JOB_TYPE_LABELS, stateLabelOf, titleOf } from './model-labels.js';
+
+/** Renders a version's job, failure and reason for waiting, or nothing if it has none of them. */
+export function ModelPanel(model: ActedModel) {
+  const { namespace, job, lastError, waitingReason } = model;
+  if (job === null && lastError === null && waitingReason === null) return null;
+  const title = titleOf(model);
+  const buttons = PANEL_ACTIONS.filter(({ isPossible }) => isPossible(model)).map((action) => (
+    <Button
+      key={action.verb}
+      label={`${action.title}: ${title}`}
+      onClick={() => confirmModelAction(action, model)}
+    >
+      {action.title}…
+    </Button>
+  ));
+  return (
+    <article class="panel padded job" aria-label={title}>
+      <div class="job-head">
+        <h3>{job === null ? title : `${JOB_TYPE_LABELS[job.type]} of ${title}`}</h3>
+        <StatusBadge is={stateLabelOf(model)} />
+      </div>
+      {lastError !== null && <FailureDetails namespace={namespace} failure={lastError} />}
+      {waitingReason !== null && <p class="small">{toSentence(waitingReason)}</p>}
+      {job === null ? (
+        buttons.length > 0 && <div class="acts">{buttons}</div>
+      ) : (
+        <JobProgress title={title} {...progressOf(job)}>
+          {buttons}
+        </JobProgress>
+      )}
+    </article>
+  );
+}
+
+/** The share is an estimate, because the remaining entries include those that the model ignores. */
+function progressOf({ handled, lag, isFailing, isWaiting }: ReadModelJob) {
+  return {
+    share: isWaiting || lag === 0 ? 1 : lag === null ? 0 : handled / (handled + lag),
+    isStopped: isFailing || isWaiting,
+    figures: {
+      Handled: formatCount(handled),
+      Distance: lag === null ? UNKNOWN_VALUE_TEXT : pluralize(lag, 'entry', 'entries'),
+    },
+  };
+}
