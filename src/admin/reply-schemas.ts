@@ -49,11 +49,17 @@ const projectionStatus = z
   })
   .meta({ title: 'Admin_ProjectionStatus' });
 
+const viewDefects = z
+  .array(text)
+  .optional()
+  .describe('Says which views do not show the live tables');
+
 const verificationStatus = z
   .object({
     name: text,
     failure: z.object({ jobId: text, node: text, reason: text }).nullable(),
     verifiedAt: time.nullable().describe('When a verification last succeeded'),
+    viewDefects,
   })
   .meta({ title: 'Admin_VerificationStatus' });
 
@@ -72,6 +78,8 @@ const verification = z.object({
   ),
   missingIndexes: z.array(text),
   missedErasures: count.optional(),
+  missingCheckpoints: z.array(count).optional().describe('The partitions that have no checkpoint'),
+  viewDefects,
 });
 
 const job = z

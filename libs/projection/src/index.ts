@@ -111,6 +111,7 @@ export {
   serializeTableDefinitions,
   SCHEMA_LOCK_TIMEOUT,
 } from './rebuild/version-catalog.js';
+export { findViewDefects, readViewStates, repairFurtherViews } from './rebuild/view-defects.js';
 export { isHistoryTable } from './erasure/history-rows.js';
 export type { Erasure, ErasureTarget } from './erasure/history-rows.js';
 export { logErasure } from './erasure/erasure-step.js';

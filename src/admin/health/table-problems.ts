@@ -43,7 +43,7 @@ export const findViewWaits = ({ projections }: TableReports): string[] => [
   ...new Set(projections.flatMap(({ viewWait }) => viewWait ?? [])),
 ];
 
-/** Lists the projections that an error has stopped, and the verifications that have failed. */
+/** Lists the projections that an error has stopped, the failed verifications and the wrong views. */
 export function findProjectionFailures({ projections, verifications }: TableReports): string[] {
   const stopped = projections.flatMap(({ node, name, failure }) => {
     if (!failure) return [];
@@ -59,7 +59,14 @@ export function findProjectionFailures({ projections, verifications }: TableRepo
       ? `${failure.node}: the verification of projection ${name} failed: ${failure.reason} (job ${failure.jobId})`
       : [],
   );
-  return [...stopped, ...new Set(unsound)];
+  const views = verifications.flatMap(({ node, name, viewDefects = [] }) =>
+    viewDefects.map((defect) => ({ node, text: `${defect}; rebuild projection ${name}` })),
+  );
+  const wrongViews = [...new Set(views.map(({ text }) => text))].map((text) => {
+    const nodes = views.filter((view) => view.text === text).map(({ node }) => node);
+    return `${nodes.join(', ')}: ${text}`;
+  });
+  return [...stopped, ...new Set(unsound), ...wrongViews];
 }
 
 /**

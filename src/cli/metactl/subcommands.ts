@@ -579,7 +579,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     [
       [
         'health',
-        'check that all nodes are up and have the active field key, every partition has a leader and healthy replicas, no projection or verification has failed, and no transaction, job, erasure or bucket is stuck; warn of slow nodes, named readers that stay behind or missing, events that handlers have lost, damaged backups, unreadable secrets and sample secrets',
+        'check that all nodes are up and have the active field key, every partition has a leader and healthy replicas, no projection or verification has failed, the SQL views show the live tables, and no transaction, job, erasure or bucket is stuck; warn of slow nodes, named readers that stay behind or missing, events that handlers have lost, damaged backups, unreadable secrets and sample secrets',
         from(check, 'checkHealth'),
       ],
       [
@@ -594,7 +594,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'tables',
-        'check that every projection is live and has passed its last verification',
+        'check that every projection is live, has correct views and has passed its last verification',
         from(check, 'checkTables'),
       ],
       [

@@ -96,6 +96,10 @@ const FLAT_RESOURCE: TableExtension = {
   }),
 };
 
+const SELECT_SERVICE_INSTANCES = `SELECT namespace, service, instance_id, address, port::integer AS port, zone, tags, metadata,
+      ttl_ms, version, NULL::bigint AS fence, created_at, updated_at, index, partition
+    FROM instance`;
+
 /**
  * Creates the view `service_instance`, unless a declared kind has a view of that name. The view
  * reads the view `instance` instead of a table, so a switch to rebuilt tables need not replace it.
@@ -103,14 +107,16 @@ const FLAT_RESOURCE: TableExtension = {
 const SERVICE_INSTANCE_VIEW = `DO $flat$ BEGIN
   IF to_regclass('service_instance') IS NOT NULL THEN RETURN; END IF;
   CREATE VIEW service_instance AS
-    SELECT namespace, service, instance_id, address, port::integer AS port, zone, tags, metadata,
-      ttl_ms, version, NULL::bigint AS fence, created_at, updated_at, index, partition
-    FROM instance;
+    ${SELECT_SERVICE_INSTANCES};
   COMMENT ON VIEW service_instance IS 'The view instance, with the columns of the first release';
 END $flat$`;
 
 const FLAT_INSTANCE: TableExtension = {
-  table: (table) => ({ ...table, further: () => [SERVICE_INSTANCE_VIEW, FLAT_WAIT_FOR] }),
+  table: (table) => ({
+    ...table,
+    further: () => [SERVICE_INSTANCE_VIEW, FLAT_WAIT_FOR],
+    furtherViews: [{ name: 'service_instance', select: () => SELECT_SERVICE_INSTANCES }],
+  }),
 };
 
 const EXTENSIONS = new Map([

@@ -40,6 +40,15 @@ const historyView = (table: string): string => `
   FROM ${table}
   WINDOW record AS (PARTITION BY kind, namespace, record_id ORDER BY valid_from_index, step)`;
 
+/** Returns the SELECT of the `change` view. Editing it, even its spaces, forces a rebuild. */
+const selectChanges = (table: string): string =>
+  `SELECT ${CHANGED_AT} AS changed_at, kind, namespace, record_id, ${SHARED_VIEW_COLUMNS},
+      valid_from_index AS index, step,
+      format('m1.%s.%s.%s',
+        (SELECT min(incarnation) FROM checkpoint WHERE projection = 'history'),
+        partition, valid_from_index) AS position
+    FROM ${table}, ${SQL_JOIN_TO_MAKE_VIEW_READ_ONLY}`;
+
 /**
  * Returns the statements that create the `change` view and the `record_as_of` function. The view
  * lists all changes. Unlike the `history` view it uses no window function, so PostgreSQL can use
@@ -48,12 +57,7 @@ const historyView = (table: string): string => `
  */
 const changeView = (table: string, schema: string): readonly string[] => [
   `CREATE OR REPLACE VIEW change AS
-    SELECT ${CHANGED_AT} AS changed_at, kind, namespace, record_id, ${SHARED_VIEW_COLUMNS},
-      valid_from_index AS index, step,
-      format('m1.%s.%s.%s',
-        (SELECT min(incarnation) FROM checkpoint WHERE projection = 'history'),
-        partition, valid_from_index) AS position
-    FROM ${table}, ${SQL_JOIN_TO_MAKE_VIEW_READ_ONLY}`,
+    ${selectChanges(table)}`,
   ...Object.entries(CHANGE_ABOUT).map(
     ([column, about]) => `COMMENT ON COLUMN change.${column} IS '${about}'`,
   ),
@@ -170,6 +174,9 @@ const HISTORY_TABLE: ProjectionTableDefinition = {
     },
   },
   further: changeView,
+  furtherViews: [
+    { name: 'change', select: selectChanges, function: 'record_as_of(text, timestamptz)' },
+  ],
   functions: checkedFunctions,
 };
 

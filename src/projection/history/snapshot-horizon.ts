@@ -16,16 +16,28 @@ interface FirstChange {
   readonly version: number | null;
 }
 
+interface SnapshotHorizonDependencies {
+  readonly database: SqlDatabase;
+  readonly source: Pick<RebuildRecordSource, 'atSnapshot'>;
+}
+
+/** Calls `publishSnapshotHorizon` for all partitions, so that the history can be compared with the log. */
+export async function publishSnapshotHorizons(
+  ports: SnapshotHorizonDependencies & { partitions(): readonly PartitionId[] },
+  version: ProjectionVersion,
+): Promise<void> {
+  if (version.name !== 'history') return;
+  for (const partition of ports.partitions())
+    await publishSnapshotHorizon(ports, version, partition);
+}
+
 /**
  * Stores the horizon of a history table that an earlier release built from a snapshot. Those
  * releases did not record the snapshot, so the horizon is placed just before the first change, and
  * no later than the activation of the table. Does nothing for any other table.
  */
 export async function publishSnapshotHorizon(
-  ports: {
-    readonly database: SqlDatabase;
-    readonly source: Pick<RebuildRecordSource, 'atSnapshot'>;
-  },
+  ports: SnapshotHorizonDependencies,
   live: ProjectionVersion,
   partition: PartitionId,
 ): Promise<void> {

@@ -18,6 +18,7 @@ import { ProjectionLookup } from './projection-lookup.js';
 import { findNodesWithOtherSchemas } from './rolling-rebuild.js';
 import { loadVerificationStatuses, type VerificationStatus } from './verification-status.js';
 import { VersionCleaner } from './version-cleaner.js';
+import { ViewDefectMonitor } from './view-defect-monitor.js';
 
 const historyMax = 200;
 /** Interval at which a node looks for abandoned jobs and for the verifications of other nodes. */
@@ -37,6 +38,7 @@ export class ProjectionJobRunner {
   private readonly creator: JobCreator;
   private readonly active: ActiveJobs;
   private readonly recovery: JobRecovery;
+  private readonly views: ViewDefectMonitor;
   private readonly refreshing: PeriodicTask;
   /**
    * Names of the projections whose new job is being written to the database and has not started
@@ -54,10 +56,11 @@ export class ProjectionJobRunner {
       this.refreshVerifications(),
     );
     this.recovery = new JobRecovery(ports, this.lookup, this.cleaner, this.active);
+    this.views = new ViewDefectMonitor(ports);
     this.refreshing = new PeriodicTask(ports.clock, refreshMs, async () => {
       // If the database is unreachable, the next round tries again.
       await this.failAbandoned().catch(() => undefined);
-      await this.refreshVerifications();
+      await this.verifications().catch(() => undefined);
     });
   }
 
@@ -307,16 +310,25 @@ export class ProjectionJobRunner {
       .reduce((sum, one) => sum + source.head(one) - source.horizon(one).index, 0);
   }
 
-  /** Returns what the verifications of each projection have found. */
+  /** Returns what the verifications of each projection have found, and checks its views. */
   async verifications(): Promise<readonly VerificationStatus[]> {
+    await this.views.refresh();
+    return this.loadVerifications();
+  }
+
+  private async loadVerifications(): Promise<readonly VerificationStatus[]> {
     const { database, node } = this.ports;
     const names = this.ports.definitions().map(({ name }) => name);
-    this.lastVerifications = await loadVerificationStatuses(database, node, names);
+    const statuses = await loadVerificationStatuses(database, node, names);
+    this.lastVerifications = statuses.map((status) => {
+      const viewDefects = this.views.defectsOf(status.name);
+      return viewDefects.length > 0 ? { ...status, viewDefects } : status;
+    });
     return this.lastVerifications;
   }
 
   /** Updates `lastVerifications`. If the database is unreachable, the previous value remains. */
   private async refreshVerifications(): Promise<void> {
-    await this.verifications().catch(() => undefined);
+    await this.loadVerifications().catch(() => undefined);
   }
 }

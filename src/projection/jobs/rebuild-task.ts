@@ -4,6 +4,7 @@ import {
   IndexBuildFailed,
   ProjectionRebuilder,
   RejectedRows,
+  repairFurtherViews,
   VerificationFailed,
   type JobGroupMember,
   type LostIndex,
@@ -13,6 +14,7 @@ import {
   type VerificationReport,
 } from '@metad/projection';
 import { applyMissedErasures, verifyErasures } from '../erasure/missed-erasures.js';
+import { publishSnapshotHorizons } from '../history/snapshot-horizon.js';
 import { findInheritedHistory, keepLiveHistory } from './inherited-history.js';
 import type { Job } from './job-store.js';
 import type { JobOutcome, JobTask } from './job-task.js';
@@ -118,6 +120,8 @@ export class RebuildTask implements JobTask {
   /** Throws `VerificationFailed`. */
   private async verify(): Promise<VerificationReport> {
     const { rebuilder } = this;
+    if (this.job.kind === 'rollback')
+      await rebuilder.withRetry(() => publishSnapshotHorizons(this.ports, rebuilder.version));
     const digests = await rebuilder.verify();
     const report = await rebuilder.withRetry(() =>
       verifyErasures(this.ports, rebuilder.version, digests, this.throttle),
@@ -160,7 +164,11 @@ export class RebuildTask implements JobTask {
     replaced: number | null,
     { lostHistoryRows }: Findings,
   ): Promise<boolean | null> {
-    const areCheckpointsEqual = await this.rebuilder.activate();
+    const { rebuilder, ports } = this;
+    await rebuilder.withRetry(() =>
+      repairFurtherViews(ports.database, rebuilder.version.definition),
+    );
+    const areCheckpointsEqual = await rebuilder.activate();
     this.ports.hints?.publish({ what: 'switched', partitions: [] });
     if (lostHistoryRows) {
       const reason = `after the ${this.job.kind}, history lacks ${lostHistoryRows} rows of version ${replaced}`;
@@ -222,7 +230,16 @@ export class RebuildTask implements JobTask {
       source: group?.source ?? ports.source,
       applyMissedErasures: () => applyMissedErasures(ports, throttle),
     };
-    const options = { source, compareWithLive, inherit, keepHistory, isAutomatic, group };
+    const isRollback = job.kind === 'rollback';
+    const options = {
+      source,
+      compareWithLive,
+      inherit,
+      keepHistory,
+      isAutomatic,
+      isRollback,
+      group,
+    };
     return new ProjectionRebuilder(rebuildPorts, version, throttle, options);
   }
 }

@@ -12,6 +12,8 @@ export interface VerificationStatus {
   } | null;
   /** When a verification last succeeded, including that of a rebuild. Null if none has. */
   readonly verifiedAt: string | null;
+  /** Says which views do not show the live tables now. Absent if all do. */
+  readonly viewDefects?: readonly string[];
 }
 
 interface EndedJob {

@@ -39,6 +39,9 @@ export class VerificationTask implements JobTask {
 
 /** Returns the most serious defect, or null if the verification has passed. */
 function describeDefect(report: VerificationReport): string | null {
-  if (!report.equal) return report.missedErasures ? 'the table holds erased rows' : 'rows differ';
+  if (report.missedErasures) return 'the table holds erased rows';
+  if (report.partitions.some(({ equal }) => !equal)) return 'rows differ';
+  if (report.missingCheckpoints) return 'checkpoints are missing';
+  if (report.viewDefects) return report.viewDefects.join('; ');
   return report.missingIndexes.length > 0 ? 'indexes are missing' : null;
 }

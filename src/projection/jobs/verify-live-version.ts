@@ -1,7 +1,9 @@
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { delay, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   sleepBeforeRetry,
   DatabaseWentBack,
+  findViewDefects,
+  liveProjectionVersions,
   type JobGroupMember,
   type ProjectionJobThrottle,
   type ProjectionVersion,
@@ -11,6 +13,7 @@ import {
 } from '@metad/projection';
 import { verifyErasures } from '../erasure/missed-erasures.js';
 import type { Lineage } from '../history/former-layouts.js';
+import { publishSnapshotHorizons } from '../history/snapshot-horizon.js';
 import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 
@@ -23,30 +26,76 @@ const stalledPollsMax = 120;
 /** Passing this attempt number to `sleepBeforeRetry` makes it wait for its maximum delay of 2 s. */
 const longest = 6;
 
+type LiveVerificationPorts = Lineage &
+  Pick<
+    ProjectionJobDependencies,
+    | 'database'
+    | 'source'
+    | 'clock'
+    | 'partitions'
+    | 'processor'
+    | 'present'
+    | 'committed'
+    | 'erasures'
+    | 'isCompacted'
+  >;
+
+/** The last log index that this node had applied in each partition when the verification began. */
+type Heads = readonly (readonly [PartitionId, LogIndex])[];
+
 /**
- * Verifies a projection's live tables. First waits until they contain every log entry that the
- * replicas have applied, because otherwise tables that lack the newest entries would pass. If the
- * projection is stopped, its tables are verified at their current checkpoint. Throws
+ * Verifies what the readers of a projection get: its live tables, their checkpoints and its views.
+ * If the projection is stopped, its tables are verified at their current checkpoint. Throws
  * `DatabaseWentBack` if the database has lost rows that were written.
  */
 export async function verifyLiveProjectionTables(
-  ports: Lineage &
-    Pick<
-      ProjectionJobDependencies,
-      'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present' | 'erasures'
-    >,
+  ports: LiveVerificationPorts,
   live: () => ProjectionVersion,
   throttle: ProjectionJobThrottle,
   member?: JobGroupMember,
 ): Promise<VerificationReport> {
-  const { partitions, processor } = ports;
   const { source } = member ?? ports;
-  await source.refresh?.(partitions());
-  const heads = partitions().map((one): [PartitionId, LogIndex] => [one, source.head(one)]);
-  const isMoving = (): boolean => live().fault === null;
+  await source.refresh?.(ports.partitions());
+  const heads: Heads = ports.partitions().map((one) => [one, source.head(one)]);
+  await waitForTables(ports, live, heads, throttle);
+  const version = live();
+  let report: VerificationReport;
+  try {
+    await publishSnapshotHorizons(ports, version);
+    report = await throttle.runScan((turn) => verifyRows(ports, version, turn, member));
+    report = await verifyErasures(ports, version, report, throttle);
+  } catch (error) {
+    if (!isMissingSchemaObjectError(error)) throw error;
+    // Another node may have replaced and dropped these tables. Wait for this node to open the new
+    // tables, and then verify those.
+    await sleepBeforeRetry(ports.clock, longest);
+    if (live() === version) throw error;
+    return verifyLiveProjectionTables(ports, live, throttle, member);
+  }
+  if (await wasReplaced(ports, live, version, throttle))
+    return verifyLiveProjectionTables(ports, live, throttle, member);
+  const missingCheckpoints = checkCheckpoints(report, heads, live().fault === null);
+  const viewDefects = await findViewDefects(ports.database, version.definition);
+  return {
+    ...report,
+    ...(missingCheckpoints.length > 0 && { equal: false, missingCheckpoints }),
+    ...(viewDefects.length > 0 && { equal: false, viewDefects }),
+  };
+}
+
+/**
+ * Waits until running tables contain the entries up to `heads`, because otherwise tables that lack
+ * the newest entries would pass.
+ */
+async function waitForTables(
+  { processor }: LiveVerificationPorts,
+  live: () => ProjectionVersion,
+  heads: Heads,
+  throttle: ProjectionJobThrottle,
+): Promise<void> {
   for (const [partition, head] of heads) {
     const watermark = processor.watermark(live().name);
-    for (let stalledPolls = 0; isMoving();) {
+    for (let stalledPolls = 0; live().fault === null;) {
       const index = watermark?.at(partition);
       if (await watermark?.wait(partition, head, pollIntervalMs)) break;
       await throttle.turn();
@@ -58,15 +107,20 @@ export async function verifyLiveProjectionTables(
       );
     }
   }
+}
+
+/** Compares the rows with the state machine, or with the log if they are history. */
+function verifyRows(
+  ports: LiveVerificationPorts,
+  version: ProjectionVersion,
+  turn: () => Promise<void>,
+  member?: JobGroupMember,
+): Promise<VerificationReport> {
   const { database, clock } = ports;
-  const version = live();
+  const { source } = member ?? ports;
   // Another node that shares the tables may have written rows for log entries that this node
   // cannot read yet. Wait until those entries are readable.
-  const recordsAt = async (
-    partition: PartitionId,
-    index: LogIndex,
-    turn: () => Promise<void>,
-  ): Promise<PartitionRecordsAtLogIndex> => {
+  const reach = async (partition: PartitionId, index: LogIndex): Promise<void> => {
     await source.refresh?.([partition]);
     while (source.head(partition) < index) {
       // If the tables were built from a different Raft log, this node may never reach the log index
@@ -74,46 +128,85 @@ export async function verifyLiveProjectionTables(
       const { fault } = version;
       if (fault?.kind === 'foreign')
         throw new Error(`cannot verify the projection: ${fault.reason}`);
+      // The supervisor does not examine the checkpoints of a stopped projection.
+      const committed = fault ? await ports.committed(partition) : null;
+      if (committed !== null && committed < index)
+        throw new Error(
+          `cannot verify the projection: its tables are at index ${index} of partition ${partition}, but the Raft log ends at index ${committed}`,
+        );
       await turn().then(() => sleepBeforeRetry(clock, 0));
       await source.refresh?.([partition]);
     }
+  };
+  const recordsAt = async (
+    partition: PartitionId,
+    index: LogIndex,
+  ): Promise<PartitionRecordsAtLogIndex> => {
+    await reach(partition, index);
     if (source.head(partition) === index) {
-      const present = await ports.present(partition, live().definition.handler.kind ?? null);
+      const present = await ports.present(partition, version.definition.handler.kind ?? null);
       if (present.index === index) return present;
       present.close?.();
     }
     return source.recordsAt(partition, index);
   };
-  const scan = (turn: () => Promise<void>): Promise<VerificationReport> => {
-    const known = {
-      recordsAt: (partition: PartitionId, index: LogIndex) => recordsAt(partition, index, turn),
-      read: source.read.bind(source),
-      lowestCursor: source.lowestCursor.bind(source),
-    };
-    const scanPorts = { database, source: known, clock, turn };
-    return (
-      member?.verify({ ports: scanPorts, version }) ?? verifyProjectionVersion(scanPorts, version)
-    );
+  const log = {
+    reach,
+    recordsAt,
+    read: source.read.bind(source),
+    lowestCursor: source.lowestCursor.bind(source),
+    isCompacted: (error: unknown) => ports.isCompacted(error),
   };
-  let report: VerificationReport;
-  try {
-    report = await throttle.runScan(scan);
-    report = await verifyErasures(ports, version, report, throttle);
-  } catch (error) {
-    if (!isMissingSchemaObjectError(error)) throw error;
-    // Another node may have replaced and dropped these tables. Wait for this node to open the new
-    // tables, and then verify those.
-    await sleepBeforeRetry(clock, longest);
-    if (live() === version) throw error;
-    return verifyLiveProjectionTables(ports, live, throttle, member);
+  const scanPorts = { database, source: log, clock, turn };
+  return (
+    member?.verify({ ports: scanPorts, version }) ?? verifyProjectionVersion(scanPorts, version)
+  );
+}
+
+/**
+ * Returns true if another node has switched the readers to other tables than `verified`, as soon as
+ * this node has opened those too. Throws if this node does not open them.
+ */
+async function wasReplaced(
+  { database, clock }: LiveVerificationPorts,
+  live: () => ProjectionVersion,
+  verified: ProjectionVersion,
+  throttle: ProjectionJobThrottle,
+): Promise<boolean> {
+  for (let polls = 0; ; polls += 1) {
+    const inUse = (await liveProjectionVersions(database)).get(verified.name);
+    if (inUse === verified.version) return false;
+    if (inUse === undefined)
+      throw new DatabaseWentBack(`projection ${verified.name} has no active tables`);
+    if (inUse === live().version) return true;
+    if (polls === stalledPollsMax)
+      throw new Error(
+        `cannot verify the projection: readers get version ${inUse} of its tables, which this node has not opened`,
+      );
+    await delay(clock, pollIntervalMs);
+    await throttle.turn();
   }
-  for (const [partition, head] of isMoving() ? heads : []) {
-    const held = report.partitions.find((found) => found.partition === partition)?.index ?? 0;
+}
+
+/**
+ * Returns the partitions of which the tables have absorbed no entry, and in which nothing was
+ * therefore compared. Index 0 counts as no checkpoint, because a node recreates a deleted checkpoint
+ * there. Throws `DatabaseWentBack` if running tables are behind `heads`, which they had reached.
+ */
+function checkCheckpoints(
+  { projection, partitions }: VerificationReport,
+  heads: Heads,
+  isRunning: boolean,
+): readonly PartitionId[] {
+  const missing: PartitionId[] = [];
+  for (const [partition, head] of heads) {
+    const held = partitions.find((found) => found.partition === partition)?.index ?? 0;
     if (held >= head) continue;
-    const tables = `the tables of ${report.projection} have reached only log index ${held}`;
-    throw new DatabaseWentBack(
-      `${tables} of partition ${partition}, although rows up to index ${head} were written`,
-    );
+    if (isRunning)
+      throw new DatabaseWentBack(
+        `the tables of ${projection} have reached only log index ${held} of partition ${partition}, although rows up to index ${head} were written`,
+      );
+    if (held === 0) missing.push(partition);
   }
-  return report;
+  return missing;
 }

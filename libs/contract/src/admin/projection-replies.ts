@@ -42,6 +42,8 @@ export interface VerificationStatusReply {
   } | null;
   /** When a verification last succeeded, or null if none has. */
   readonly verifiedAt: string | null;
+  /** Says which views do not show the live tables now. Absent if all do. */
+  readonly viewDefects?: readonly string[] | undefined;
 }
 
 interface VerificationReply {
@@ -57,6 +59,10 @@ interface VerificationReply {
   readonly missingIndexes: readonly string[];
   /** Number of erasures whose rows the history still holds. Absent if there are none. */
   readonly missedErasures?: number | undefined;
+  /** The partitions of which the tables have absorbed no log entry. Absent if there are none. */
+  readonly missingCheckpoints?: readonly number[] | undefined;
+  /** Says which views do not show the live tables. Absent if all do. */
+  readonly viewDefects?: readonly string[] | undefined;
 }
 
 interface JobReportReply {

@@ -1,18 +1,17 @@
 import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
+import { readTableHorizon } from '../checkpoint/history-horizon.js';
 import { findErasedRows } from '../erasure/erased-rows.js';
 import type { RowSink } from '../handler/projection-handler.js';
-import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
-import { parseRowText } from '../table/row-text.js';
-import {
-  rowKeyOf,
-  encodeCopyRow,
-  type Row,
-  type ProjectionTableDefinition,
-} from '../table/table-shape.js';
+import type { VersionedTable } from '../processor/projection-version.js';
+import { canonicalRowText, parseRowText } from '../table/row-text.js';
+import { rowKeyOf, encodeCopyRow, parseCopyRow, type Row } from '../table/table-shape.js';
+import { identityKey, identityOfRow, startRowOf } from '../trim/base-rows.js';
+import { recordPages } from './record-pages.js';
 import {
   differingColumns,
   RowDifferenceCollector,
+  type RecordSource,
   type RowDifference,
   type PartitionRowScanParams,
 } from './row-differences.js';
@@ -30,97 +29,186 @@ export interface RetainedLogEntryReader {
   lowestCursor(partition: PartitionId): Promise<LogIndex>;
 }
 
+/** The log, for a comparison with tables that another node may have written beyond this node's head. */
+export interface ComparedLog extends RetainedLogEntryReader, RecordSource {
+  /** Resolves when the entries up to `index` can be read. Rejects if the log will not reach it. */
+  reach?(partition: PartitionId, index: LogIndex): Promise<void>;
+  /** Returns true if a read failed because the log entries have been compacted. */
+  isCompacted?(error: unknown): boolean;
+}
+
 /** Number of log entries compared at a time, which limits memory use. */
 const entriesMax = 1_000;
+const END_OF_TABLE = asLogIndex(Number.MAX_SAFE_INTEGER);
+
+type MissingRows = readonly (readonly [VersionedTable, Row])[];
 
 /**
- * Finds the rows of a history table that differ from the log, up to index `end`. Regenerates the
- * expected rows from the log and compares them with the stored rows, one range of indexes at a
- * time. Ignores log entries that are no longer available, and entries older than the snapshot from
- * which the table was built. A row that a later entry erases is not reported as missing.
+ * Finds the rows of a history table that differ from the log. `end` is the table's checkpoint. The
+ * comparison begins at the table's horizon or at the oldest available entry, whichever is later. A
+ * row that a later entry erases is not reported as missing.
  */
 export async function compareHistoryTableWithLog(
-  { session, version, partition, slices }: PartitionRowScanParams,
-  source: RetainedLogEntryReader,
+  scan: PartitionRowScanParams,
+  log: ComparedLog,
   end: LogIndex,
 ): Promise<readonly RowDifference[]> {
+  const { session, version, partition } = scan;
   const found = new RowDifferenceCollector(partition);
-  const early = new RowDifferenceCollector(partition);
-  let hasBegun = false;
-  /** The lowest log index at which a stored history row equals the row computed from the log. */
-  let first = Number.POSITIVE_INFINITY;
-  let after = await source.lowestCursor(partition);
+  await log.reach?.(partition, end);
+  const horizon = await readTableHorizon(session, version, partition);
+  let after = asLogIndex(Math.max(horizon?.index ?? 0, await log.lowestCursor(partition)));
   let isErased: ((row: Row) => boolean) | undefined;
-  while (after < end && !found.isFull) {
-    const read = await source.read(partition, after, Math.min(entriesMax, end - after));
-    const last = read.at(-1);
-    if (!last) break;
-    const { rows: made, begins } = regenerateHistoryRows(version, read);
-    for (const [table, missing] of made) {
-      for await (const rows of scanTableRows(session, table, partition, {
-        after,
-        to: last.index,
-      })) {
-        for (const { text } of rows) {
-          const row = parseRowText(table.shape.columns, text);
-          const key = rowKeyOf(table.shape, row);
-          const expected = missing.get(key);
-          missing.delete(key);
-          if (expected && encodeCopyRow(expected) === encodeCopyRow(row))
-            first = Math.min(first, indexOf(row));
-          else if (begins.has(encodeCopyRow(row))) hasBegun = true;
-          else if (!expected) found.add(table, key, 'unexpected');
-          else found.add(table, key, 'changed', differingColumns(table.shape, expected, row));
-          if (slices.isOver) await slices.next();
-        }
-      }
-      for (const [key, row] of missing) {
-        isErased ??= await findErasedRows(source, partition, { after, end });
-        if (isErased(row)) continue;
-        (indexOf(row) < first ? early : found).add(table, key, 'missing');
+  const addUnlessErased = async (missing: MissingRows): Promise<void> => {
+    for (const [table, row] of missing) {
+      isErased ??= await findErasures(scan, log, after, end);
+      if (!isErased(row)) found.add(table, rowKeyOf(table.shape, row), 'missing');
+    }
+  };
+  const compareNextEntries = async (): Promise<void> => {
+    const entries = await log.read(partition, after, Math.min(entriesMax, end - after));
+    const to = entries.at(-1)?.index;
+    if (to === undefined)
+      throw new Error(`the log of partition ${partition} has no entry after index ${after}`);
+    await addUnlessErased(await compareRange(scan, found, entries, after, to));
+    after = to;
+  };
+  // If retention overtakes the comparison, a new attempt would only be overtaken again.
+  const skipCompactedEntries = async (error: unknown): Promise<void> => {
+    const lowest = log.isCompacted?.(error) === true ? await log.lowestCursor(partition) : after;
+    if (lowest <= after) throw error;
+    after = lowest;
+  };
+  if (after > 0 && horizon?.trimmed === after) {
+    await findMissingStartRows(scan, log, after)
+      .then(addUnlessErased)
+      .catch((error: unknown) => {
+        // A node may have trimmed the table although it has no base.
+        if (log.isCompacted?.(error) !== true) throw error;
+      });
+  }
+  while (after < end && !found.isFull) await compareNextEntries().catch(skipCompactedEntries);
+  // No row may lie beyond the checkpoint.
+  await compareRange(scan, found, [], end, END_OF_TABLE);
+  return found.all;
+}
+
+/**
+ * Compares the stored rows in a range of log indexes with the rows of `entries`. Adds the changed and
+ * unexpected rows to `found`, and returns the missing ones.
+ */
+async function compareRange(
+  scan: PartitionRowScanParams,
+  found: RowDifferenceCollector,
+  entries: readonly AppliedEntry[],
+  after: LogIndex,
+  to: LogIndex,
+): Promise<MissingRows> {
+  const { session, partition, slices } = scan;
+  const missing: (readonly [VersionedTable, Row])[] = [];
+  for (const [table, expected] of await regenerateRows(scan, entries)) {
+    const { shape } = table;
+    for await (const rows of scanTableRows(session, table, partition, { after, to })) {
+      for (const { text } of rows) {
+        if (slices.isOver) await slices.next();
+        const stored = canonicalRowText(shape.columns, text);
+        const keyText = keyTextOf(stored, shape.keyColumns);
+        const wanted = expected.get(keyText);
+        expected.delete(keyText);
+        if (wanted?.text === stored) continue;
+        const row = parseRowText(shape.columns, text);
+        const key = rowKeyOf(shape, row);
+        if (wanted) found.add(table, key, 'changed', differingColumns(shape, wanted.row, row));
+        else found.add(table, key, 'unexpected');
       }
     }
-    after = last.index;
+    for (const { row } of expected.values()) missing.push([table, row]);
   }
-  return hasBegun ? found.all : [...early.all, ...found.all];
+  return missing;
 }
 
-const indexOf = (row: Row): number => Number(row[0]);
-
-interface HistoryRows {
-  /** The history rows that the log entries should have produced, by table and key. */
-  readonly rows: ReadonlyMap<VersionedTable, Map<string, Row>>;
-  /**
-   * The initial history rows that a rebuild from a snapshot would write for the records changed by
-   * these log entries, encoded as text. A stored row that equals one of them is not reported as a
-   * difference.
-   */
-  readonly begins: ReadonlySet<string>;
+/**
+ * Returns the start rows of those records at the horizon that have no row up to it. A trim corrects
+ * the other start rows, but gives none to a record whose changes the table never received.
+ */
+async function findMissingStartRows(
+  { session, version, partition, slices }: PartitionRowScanParams,
+  log: ComparedLog,
+  horizon: LogIndex,
+): Promise<MissingRows> {
+  const [table] = version.tables;
+  if (!table) return [];
+  const started = new Set<string>();
+  const span = { after: asLogIndex(0), to: horizon };
+  for await (const rows of scanTableRows(session, table, partition, span)) {
+    for (const { text } of rows)
+      started.add(
+        identityKey(identityOfRow(parseCopyRow(keyTextOf(text, table.shape.keyColumns)))),
+      );
+    if (slices.isOver) await slices.next();
+  }
+  const missing: (readonly [VersionedTable, Row])[] = [];
+  for await (const page of recordPages((await log.recordsAt(partition, horizon)).records)) {
+    for (const record of page) {
+      const isStarted = started.has(identityKey([record.kind, record.namespace, record.key]));
+      const row = isStarted ? null : startRowOf(version, record);
+      // Only the key is kept, because all records of a partition may be missing.
+      if (row) missing.push([table, row.slice(0, table.shape.keyColumns)]);
+      if (slices.isOver) await slices.next();
+    }
+  }
+  return missing;
 }
 
-function regenerateHistoryRows(
-  version: ProjectionVersion,
+const keyTextOf = (rowText: string, keyColumns: number): string =>
+  rowText.split('\t', keyColumns).join('\t');
+
+type RowsByKeyText = Map<string, { readonly row: Row; readonly text: string }>;
+
+/** Returns the rows that the entries produce in each table. */
+async function regenerateRows(
+  { version, slices }: PartitionRowScanParams,
   entries: readonly AppliedEntry[],
-): HistoryRows {
-  const { handler } = version.definition;
-  const rows = new Map(version.tables.map((table) => [table, new Map<string, Row>()]));
-  const begins = new Set<string>();
-  const sinkOf = (append: (shape: ProjectionTableDefinition, row: Row) => void): RowSink => ({
-    append,
+): Promise<ReadonlyMap<VersionedTable, RowsByKeyText>> {
+  const rows = new Map<VersionedTable, RowsByKeyText>();
+  for (const table of version.tables) rows.set(table, new Map());
+  const sink: RowSink = {
+    append: (shape, row) => {
+      const text = encodeCopyRow(row);
+      rows.get(version.tableOf(shape))?.set(keyTextOf(text, shape.keyColumns), { row, text });
+    },
     replace: () => {
       throw new TypeError(`projection ${version.name} is append-only and cannot replace rows`);
     },
-  });
-  const made = sinkOf((shape, row) =>
-    rows.get(version.tableOf(shape))?.set(rowKeyOf(shape, row), row),
-  );
-  const begun = sinkOf((_shape, row) => begins.add(encodeCopyRow(row)));
+  };
   for (const entry of entries) {
     for (const change of [...entry.changes, ...entry.prolonged]) {
-      if (!version.handles(change.type)) continue;
-      handler.handle(createEvent(change, entry), made);
-      if (change.after) handler.beginWith?.(change.after, begun);
+      if (version.handles(change.type))
+        version.definition.handler.handle(createEvent(change, entry), sink);
     }
+    if (slices.isOver) await slices.next();
   }
-  return { rows, begins };
+  return rows;
+}
+
+/**
+ * Returns a function that tells whether an `erase` entry after index `after` covers a row. The entry
+ * can lie beyond the checkpoint `end`, because a table loses the rows before it passes the entry, also
+ * while it is stopped. `erasure__log` lists such an entry before the first row is deleted.
+ */
+async function findErasures(
+  { session, version, partition }: PartitionRowScanParams,
+  log: ComparedLog,
+  after: LogIndex,
+  end: LogIndex,
+): Promise<(row: Row) => boolean> {
+  const { rows } = await session.run<{ readonly index: number | null }>({
+    text: `SELECT max(e.index)::float8 AS index
+      FROM erasure__log e JOIN projection_checkpoint c USING (incarnation, partition)
+      WHERE c.projection = $1 AND c.version = $2 AND partition = $3`,
+    values: [version.name, version.version, partition],
+  });
+  const last = asLogIndex(Math.max(end, rows[0]?.index ?? 0));
+  await log.reach?.(partition, last);
+  return findErasedRows(log, partition, { after, end: last });
 }

@@ -87,6 +87,8 @@ export interface RebuildOptions {
    * another attempt would be no faster.
    */
   readonly isAutomatic?: boolean;
+  /** True if the tables were live before, so that most of their rows do not come from this job. */
+  readonly isRollback?: boolean;
   /** Supplies existing rows that a rebuild from a snapshot uses in place of the snapshot's records. */
   readonly inherit?: (partition: PartitionId) => Promise<InheritedRows | null>;
   /**

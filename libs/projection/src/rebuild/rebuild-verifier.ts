@@ -53,7 +53,8 @@ export class RebuildVerifier {
    */
   async verify(): Promise<VerificationReport> {
     const { source, database, clock } = this.ports;
-    const ports = { source, database, clock, turn: () => this.throttle.turn() };
+    const isFreshlyBuilt = this.options.isRollback !== true;
+    const ports = { source, database, clock, isFreshlyBuilt, turn: () => this.throttle.turn() };
     const scan = async (turn: () => Promise<void>): Promise<VerificationReport> => {
       const known = await this.prepareVerification(ports);
       // Each expected digest in `known` holds for one log index, so no further entry may be written

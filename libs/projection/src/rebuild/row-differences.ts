@@ -73,7 +73,7 @@ export async function forEachProjectedRow(
   for (const [table, added] of sums) for (const row of added.rows()) visit(table, row);
 }
 
-interface RecordSource {
+export interface RecordSource {
   recordsAt(partition: PartitionId, index: LogIndex): Promise<{ readonly records: RecordStream }>;
 }
 

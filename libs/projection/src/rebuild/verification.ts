@@ -14,7 +14,11 @@ import { ProjectionVersion, type VersionedTable } from '../processor/projection-
 import { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
 import { createDatabaseQueue } from './database-queue.js';
-import { compareHistoryTableWithLog, type RetainedLogEntryReader } from './history-differences.js';
+import {
+  compareHistoryTableWithLog,
+  type ComparedLog,
+  type RetainedLogEntryReader,
+} from './history-differences.js';
 import {
   createExpectedRowIterator,
   findRowDifferences,
@@ -91,11 +95,15 @@ export interface VerificationReport {
   readonly missingIndexes: readonly string[];
   /** Number of erasures whose rows a history table still holds. Absent if there are none. */
   readonly missedErasures?: number;
+  /** The partitions of which live tables have absorbed no log entry. Absent if there are none. */
+  readonly missingCheckpoints?: readonly PartitionId[];
+  /** Says which views do not show the live tables. Absent if all do, and before a switch. */
+  readonly viewDefects?: readonly string[];
 }
 
 export interface VerificationDependencies {
   readonly database: SqlDatabase;
-  readonly source: StateMachineRecordSource;
+  readonly source: StateMachineRecordSource & Pick<ComparedLog, 'reach' | 'isCompacted'>;
   readonly clock: Pick<Clock, 'monotonic'>;
   /**
    * Called every few milliseconds during verification, so that the job can be paused or cancelled.
@@ -104,6 +112,11 @@ export interface VerificationDependencies {
   turn(): Promise<void>;
   /** Called when the verification has its database snapshot, so that it sees no later write. */
   onSnapshot?(): void;
+  /**
+   * True if the caller has just computed the rows and their checksum from the log. A history table
+   * that matches this checksum then needs no second replay.
+   */
+  readonly isFreshlyBuilt?: boolean;
 }
 
 /** The digest of a partition's rows, computed from the state machine, with its log index. */
@@ -126,7 +139,7 @@ const scanSnapshot = <T>(
  * Verifies a projection's tables. Computes a checksum (digest) of the rows in one database
  * snapshot, and compares it with the digest in the checkpoint and with the state machine at the
  * same log index. Individual rows are compared only after a mismatch, so correct tables need no
- * memory per row.
+ * memory per row. The state machine has no history, so a history table is compared with the log.
  *
  * Verifications run one at a time, because each occupies a connection from the pool that the
  * writers also use. `known` holds precomputed state machine digests, which are used if their log
@@ -224,18 +237,22 @@ async function verify(
   const partitions: PartitionFinding[] = [];
   const differences: RowDifference[] = [];
   const isPresent = version.definition.handler.rowsOf !== undefined;
-  const isPast = version.tables.every(({ shape }) => shape.writes === 'append');
+  const isPast = !isPresent && version.tables.every(({ shape }) => shape.writes === 'append');
   for (const cursor of cursors) {
     const { partition, index } = cursor;
     const rows = found.get(partition) ?? new RowDigest();
     const machine = isPresent ? await machineDigest(ports, version, cursor, known) : null;
     const finding = compareDigests(cursor, rows, machine);
-    partitions.push(finding);
-    if (finding.equal) continue;
     const scan = { session, version, partition, slices };
-    const expected = createExpectedRowIterator(version, cursor, source, slices);
-    if (isPresent) differences.push(...(await findRowDifferences(scan, expected)).all);
-    else if (isPast) differences.push(...(await compareHistoryTableWithLog(scan, source, index)));
+    let differing: readonly RowDifference[] = [];
+    if (isPresent && !finding.equal) {
+      const expected = createExpectedRowIterator(version, cursor, source, slices);
+      differing = (await findRowDifferences(scan, expected)).all;
+    } else if (isPast && !(finding.equal && ports.isFreshlyBuilt === true)) {
+      differing = await compareHistoryTableWithLog(scan, source, index);
+    }
+    partitions.push({ ...finding, equal: finding.equal && differing.length === 0 });
+    differences.push(...differing);
   }
   // No log produces rows for a partition without a checkpoint, so all of them are unexpected.
   for (const [partition, rows] of found) {

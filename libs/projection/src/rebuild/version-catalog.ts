@@ -77,7 +77,14 @@ export async function liveProjectionVersions(
 }
 
 /** The properties of tables and columns that can change without a rebuild. */
-const UNSERIALIZED = new Set(['about', 'missing', 'functions', 'isPending', 'keepsRemovedColumns']);
+const UNSERIALIZED = new Set([
+  'about',
+  'missing',
+  'functions',
+  'furtherViews',
+  'isPending',
+  'keepsRemovedColumns',
+]);
 
 /**
  * Serializes a projection's table declarations, so that a change which requires a rebuild can be
@@ -245,7 +252,7 @@ export async function findViewSubstitute(
  * Ignores the errors of SQLSTATE class 42, such as a missing object or privilege. A view that is
  * owned by another role, for example, then stays unchanged until the next rebuild.
  */
-function ignoreAccessRuleViolation(error: unknown): void {
+export function ignoreAccessRuleViolation(error: unknown): void {
   if (sqlStateOf(error)?.startsWith('42') !== true) throw error;
 }
 

@@ -68,6 +68,14 @@ export interface Column {
   readonly pastCondition?: (record: string) => string | null;
 }
 
+/** A view that the `further` statements of a table create. */
+export interface FurtherView {
+  readonly name: string;
+  select(table: string): string;
+  /** The signature of the function that returns the view's rows. `functions` must create it. */
+  readonly function?: string;
+}
+
 /**
  * Declares a projection's table independently of its version. Version 2 of `resource` is stored in
  * `resource_v2`, and the view `resource` shows the live version. The writer adds a `partition`
@@ -117,6 +125,8 @@ export interface ProjectionTableDefinition {
   };
   /** Returns statements that create further views and functions over the live table in `schema`. */
   readonly further?: (table: string, schema: string) => readonly string[];
+  /** Describes the views of `further`, so that they are verified and repaired. Causes no rebuild. */
+  readonly furtherViews?: readonly FurtherView[];
   /**
    * Returns statements that replace functions after `further` has run. Unlike `further`, these
    * statements can change without a rebuild, because they also run whenever the table is opened.

@@ -7,6 +7,7 @@ import {
   hasColumn,
   tableName,
   type Column,
+  type FurtherView,
   type ProjectionTableDefinition,
 } from './table-shape.js';
 import {
@@ -43,7 +44,15 @@ export async function createOrReplaceView(
   try {
     await withSavepoint(session, define).catch((error: unknown) => {
       if (sqlStateOf(error) !== COLUMNS_DIFFER) throw error;
-      return withSavepoint(session, () => recreateView(session, shape, define));
+      return withSavepoint(session, () =>
+        recreateView(
+          session,
+          shape.name,
+          columnsOf(shape, []),
+          pointInTimeSignature(shape),
+          define,
+        ),
+      );
     });
   } catch (error) {
     if (sqlStateOf(error) !== HAS_DEPENDENTS || table.view) throw error;
@@ -138,7 +147,7 @@ async function readSurroundings(
   return rows[0] as Surroundings;
 }
 
-const pointInTimeSignature = (shape: ProjectionTableDefinition): string =>
+export const pointInTimeSignature = (shape: ProjectionTableDefinition): string =>
   `${pointInTimeSqlFunctionName(shape)}(timestamptz)`;
 
 /** Returns the statements that create a view's `_as_of` function, if it has one. */
@@ -157,13 +166,39 @@ function pointInTimeFunctionStatements(
   ];
 }
 
-/** Drops a view, calls `define`, and restores the privileges to read the view and its columns. */
+/** Gives a further view its declared query over the table `source`, whatever columns it has now. */
+export async function replaceFurtherView(
+  session: SqlSession,
+  table: ProjectionTableDefinition,
+  view: FurtherView,
+  source: string,
+): Promise<void> {
+  const define = async (): Promise<void> => {
+    await runTogether(session, [
+      `CREATE OR REPLACE VIEW ${quoteIdentifier(view.name)} AS ${view.select(source)}`,
+      SKIP_FUNCTION_CHECKS,
+    ]);
+    await replaceFunctions(session, table);
+    await session.run({ text: 'SELECT share_views()' });
+  };
+  await withSavepoint(session, define).catch((error: unknown) => {
+    if (sqlStateOf(error) !== COLUMNS_DIFFER) throw error;
+    return recreateView(session, view.name, [], view.function, define);
+  });
+}
+
+/**
+ * Drops a view, calls `define`, and restores the privileges to read the view and its `columns`.
+ * `rowFunction` is the signature of a function that returns the view's rows, and so is dropped too.
+ */
 async function recreateView(
   session: SqlSession,
-  shape: ProjectionTableDefinition,
+  name: string,
+  columns: readonly string[],
+  rowFunction: string | undefined,
   define: () => Promise<void>,
 ): Promise<void> {
-  const view = quoteIdentifier(shape.name);
+  const view = quoteIdentifier(name);
   const { rows: grants } = await session.run<{ readonly text: string }>({
     text: `SELECT format('GRANT SELECT %s ON %s TO %s %s', target, $1::text,
         CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
@@ -172,11 +207,10 @@ async function recreateView(
         UNION ALL SELECT format('(%I)', attname), attacl FROM pg_attribute
           WHERE attrelid = to_regclass($1::text) AND attname = ANY($2)) granted, aclexplode(acl)
       WHERE privilege_type = 'SELECT'`,
-    values: [view, columnsOf(shape, [])],
+    values: [view, columns],
   });
-  // The `_as_of` function returns the view's row type, so it must be dropped first.
   await runTogether(session, [
-    `DROP FUNCTION IF EXISTS ${pointInTimeSignature(shape)}`,
+    ...(rowFunction === undefined ? [] : [`DROP FUNCTION IF EXISTS ${rowFunction}`]),
     `DROP VIEW ${view}`,
   ]);
   await define();
@@ -245,6 +279,10 @@ export const viewSubstituteSql = (
   held: readonly Column[],
 ): string =>
   `WITH ${quoteIdentifier(shape.name)} AS NOT MATERIALIZED (${selectOf(shape, version, [], held)})`;
+
+/** Returns the query of a view over a version of the table that has all declared columns. */
+export const viewSelectSql = (shape: ProjectionTableDefinition, version: number): string =>
+  selectOf(shape, version, [], shape.columns);
 
 function selectOf(
   shape: ProjectionTableDefinition,

@@ -404,6 +404,10 @@ function verdictOf(facts: JobRow): OutputTableRow {
       rows: verification.partitions.reduce((sum, { rows }) => sum + rows, 0),
       'state machine': equality(verification.equal),
       ...(verification.differences.length > 0 && { differences: verification.differences }),
+      ...(verification.missingCheckpoints && {
+        'missing checkpoints': verification.missingCheckpoints,
+      }),
+      ...(verification.viewDefects && { views: verification.viewDefects }),
       ...(verification.missingIndexes.length > 0 && {
         'missing indexes': verification.missingIndexes,
       }),

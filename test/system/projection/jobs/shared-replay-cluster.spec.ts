@@ -201,7 +201,9 @@ describe.each([
     expect(await run('rebuild --current', except('history', names))).toBeLessThanOrEqual(
       2 * PARTITIONS,
     );
-    expect(await run('verify --all')).toBeLessThanOrEqual(PARTITIONS);
+    expect(await run('verify --current', except('history', names))).toBeLessThanOrEqual(PARTITIONS);
+    // The history is compared with a replay of its own.
+    expect(await run('verify --all')).toBeLessThanOrEqual(2 * PARTITIONS);
   });
 
   it('resume the rebuilds of a killed node', async () => {
