@@ -1,6 +1,7 @@
 import {
   DEFAULT_API_LIMITS,
   MAX_FIELD_ERRORS,
+  READ_MODEL_LIMITS,
   READER_LIMITS,
   type ErrorCode,
   WATCH_WINDOW,
@@ -642,6 +643,21 @@ function readRows(): Row[] {
       error('INVALID_ARGUMENT'),
     ],
     ['Readers in a list', count(READER_LIMITS.listedMax), 'Those furthest behind are listed'],
+    [
+      'Versions of [read models](reference/read-models.md#administration)',
+      `${count(READ_MODEL_LIMITS.perNamespaceMax)} per namespace, ${count(READ_MODEL_LIMITS.perPartitionMax)} per partition`,
+      'A further one runs unregistered',
+    ],
+    [
+      'Read models in a list',
+      count(READ_MODEL_LIMITS.listedMax),
+      'Those with a problem are listed',
+    ],
+    [
+      "A read model's error",
+      `${count(READ_MODEL_LIMITS.textCharsMax)} characters`,
+      'It is shortened',
+    ],
     [
       'Unacknowledged messages of a watch',
       `${unanswered}, or ${bytes(WATCH_WINDOW.bytesMax)}`,

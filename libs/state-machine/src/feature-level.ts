@@ -28,7 +28,7 @@ export const FEATURE_LEVELS: FeatureLevels = [
   'queue groups that leave a silent node behind, whole transactions in SQL and lists, conversion of past versions after a rename, pairs with an optional field, and failed check steps that name their record',
   'gathered namespaces, KV buckets and secret fields',
   'named readers, conditions on references, paused writes, changes of the layout that keep the history, verifications of backups that outlast a restart, checks that bind changes of secrets, and remembered replies without the values of dropped fields',
-  'watches that name several kinds, start at the base or report erasures',
+  'watches that name several kinds, start at the base or report erasures, and registered read models',
 ];
 
 /** Creates the error for a request that uses a feature above the cluster's active level. */

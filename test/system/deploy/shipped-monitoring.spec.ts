@@ -71,6 +71,44 @@ describeWith(missingProgram('promtool'), 'promtool', () => {
     ['a static target', { namespace: 'prod' }],
     ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],
   ])(
+    'names a read model that keeps waiting across a change of leader, under %s',
+    (_, namespaces) => {
+      const labels = { cluster: 'east', model: 'billing', problem: 'waiting', ...namespaces };
+      const series = (own) =>
+        `metad_read_model_problem${selector({ ...labels, version: '2', ...own })}`;
+      const firing = {
+        exp_labels: { ...labels, severity: 'ticket' },
+        exp_annotations: {
+          summary: 'The read model billing in the namespace prod is waiting',
+          runbook: 'docs/operations/runbook.md#metadreadmodelproblem',
+        },
+      };
+      const alertname = 'MetadReadModelProblem';
+      const result = testRules(alerts, {
+        interval: '1m',
+        input_series: [
+          { series: series({ node: 'n1' }), values: '1+0x2 stale' },
+          { series: series({ node: 'n2' }), values: '_x4 1+0x3 stale' },
+          // A deployment that takes two minutes is no problem.
+          {
+            series: series({ node: 'n1', model: 'search', problem: 'missing' }),
+            values: '1 1 stale',
+          },
+        ],
+        alert_rule_test: [
+          { alertname, eval_time: '4m', exp_alerts: [] },
+          { alertname, eval_time: '5m', exp_alerts: [firing] },
+          { alertname, eval_time: '10m', exp_alerts: [] },
+        ],
+      });
+      expect(result).toContain('SUCCESS');
+    },
+  );
+
+  it.each([
+    ['a static target', { namespace: 'prod' }],
+    ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],
+  ])(
     'names the namespace of refusals whose counter appears at 7,000, under %s',
     (_, namespaces) => {
       const refused = { share: 'commands', limit: 'rate' };
