@@ -20,12 +20,10 @@ const failedEntry = z.object({
   position: text.nullable(),
 });
 
-const failure = failedEntry
-  .extend({
-    message: text.describe('Text from the application, shortened if it is long'),
-    time: text.meta({ format: 'date-time' }),
-  })
-  .meta({ id: 'ReadModelFailure' });
+const failure = failedEntry.extend({
+  message: text.describe('Text from the application, shortened if it is long'),
+  time: text.meta({ format: 'date-time' }),
+});
 
 const condition = identity.extend({
   state: z.enum(STATES),
@@ -56,7 +54,7 @@ const summary = condition
       .nullable()
       .describe('What has been wrong for over a minute'),
   })
-  .meta({ id: 'ReadModelSummary' });
+  .meta({ title: 'Admin_ReadModelSummary' });
 
 const report = z.object({
   differingRows: count.nullable().describe('Null if nothing was compared'),
@@ -73,7 +71,7 @@ const report = z.object({
   firstSkipped: z.array(failure),
 });
 
-const jobReply = identity.extend({ jobId: text }).meta({ id: 'ReadModelJobReply' });
+const jobReply = identity.extend({ jobId: text }).meta({ title: 'Admin_ReadModelJobReply' });
 
 export const READ_MODEL_REPLY_SCHEMAS = {
   'read-model.list': z.object({

@@ -29,10 +29,11 @@ const TOP_LEVEL_FIELD = /^((data|expect|meta|commands|\d+)\.)*\w+(?=$|[.[])/;
 
 /**
  * Returns true if an operation's error can quote a record: the one that it writes, the row that
- * PostgreSQL rejected, or one that prevents the change of a kind.
+ * PostgreSQL rejected, one on which a read model fails, or one that prevents the change of a kind.
  */
 const mayQuoteRecord = (noun: string, { code }: MetadError): boolean =>
-  noun === 'record' || noun === 'dead-letter' || (noun === 'kind' && code === 'RULE_VIOLATED');
+  ['record', 'dead-letter', 'read-model'].includes(noun) ||
+  (noun === 'kind' && code === 'RULE_VIOLATED');
 
 export function adminOperationToAuditEvent({
   noun,

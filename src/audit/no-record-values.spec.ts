@@ -66,6 +66,8 @@ it.each([
   expect(commandRejectionToAuditEvent(rejection).details).toEqual({ message: text });
   const write = { ...caller, noun: 'record', verb: 'set', outcome: error.code };
   expect(adminOperationToAuditEvent(write).details).toEqual({ body: null, reason: text });
+  const rebuild = adminOperationToAuditEvent({ ...write, noun: 'read-model', verb: 'rebuild' });
+  expect(rebuild.details.reason).toBe(text);
   const other = adminOperationToAuditEvent({ ...write, noun: 'member', verb: 'add' });
   expect(other.details.reason).toBe(error.message);
 });

@@ -91,6 +91,9 @@ export function parseOpenWatchRequest(
   if (!inboxes.isClientInbox(inbox, namespace)) {
     throw invalidFieldError('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
+  // The subject of one kind forbids `kinds`, so a reader of that kind cannot register a model.
+  if (rest.model !== undefined && !(Array.isArray(kinds) && kinds.length === 0))
+    throw invalidFieldError('model', 'requires an empty list in kinds');
   const parsed = parseFilter(filter, parseWatchFilterOptions({ kinds, erasures }));
   return {
     ...rest,

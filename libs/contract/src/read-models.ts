@@ -23,12 +23,18 @@ export const READ_MODEL_LIMITS = {
 export type ModelRequest =
   /** The instance briefly waits for its tables to reach `position`, and then reports in any case. */
   | { readonly action: 'status'; readonly position: string | null }
-  | { readonly action: 'outcome' | 'activate' | 'cancel'; readonly jobId?: string | undefined }
+  /** The answer also has the condition, from the same read. `position` only gives the job's lag. */
+  | {
+      readonly action: 'outcome';
+      readonly position: string | null;
+      readonly jobId?: string | undefined;
+    }
+  | { readonly action: 'activate' | 'cancel'; readonly jobId?: string | undefined }
   | { readonly action: ReadModelJob['type'] }
   | { readonly action: 'skip'; readonly failure: Pick<ReadModelFailure, 'record' | 'position'> }
   | { readonly action: 'drop'; readonly other: ReadModelIdentity };
 
-/** An answer has `error`, or the field that belongs to the request's action. */
+/** An answer has `error`, or the fields that belong to the request's action. */
 export interface ModelAnswer {
   readonly error?: { readonly message: string; readonly isRefusal: boolean } | undefined;
   readonly condition?: ReadModelCondition | undefined;

@@ -32,10 +32,20 @@ export async function findReadModelWarnings(
 }
 
 function describeProblem(model: ReadModelSummary): string {
-  const { namespace, name, version, problem, lastError, waitingReason, behindMs } = model;
+  const { namespace, name, version, problem, behindMs } = model;
   if (problem === 'missing') return `no version of read model ${name} in ${namespace} is running`;
   const title = `version ${version} of read model ${name} in ${namespace}`;
   if (problem === 'behind') return `${title} has been behind for ${formatDuration(behindMs)}`;
   // A warning is one line.
-  return `${title} is ${problem}: ${lastError?.message ?? waitingReason}`.replaceAll('\n', ' ');
+  return `${title} is ${problem}: ${describeModelError(model)}`.replaceAll('\n', ' ');
+}
+
+/** Returns why a model fails or waits. The record comes first, because a narrow table cuts off the end. */
+export function describeModelError({
+  lastError,
+  waitingReason,
+}: Pick<ReadModelSummary, 'lastError' | 'waitingReason'>): string | null {
+  if (lastError === null) return waitingReason;
+  const { record, message } = lastError;
+  return record === null ? message : `${record.kind} ${record.id}: ${message}`;
 }

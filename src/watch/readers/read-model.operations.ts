@@ -30,12 +30,14 @@ const selectionBody = namespaceBody.extend({
 const jobBody = selectionBody.extend({ jobId: name.optional() });
 const skipBody = selectionBody.extend({ failure: failedEntrySchema.optional() });
 const dropBody = selectionBody.extend({ version });
-const surveyBody = namespaceBody.extend({ ids: z.array(id), position: z.string().nullable() });
+const position = z.string().nullable();
+const surveyBody = namespaceBody.extend({ ids: z.array(id), position });
 const orderBody = namespaceBody.extend({
   id,
   instance: z.int(),
   request: z.union([
-    z.strictObject({ action: z.enum(['outcome', 'activate', 'cancel']), jobId: name.optional() }),
+    z.strictObject({ action: z.literal('outcome'), position, jobId: name.optional() }),
+    z.strictObject({ action: z.enum(['activate', 'cancel']), jobId: name.optional() }),
     z.strictObject({ action: z.enum(['rebuild', 'verify']) }),
     z.strictObject({ action: z.literal('skip'), failure: failedEntrySchema }),
     z.strictObject({ action: z.literal('drop'), other: modelIdentitySchema }),

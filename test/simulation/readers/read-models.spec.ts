@@ -227,6 +227,28 @@ describe('requests', () => {
   });
 });
 
+describe('an instance', () => {
+  it('shows the condition that it has read together with the outcome', async () => {
+    const { run, operate } = start();
+    const instance = await run(identityOf(1), { state: 'waiting', waitingReason: 'outdated' });
+    const rest = { position: null, holdsErasedRows: false, job: null, lastError: null };
+    const condition = { ...rest, state: 'following', waitingReason: null };
+    instance.result = { condition, outcome: null };
+    expect(await operate('show', BILLING)).toMatchObject(condition);
+  });
+
+  it('whose database fails may have stored a request, unless that only reads', async () => {
+    const { run, operate } = start();
+    (await run()).result = { error: { message: 'connection lost', isRefusal: false } };
+    const message = expect.stringContaining('has failed: connection lost');
+    await expect(operate('control', 'cancel', BILLING)).rejects.toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      message,
+    });
+    await expect(operate('show', BILLING)).rejects.toMatchObject({ code: 'RESTORING', message });
+  });
+});
+
 describe('drop', () => {
   const FIRST = { ...BILLING, version: 1 };
 

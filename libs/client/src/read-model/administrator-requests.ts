@@ -8,7 +8,7 @@ import type {
 import { hasReached } from '../cqrs/checkpoint.js';
 import { dropVersion } from './drop-version.js';
 import { findWaiting } from './job-rules.js';
-import type { ModelRequests } from './model-requests.js';
+import { refusal, type ModelRequests } from './model-requests.js';
 import type { ModelRunner } from './model-runner.js';
 import { positionOf, type JobOutcome, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
@@ -39,9 +39,13 @@ export class AdministratorRequests {
       case 'status':
         return { condition: await this.readCondition(request.position) };
       case 'outcome': {
-        const { outcomes } = (await store.read()).model;
+        const state = await store.read();
+        const { outcomes } = state.model;
         const found = outcomes.findLast(({ jobId }) => jobId === (request.jobId ?? jobId));
-        return { outcome: found === undefined ? null : describeOutcome(found) };
+        return {
+          condition: this.describeCondition(state, request.position),
+          outcome: found === undefined ? null : describeOutcome(found),
+        };
       }
       case 'rebuild':
       case 'verify':
@@ -57,7 +61,7 @@ export class AdministratorRequests {
       case 'drop':
         return { isSchemaDropped: await dropVersion(store, request.other) };
       default:
-        throw new Error('this release of @metad/client does not know the request');
+        throw refusal('this release of @metad/client does not know the request');
     }
   }
 
@@ -66,9 +70,13 @@ export class AdministratorRequests {
     const timeout = after(statusMsMax, undefined, { signal: timer.signal }).catch(() => undefined);
     await Promise.race([this.catchUp(end), timeout]);
     timer.abort();
-    const { model, live, build } = this.latest;
+    return this.describeCondition(this.latest, end);
+  }
+
+  private describeCondition(stored: ModelState, end: string | null): ReadModelCondition {
+    const { model, live, build } = stored;
     const { state, position, progress, lastError, waitingReason } = this.runner.statusOf(
-      this.latest,
+      stored,
       end,
     );
     const job = model.job && {
@@ -77,7 +85,7 @@ export class AdministratorRequests {
       handled: build.handled,
       lag: progress?.lag ?? null,
       isFailing: build.failure !== null,
-      isWaiting: findWaiting(this.latest)?.isActivated === false,
+      isWaiting: findWaiting(stored)?.isActivated === false && !live.isErased,
     };
     return { state, position, holdsErasedRows: live.isErased, job, lastError, waitingReason };
   }

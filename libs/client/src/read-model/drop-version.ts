@@ -6,30 +6,34 @@ import { registeredIdOf } from './model-state.js';
 import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
 import { quoteName } from './tables/index.js';
 
-const DEPENDENT_OBJECTS_STILL_EXIST = '2BP01';
+const LOCK_NOT_AVAILABLE = '55P03';
 /** A waiting `DROP` would block the readers behind it, and the administrator waits for 5 s. */
 const lockTimeoutMs = 3_000;
+
+type DatabaseError = Error & Partial<Record<'severity' | 'code' | 'detail', string>>;
 
 /**
  * Drops the schemas of another version of the store's model. Returns false if this database has no
  * schema with that version's id. Throws if anything but the version's own tables depends on them.
  */
-export function dropVersion(store: ModelStore, other: ReadModelIdentity): Promise<boolean> {
-  return store.transaction(async (manager) => {
-    await manager.query(`SET LOCAL lock_timeout = ${lockTimeoutMs}`);
-    await lockSchema(manager, other.schema);
-    if (!(await isOtherVersion(store, manager, other))) return false;
-    try {
-      await dropUnlessNeeded(manager, other.schema);
-    } catch (error) {
-      const { code, detail = '' } = error as { code?: string; detail?: string };
-      if (code !== DEPENDENT_OBJECTS_STILL_EXIST) throw error;
-      const dependents = detail.replaceAll('\n', '; ');
-      throw refusal(`the schema ${other.schema} was not dropped, because ${dependents}`);
-    }
-    await manager.query(`DROP SCHEMA IF EXISTS ${quoteName(buildSchemaOf(other.schema))} CASCADE`);
-    return true;
-  });
+export async function dropVersion(store: ModelStore, other: ReadModelIdentity): Promise<boolean> {
+  const { schema } = other;
+  try {
+    return await store.transaction(async (manager) => {
+      await manager.query(`SET LOCAL lock_timeout = ${lockTimeoutMs}`);
+      await lockSchema(manager, schema);
+      if (!(await isOtherVersion(store, manager, other))) return false;
+      await dropUnlessNeeded(manager, schema);
+      await manager.query(`DROP SCHEMA IF EXISTS ${quoteName(buildSchemaOf(schema))} CASCADE`);
+      return true;
+    });
+  } catch (error) {
+    const { severity, code, message, detail = message } = error as DatabaseError;
+    // Only an error that PostgreSQL has reported proves that the transaction was rolled back.
+    if (severity !== 'ERROR') throw error;
+    const cause = code === LOCK_NOT_AVAILABLE ? 'another session is using it' : detail;
+    throw refusal(`the schema ${schema} was not dropped: ${cause.replaceAll('\n', '; ')}`);
+  }
 }
 
 /** Any service of the namespace can register a schema's name, so only the stored state counts. */

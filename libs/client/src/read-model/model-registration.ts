@@ -30,6 +30,7 @@ export async function stayRegistered(
       const answer = async ({ token, request }: ModelQuestion): Promise<void> =>
         watch.answerQuestion(token, await requests.perform(request).catch(describeError));
       for await (const message of watch) {
+        warning = null;
         if (message.event !== 'progress' || message.ask === undefined) continue;
         const answered: Promise<void> = answer(message.ask).then(
           () => void answering.delete(answered),
@@ -37,7 +38,7 @@ export async function stayRegistered(
         answering.add(answered);
       }
     } catch (error) {
-      const text = `administrators cannot see ${model.title}: ${describeError(error).error?.message}`;
+      const text = `administrators cannot see ${model.title}: ${messageOf(error)}`;
       if (text !== warning && !isFeatureLevelError(error) && !signal.aborted) logger.warn(text);
       warning = text;
     }
@@ -46,9 +47,12 @@ export async function stayRegistered(
   await Promise.all(answering);
 }
 
+const messageOf = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);
+
 const describeError = (error: unknown): ModelAnswer => ({
   error: {
-    message: error instanceof Error ? error.message : String(error),
+    message: messageOf(error),
     isRefusal: error instanceof MetadError && error.code === 'RULE_VIOLATED',
   },
 });

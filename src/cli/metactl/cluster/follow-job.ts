@@ -26,6 +26,7 @@ export const hasJobEnded = ({ state }: JobRow): boolean => ENDED.has(state);
 
 /** What one poll has found. A job has ended, for its follower, once it has a `result`. */
 export interface JobProgress<Result> {
+  /** Null if the job has ended without final counts. Its progress line is then removed. */
   readonly counts: {
     readonly done: number;
     readonly total: number;
@@ -44,12 +45,14 @@ export async function showProgressUntilDone<Result>(
   const bar = new ProgressBar(title, 'entries');
   const startedAt = performance.now();
   let heardAt = startedAt;
+  let hasCounts = true;
   try {
     for (;;) {
       const progress = await poll();
       if (progress !== null) {
         heardAt = performance.now();
         const { counts, note, result } = progress;
+        hasCounts = counts !== null;
         if (counts !== null) bar.update(counts.done, counts.total, note, counts.remainingMs);
         if (result !== null) return result;
       } else if (performance.now() - heardAt > absenceMsMax) {
@@ -59,7 +62,8 @@ export async function showProgressUntilDone<Result>(
       await sleep(Math.min(Math.max(pollMs, POLL.msMin), POLL.msMax));
     }
   } finally {
-    bar.end();
+    if (hasCounts) bar.end();
+    else bar.erase();
   }
 }
 

@@ -4,18 +4,25 @@ import {
   type ReadModelJobReply,
   type ReadModelShowReply,
 } from '@metad/contract';
+import { describeModelError } from '../../../admin/health/read-model-problems.js';
 import { EXIT_CODES, isTransientError, NoRespondersError, type ExitCode } from '../../errors.js';
-import type { OutputTableRow } from '../output/table.js';
+import { fieldColumn, fieldColumns, type OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { showProgressUntilDone, type JobProgress } from './follow-job.js';
 
 /** A handler is retried, so a job is given up only after it has been failing for this long. */
 const failingMsMax = 15_000;
 
+const DIFFERENCE_COLUMNS = [
+  ...fieldColumns('table', 'key'),
+  fieldColumn('row', 'type'),
+  fieldColumn('columns'),
+];
+
 interface Result extends Partial<Pick<ReadModelJobOutcome, 'report'>> {
   /** The job of a model that is `failing` or `waiting` has not ended, but needs an administrator. */
   readonly state: 'done' | 'failed' | 'failing' | 'waiting';
-  readonly reason?: string | undefined;
+  readonly reason?: string | null;
 }
 
 /** Shows the progress of a read model's job, prints its result, and sets the exit code. */
@@ -35,9 +42,11 @@ export async function followModelJob(
     const job = shown.job?.jobId === jobId ? shown.job : null;
     if (job?.isFailing !== true) workingAt = performance.now();
     const done = job?.handled ?? 0;
+    // Without a total there is no bar, which leaves the line to the error.
+    const total = job?.isFailing ? Infinity : done + (job?.lag ?? Infinity);
     return {
-      counts: job && { done, total: job.lag === null ? Infinity : done + job.lag },
-      note: job?.isFailing ? `failing: ${shown.lastError?.message}` : '',
+      counts: job && { done, total },
+      note: job?.isFailing ? `failing: ${describeModelError(shown)}` : '',
       result: resultOf(shown, jobId, performance.now() - workingAt >= failingMsMax),
     };
   };
@@ -47,6 +56,11 @@ export async function followModelJob(
   const about = { model: name, version };
   if (printer.format !== 'table') printer.value({ ...about, ...result, seconds, jobId });
   else printer.record({ ...about, ...verdictOf(verb, result), seconds, jobId });
+  const differences = result.report?.firstDifferences ?? [];
+  if (printer.format === 'table' && differences.length > 0) {
+    printer.text('');
+    printer.rows(differences, DIFFERENCE_COLUMNS);
+  }
   const command = (action: string): string =>
     `metactl read-model ${action} ${name} --model-version ${version} -n ${namespace}`;
   if (result.state === 'waiting') printer.note(`to apply the new tables: ${command('activate')}`);
@@ -65,17 +79,18 @@ function ignoreAbsence(error: unknown): null {
 }
 
 function resultOf(shown: ReadModelShowReply, jobId: string, keepsFailing: boolean): Result | null {
-  const { outcome, job, lastError, waitingReason } = shown;
+  const { outcome, job, waitingReason } = shown;
   if (outcome?.report) return { state: 'done', report: outcome.report };
   if (outcome?.error) return { state: 'failed', reason: outcome.error };
-  if (job?.jobId !== jobId) return null;
-  if (job.isWaiting) return { state: 'waiting', reason: waitingReason ?? undefined };
-  return keepsFailing ? { state: 'failing', reason: lastError?.message } : null;
+  if (job?.jobId !== jobId)
+    return { state: 'failed', reason: 'the model no longer knows how the job has ended' };
+  if (job.isWaiting) return { state: 'waiting', reason: waitingReason };
+  return keepsFailing ? { state: 'failing', reason: describeModelError(shown) } : null;
 }
 
 function verdictOf(verb: string, { state, reason, report }: Result): OutputTableRow {
   if (!report) return { state, reason };
-  const { differingRows, firstDifferences, notCompared, skippedEntries, firstSkipped } = report;
+  const { differingRows, notCompared, skippedEntries, firstSkipped } = report;
   const comparison = differingRows === 0 ? 'equal' : 'DIFFERS';
   return {
     state,
@@ -83,11 +98,6 @@ function verdictOf(verb: string, { state, reason, report }: Result): OutputTable
       notCompared === null ? comparison : `not compared, because ${notCompared}`,
     ...((differingRows ?? 0) > 0 && {
       [verb === 'verify' ? 'differing rows' : 'changed rows']: differingRows,
-      'first rows': firstDifferences
-        .map(({ table, key, type, columns }) =>
-          `${table} ${key} ${type} ${columns.join(',')}`.trimEnd(),
-        )
-        .join('; '),
     }),
     ...(skippedEntries > 0 && {
       'skipped entries': skippedEntries,

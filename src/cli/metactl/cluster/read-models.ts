@@ -1,9 +1,13 @@
 import {
   ALL_NAMESPACES,
+  MetadError,
   READ_MODEL_LIMITS,
+  type AdminReply,
+  type FieldError,
   type ReadModelSelection,
   type ReadModelSummary,
 } from '@metad/contract';
+import { describeModelError } from '../../../admin/health/read-model-problems.js';
 import { formatDuration } from '../../../common/format-duration.js';
 import { CheckFailedError, UsageError } from '../../errors.js';
 import {
@@ -37,9 +41,7 @@ const modelColumn = (
 const STATE_COLUMNS = [
   fieldColumn('state'),
   modelColumn('behind', ({ behindMs }) => (behindMs < 1_000 ? null : formatDuration(behindMs))),
-  markColumnToTruncateFirst(
-    modelColumn('error', ({ lastError, waitingReason }) => lastError?.message ?? waitingReason),
-  ),
+  markColumnToTruncateFirst(modelColumn('error', describeModelError)),
 ];
 
 export const listReadModels = subcommandWithRequestTimeout(
@@ -88,17 +90,30 @@ const selectionOf = (
   name: string,
 ): ReadModelSelection => ({ namespace, name, version: modelVersion, id });
 
+const FLAG_OF_FIELD: Readonly<Record<string, string>> = { version: '--model-version', id: '--id' };
+
+/** Sends a request about one version. If that version is ambiguous, the error names the flag to add. */
+async function send<Verb extends string>(
+  session: MetactlSession,
+  verb: Verb,
+  request: object,
+): Promise<AdminReply<`read-model.${Verb}`>> {
+  try {
+    return await session.admin('_any', 'read-model', verb, request);
+  } catch (error) {
+    const faults = error instanceof MetadError ? error.details['faults'] : undefined;
+    const [fault] = (faults ?? []) as readonly FieldError[];
+    const flag = fault && FLAG_OF_FIELD[fault.field];
+    throw flag ? new UsageError(`${flag} ${fault.reason}`) : error;
+  }
+}
+
 const jobSubcommand = (type: 'rebuild' | 'verify'): SubcommandAction =>
   subcommandWithRequestTimeout(
     { ...SELECTION_FLAGS, detach: DETACH_FLAG },
     async (session, flags, name) => {
-      const job = await session.admin(
-        '_any',
-        'read-model',
-        type,
-        selectionOf(session, flags, name),
-      );
-      if (flags.detach) session.printer.record(job);
+      const job = await send(session, type, selectionOf(session, flags, name));
+      if (flags.detach) session.printer.record({ ...job });
       else await followModelJob(session, type, job);
     },
     requestTimeoutMs,
@@ -110,12 +125,7 @@ export const activateReadModel = subcommandWithRequestTimeout(
   { ...SELECTION_FLAGS, yes: YES_FLAG, detach: DETACH_FLAG },
   async (session, flags, name) => {
     const selection = selectionOf(session, flags, name);
-    const { id, version, job, waitingReason } = await session.admin(
-      '_any',
-      'read-model',
-      'show',
-      selection,
-    );
+    const { id, version, job, waitingReason } = await send(session, 'show', selection);
     // Without a result, the instance refuses and names the remedy.
     if (job?.isWaiting === true && !flags.yes) {
       session.printer.note(
@@ -124,12 +134,13 @@ export const activateReadModel = subcommandWithRequestTimeout(
       await confirm('Apply the new tables? Rows that only the live tables have are lost for good.');
     }
     const jobId = job?.isWaiting === true || flags.yes ? job?.jobId : 'none';
-    const activated = await session.admin('_any', 'read-model', 'activate', {
+    const activated = await send(session, 'activate', {
       ...selection,
+      version,
       id,
       jobId,
     });
-    if (flags.detach) session.printer.record(activated);
+    if (flags.detach) session.printer.record({ ...activated });
     else await followModelJob(session, 'activate', activated);
   },
   requestTimeoutMs,
@@ -139,12 +150,7 @@ export const cancelReadModelJob = subcommandWithRequestTimeout(
   SELECTION_FLAGS,
   async (session, flags, name) => {
     const { printer } = session;
-    const reply = await session.admin(
-      '_any',
-      'read-model',
-      'cancel',
-      selectionOf(session, flags, name),
-    );
+    const reply = await send(session, 'cancel', selectionOf(session, flags, name));
     if (printer.format !== 'table') return printer.value(reply);
     printer.text(`Cancelled the job of version ${reply.version} of read model ${name}.`);
   },
@@ -155,14 +161,18 @@ export const skipReadModelEntry = subcommandWithRequestTimeout(
   SELECTION_FLAGS,
   async (session, flags, name) => {
     const { printer } = session;
-    const reply = await session.admin(
-      '_any',
-      'read-model',
-      'skip',
-      selectionOf(session, flags, name),
-    );
+    const selection = selectionOf(session, flags, name);
+    const { version, id, lastError } = await send(session, 'show', selection);
+    // The request names the entry, so that the audit log does too.
+    const failure = lastError && { record: lastError.record, position: lastError.position };
+    const reply = await send(session, 'skip', {
+      ...selection,
+      version,
+      id,
+      ...(failure && { failure }),
+    });
     if (printer.format !== 'table') return printer.value(reply);
-    const { version, skipped } = reply;
+    const { skipped } = reply;
     printer.record({
       model: name,
       version,
@@ -187,18 +197,13 @@ export const dropReadModel = subcommandWithRequestTimeout(
     if (flags.modelVersion === undefined) throw new UsageError('drop requires --model-version');
     const title = `version ${flags.modelVersion} of read model ${name} in ${namespace}`;
     if (!flags.yes) await confirm(`Permanently drop ${title}, with its tables?`);
-    const reply = await session.admin(
-      '_any',
-      'read-model',
-      'drop',
-      selectionOf(session, flags, name),
-    );
+    const reply = await send(session, 'drop', selectionOf(session, flags, name));
     if (printer.format !== 'table') return printer.value(reply);
     if (reply.isSchemaDropped)
       return printer.text(`Dropped ${title}, and its schema ${reply.schema}.`);
     printer.text(`Removed the registration of ${title}.`);
     printer.text(
-      `Its schema ${reply.schema} remains, because no running instance of another version has found it.`,
+      `Its schema ${reply.schema} was not dropped, because no running instance of another version has found it.`,
     );
   },
   requestTimeoutMs,

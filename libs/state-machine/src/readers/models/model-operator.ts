@@ -50,11 +50,12 @@ export class ModelOperator {
   constructor(private readonly dependencies: OperatorDependencies) {}
 
   async show({ jobId, ...selection }: ReadModelJobSelection): Promise<ReadModelShowReply> {
-    const end = await this.dependencies.readEnd(selection.namespace);
-    const target = await this.findRunning(selection, end);
-    // The outcome is read last, so a job that the condition no longer names has one.
-    const { outcome = null } = await this.ask(target, { action: 'outcome', jobId });
-    return { ...target.model, ...target.condition, outcome };
+    const position = await this.dependencies.readEnd(selection.namespace);
+    const target = await this.findRunning(selection);
+    // A survey's condition may be older than the request that the caller has just made.
+    const answer = await this.ask(target, { action: 'outcome', position, jobId });
+    const { condition = target.condition, outcome = null } = answer;
+    return { ...target.model, ...condition, outcome };
   }
 
   /** Starts, activates or cancels a job. */
@@ -87,7 +88,7 @@ export class ModelOperator {
     const versions = await this.readVersions(selection);
     const model = requireOne(selectFrom(versions, selection));
     const requireStopped = async (): Promise<Map<string, RunningModel>> => {
-      const running = await this.surveyOf(namespace, versions, null);
+      const running = await this.surveyOf(namespace, versions);
       if (!running.has(model.id)) return running;
       throw refusal(`${titleOf(model)} still runs. Stop its instances first`);
     };
@@ -119,18 +120,14 @@ export class ModelOperator {
   private surveyOf(
     namespace: string,
     models: readonly ReadModelIdentity[],
-    position: string | null,
   ): Promise<Map<string, RunningModel>> {
-    return this.dependencies.survey({ namespace, ids: models.map(({ id }) => id), position });
+    return this.dependencies.survey({ namespace, ids: models.map(({ id }) => id), position: null });
   }
 
-  private async findRunning(
-    selection: ReadModelSelection,
-    position: string | null = null,
-  ): Promise<Target> {
+  private async findRunning(selection: ReadModelSelection): Promise<Target> {
     const { namespace, name } = selection;
     const selected = selectFrom(await this.readVersions(selection), selection);
-    const surveyed = await this.surveyOf(namespace, selected, position);
+    const surveyed = await this.surveyOf(namespace, selected);
     if (surveyed.size === 0) {
       const title = selected.length === 1 ? titleOf(requireOne(selected)) : `read model ${name}`;
       const message = `no instance of ${title} is running, and only an instance reaches its tables`;
@@ -149,13 +146,15 @@ export class ModelOperator {
   ): Promise<ModelAnswer> {
     const order = { namespace, id: model.id, instance: running.instance, request };
     const answer = await this.dependencies.pass(running.node, order);
-    if (answer === null) {
-      const message = `the instance of ${titleOf(model)} has not answered, and may yet carry out the request`;
-      throw new MetadError('DEADLINE_EXCEEDED', message);
-    }
-    if (answer.error === undefined) return answer;
-    const { message, isRefusal } = answer.error;
-    throw refusal(isRefusal ? message : `the instance of ${titleOf(model)} has failed: ${message}`);
+    if (answer !== null && answer.error === undefined) return answer;
+    const error = answer?.error;
+    if (error?.isRefusal === true) throw refusal(error.message);
+    const cause = error === undefined ? 'has not answered' : `has failed: ${error.message}`;
+    const failure = `the instance of ${titleOf(model)} ${cause}`;
+    // The instance may still commit the request, or may have lost only the reply to its commit.
+    if (request.action !== 'outcome')
+      throw new MetadError('OUTCOME_UNKNOWN', `the request may take effect, although ${failure}`);
+    throw new MetadError(error === undefined ? 'DEADLINE_EXCEEDED' : 'RESTORING', failure);
   }
 }
 
