@@ -137,7 +137,32 @@ async function http(name: string, method: string, path: string, body?: object) {
   return text && JSON.parse(text);
 }
 
-const statusOf = (model: string, name = 'a') => http(name, 'GET', `admin/${model}`);
+// The operator
+
+/** Returns the exit code and the result of a subcommand that follows a job. */
+async function runJob(verb: string, model: string, ...flags: string[]) {
+  const line = ['read-model', verb, model, '-n', 'prod', '-o', 'json', ...flags];
+  const { code, out, err } = await cluster.metactl(line);
+  if (out === '') throw new Error(`metactl ${line.join(' ')} exited with ${code}: ${err}`);
+  return { code, ...JSON.parse(out) };
+}
+
+async function expectRebuild(model: string, differingRows = 0): Promise<void> {
+  const report = { differingRows, notCompared: null, skippedEntries: 0 };
+  expect(await runJob('rebuild', model)).toMatchObject({ code: 0, state: 'done', report });
+}
+
+/** Describes the newest version of a model. */
+async function statusOf(model: string) {
+  const { items } = await cluster.client.admin('read-model.list', { namespace: 'prod' });
+  return items.findLast(({ name }) => name === model);
+}
+
+/** Returns the horizon at which the bill begins, or null. */
+async function readHistorySince(): Promise<string | null> {
+  const [{ state }] = await sql(`SELECT state FROM billing_v2.metad_state WHERE name = 'live'`);
+  return JSON.parse(state).horizon;
+}
 
 // The writer and the reader
 
@@ -319,8 +344,9 @@ async function expectModelsToGoOn(): Promise<void> {
       const hasMoved = status.position.split('.')[1] === position.split('.')[1];
       return (hasMoved || status.state === 'waiting') && status;
     });
-    expect(status).toMatchObject({ waitingReason: null, historySince: null });
+    expect(status.waitingReason).toBeNull();
   }
+  expect(await readHistorySince()).toBeNull();
   await expectRightRows();
 }
 
@@ -340,8 +366,6 @@ async function createRecords(): Promise<void> {
   const { item } = await cluster.client.query<string>('GetVolume', { customer: 'c1', name: 'v0' });
   firstMonth = item.createdAt.slice(0, 7);
 }
-
-const EQUAL = { differingRows: 0, notCompared: null, skippedEntries: 0 };
 
 describeWith(await missingPostgres(), 'the example of read models', () => {
   beforeAll(async () => {
@@ -423,10 +447,10 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await sql(`UPDATE inventory_v1.item SET gb = 0 WHERE id = 'acme/logs';
       DELETE FROM search_v1.keywords WHERE volume = 'acme/logs';
       INSERT INTO billing_v2.charge VALUES ('acme/none', '2020-01', 'acme', 1, 1)`);
-    for (const model of MODELS) {
-      const report = await http('b', 'POST', `admin/${model}/rebuild`);
-      expect(report).toMatchObject({ ...EQUAL, differingRows: 1 });
-    }
+    await eventually('version 1 has stopped', async () =>
+      /billing +1 +missing/.test(await metactl('read-model list -n prod')),
+    );
+    for (const model of MODELS) await expectRebuild(model, 1);
     await expectRightRows();
   });
 
@@ -435,12 +459,12 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     // The job must delete this row, so the lock holds it in its last transaction.
     const blocker = await pool.connect();
     let name: string;
+    let rebuilding: Promise<object>;
     try {
       await blocker.query(
         `BEGIN; SELECT FROM billing_v2.charge WHERE volume = 'acme/none' FOR UPDATE`,
       );
-      // The request fails if its instance is the one that is killed.
-      http('a', 'POST', 'admin/billing/rebuild').catch(() => undefined);
+      rebuilding = runJob('rebuild', 'billing').catch((error) => error);
       const [{ pid }] = (await blocker.query('SELECT pg_backend_pid() AS pid')).rows;
       name = await eventually('the job waits for the row', async () => {
         const [waiting] = await sql(
@@ -452,10 +476,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     } finally {
       blocker.release(true);
     }
-    const [survivor] = serving.keys();
-    await eventually('the other instance has finished the job', async () => {
-      return (await statusOf('billing', survivor)).state === 'following';
-    });
+    expect(await rebuilding).toMatchObject({ code: 0, report: { differingRows: 1 } });
     expect(await sql(`SELECT FROM billing_v2.charge WHERE volume = 'acme/none'`)).toEqual([]);
     await deploy(name);
     await expectRightRows();
@@ -467,7 +488,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await eventually('the volume is charged', async () => (await charges()).length > 0);
     await metactl('erase volume acme/logs -n prod --yes --wait');
     await eventually('the charge is gone', async () => (await charges()).length === 0);
-    expect(await http('a', 'POST', 'admin/billing/rebuild')).toMatchObject(EQUAL);
+    await expectRebuild('billing');
     await expectRightRows();
   });
 
@@ -489,8 +510,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     edit(KINDS, pair, `capacityGb: { ${field} }`);
     edit(KINDS, /$/, 'dropped: [sizeGb]\n');
     await metactl(`kind apply -f ${folder}/kinds`);
-    for (const model of MODELS)
-      expect(await http('a', 'POST', `admin/${model}/rebuild`)).toMatchObject(EQUAL);
+    for (const model of MODELS) await expectRebuild(model);
     await expectRightRows();
   });
 
@@ -521,15 +541,14 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await metactl(`retention trim --before ${horizon} --yes --wait`);
     const allChanges = `TABLE public.trimmed UNION ${CHANGES} AND type <> 'HistoryBegins'`;
 
-    for (const model of ['inventory', 'search'])
-      expect(await http('a', 'POST', `admin/${model}/rebuild`)).toMatchObject(EQUAL);
-    await expect(http('a', 'POST', 'admin/billing/rebuild')).rejects.toThrow();
+    for (const model of ['inventory', 'search']) await expectRebuild(model);
+    expect(await runJob('rebuild', 'billing')).toMatchObject({ code: 7, state: 'waiting' });
     await expectRightRows(allChanges);
-    expect(await statusOf('billing', 'b')).toMatchObject({
+    expect(await statusOf('billing')).toMatchObject({
       state: 'waiting',
       waitingReason: expect.stringContaining('the log is trimmed'),
-      historySince: null,
     });
+    expect(await readHistorySince()).toBeNull();
   });
 
   it('bills from the horizon once an operator activates that rebuild', async () => {
@@ -537,10 +556,14 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await reader.stop();
     expect(reader.rounds).toBeGreaterThan(0);
     expect([...totals.keys()]).toEqual([1, 2]);
-    const { differingRows } = await http('b', 'POST', 'admin/billing/activate');
-    expect(differingRows).toBeGreaterThanOrEqual(permanentCount);
-    const { state, historySince } = await statusOf('billing');
-    expect(state).toBe('following');
+    const { code, report } = await runJob('activate', 'billing', '--yes');
+    expect(code).toBe(0);
+    expect(report.differingRows).toBeGreaterThanOrEqual(permanentCount);
+    await eventually(
+      'the bill follows',
+      async () => (await statusOf('billing')).state === 'following',
+    );
+    const historySince = await readHistorySince();
     await expectRightRows(`SELECT record_id, valid_from_index, step, record,
       CASE type WHEN 'HistoryBegins' THEN '${historySince}' ELSE valid_from END AS valid_from
       FROM (${CHANGES}) retained`);

@@ -3,7 +3,6 @@ import { MetadataReadModelModule } from '@metad/client/read-model';
 import { Module } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
 import { TypeOrmModule } from '@nestjs/typeorm';
-import { AdminController } from './admin.controller.js';
 import { AppController } from './app.controller.js';
 import { Billing } from './billing.js';
 import { Inventory } from './inventory.js';
@@ -22,7 +21,7 @@ import { Search } from './search.js';
     MetadataReadModelModule.forRoot(),
     MetadataReadModelModule.forFeature([Inventory, Billing, Search]),
   ],
-  controllers: [AppController, AdminController],
+  controllers: [AppController],
   providers: [Inventory, Billing, Search, { provide: APP_FILTER, useClass: MetadExceptionFilter }],
 })
 export class AppModule {}
