@@ -1,5 +1,5 @@
-// @covers src/cli/init
-import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+// @covers src/cli/init libs/state-machine/src/readers/models
+import { appendFileSync, cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -17,6 +17,7 @@ import {
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { installTimeoutMs, repository } from '../../fixtures/packages.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
+import { execute } from '../../fixtures/test-database.js';
 import { GoProbe } from '../go/go-probe.js';
 import { Machine } from './production/machine.js';
 import { ADMIN_PASSWORD, providePrerequisites } from './production/prerequisites.js';
@@ -66,12 +67,25 @@ const DRAINABLE_KINDS = read('examples/kinds/placement.yaml')
   .replace('indexes:', '  state: { type: enum, values: [active, draining], default: active }\n$&')
   .replace('by: [cell]', `$&, whenSet: { cell-is-open: { rule: "target.state == 'active'" } }`);
 
+/** The subjects that release 0.8 permits an application, and shares with its account. */
+const APPLICATION_SUBJECTS = [
+  '_INBOX.prod.>',
+  '_INBOX.prod.reveal.>',
+  'metad.v1.cmd.prod.*',
+  'metad.v1.evt.prod.>',
+  'metad.v1.query.prod.*',
+  'metad.v1.watch.prod',
+  'metad.v1.watch.prod.*',
+];
+
 let machine: Machine;
 let postgres: OwnPostgres;
 let localize: (command: string) => string;
 let application;
 let nodeRouter: ProcessUnderTest;
 let goRouter: GoProbe;
+let modelService: ProcessUnderTest;
+let modelDatabase: string;
 
 const type = (command, variables?) => machine.type(localize(command), variables);
 
@@ -106,20 +120,54 @@ function writeInHome(name, text) {
   return join(machine.home, name);
 }
 
+const readBrokerFile = () => readFileSync(join(machine.home, 'setup/broker.conf'), 'utf8');
+
 /** Reloads the broker with a user `gateway`, whose entry is that of `app` after `edit`. */
-async function setGatewayUser(edit = (entry) => entry) {
-  const generated = readFileSync(join(machine.home, 'setup/broker.conf'), 'utf8');
+function setGatewayUser(edit = (entry) => entry) {
   const withGateway = (app) => `${app}\n${edit(app.replace('"app"', '"gateway"'))}`;
-  writeFileSync(
-    localize('/etc/nats/metad.conf'),
-    generated.replace(/\{ user: "app".*?\} \}/s, withGateway),
-  );
+  return reloadBroker(readBrokerFile().replace(/\{ user: "app".*?\} \}/s, withGateway));
+}
+
+async function reloadBroker(text = readBrokerFile()) {
+  writeFileSync(localize('/etc/nats/metad.conf'), text);
   const broker = machine.services.get('nats-server');
   const { length } = broker.log;
   broker.child.kill('SIGHUP');
   await eventually('the broker has reloaded', () =>
     broker.log.includes('Reloaded server configuration', length),
   );
+}
+
+/** Replaces the service with read models by one that has this version of `billing`. */
+async function deployModels(version) {
+  await modelService?.stop();
+  const env = { ...application, DATABASE_URL: modelDatabase };
+  modelService = new ProcessUnderTest(join(machine.home, 'models.mjs'), [String(version)], env);
+  await modelService.says(/the models are ready/);
+}
+
+const assign = (resource, node) =>
+  type(`metactl cmd AssignResource --set tenantId=acme resourceId=${resource} node=${node}`);
+
+const readTable = async (table) =>
+  (await execute(modelDatabase, `SELECT * FROM ${table} ORDER BY id`)).map((row) =>
+    Object.values(row).join(' '),
+  );
+
+/** Runs a command that must exit with `code`, and returns its output. */
+const typeFailing = (code, command) => type(`${command} && exit 1 || test $? = ${code}`);
+
+const modelsShow = (pattern) =>
+  eventually(`the list of read models matches ${pattern}`, async () => {
+    const list = await type('metactl read-model list');
+    expect(list).toMatch(pattern);
+    return list;
+  });
+
+/** Returns the audited operations on read models, oldest first. */
+async function readAuditedModelRequests() {
+  const events = JSON.parse(await type('metactl audit list --kind administration -o json'));
+  return events.filter(({ action }) => action.startsWith('read-model.')).reverse();
 }
 
 const missing =
@@ -137,7 +185,12 @@ describeWith(missing, 'the way to production', () => {
   }, installTimeoutMs);
 
   afterAll(async () => {
-    await Promise.all([nodeRouter?.kill(), goRouter?.kill(), machine?.close()]);
+    await Promise.all([
+      nodeRouter?.kill(),
+      goRouter?.kill(),
+      modelService?.kill(),
+      machine?.close(),
+    ]);
     await postgres?.close();
   });
 
@@ -279,6 +332,29 @@ describeWith(missing, 'the way to production', () => {
     await eventually('no warning remains', () => type('metactl check health --strict'));
   });
 
+  // The model fails during the next two tests, because health waits for a minute.
+  it('runs two versions of a read model with the permissions of release 0.8', async () => {
+    await reloadBroker();
+    const account = readBrokerFile().split('"APPS": {')[1];
+    const subjects = new Set(account.match(/(?<=")(metad\.|_INBOX|\$[A-Z])[^"]+/g));
+    expect([...subjects].sort()).toEqual(APPLICATION_SUBJECTS);
+
+    const server = `postgres://admin:${ADMIN_PASSWORD}@${new URL(postgres.url).host}`;
+    await execute(`${server}/postgres`, 'CREATE DATABASE shop');
+    modelDatabase = `${server}/shop`;
+    // The example of read models installs these packages. Links save that time here.
+    for (const name of ['@nestjs', 'pg', 'reflect-metadata', 'rxjs', 'typeorm'])
+      symlinkSync(join(repository, 'node_modules', name), join(machine.home, 'node_modules', name));
+    writeInHome('models.mjs', read('test/system/deploy/production/model-service.mjs'));
+    await assign('db-1', 'n1');
+    await deployModels(1);
+    await modelsShow(/billing +1 +following/);
+    await deployModels(2);
+    await assign('db-7', 'much-too-long');
+    await assign('db-8', 'n2');
+    await modelsShow(/search +1 +failing/);
+  });
+
   it("runs the guide's drill, which reports a missing field key", async () => {
     await type(`metactl kind apply -f ${writeInHome('login.yaml', LOGIN_KIND)}
       metactl cmd PutLogin --set name=a password=sealed-by-the-generated-key`);
@@ -315,10 +391,94 @@ describeWith(missing, 'the way to production', () => {
     await cachesShow(placementCount + 1, 'eu-2');
   });
 
+  it('shows the operator a read model that has been failing for a minute', async () => {
+    const error = 'resource acme/db-7: value too long for type character varying(8)';
+    const health = await eventually('health warns', async () => {
+      const output = await typeFailing(7, 'metactl check health --strict');
+      return output.includes('read model') && output;
+    });
+    expect(health).toContain(`version 1 of read model search in prod is failing: ${error}`);
+    expect(health).not.toContain('billing');
+    expect(await type('metactl check health --context metad-jobs')).toContain(error);
+    const list = await modelsShow(/billing +2 +following +- +-/);
+    expect(
+      normalizeOutput(list)
+        .replace(/\d+ min <some time>/g, '<minutes>')
+        .split('\n'),
+    ).toEqual([
+      'NAME VERSION STATE BEHIND ERROR',
+      'billing 1 missing <minutes> -',
+      'billing 2 following - -',
+      `search 1 failing <minutes> ${error}`,
+    ]);
+    const metrics = await type(
+      `for node in metad-1.example.org metad-2.example.org metad-3.example.org; do
+        curl -s --noproxy '*' --cacert ca.pem -H "Authorization: Bearer $(cat setup/monitoring/metad-token)" https://$node:9080/metrics
+      done | grep ^metad_read_model_problem`,
+    );
+    expect(metrics).toMatch(
+      /^\w+\{namespace="prod",model="search",version="1",problem="failing".*\} 1\n$/,
+    );
+
+    await reloadBroker(readBrokerFile().replace('"metad.v1.admin.*.read-model.list",', ''));
+    const counted = await typeFailing(7, 'metactl check health --strict --context metad-jobs');
+    expect(counted).toContain('1 read model has been failing, waiting, behind or missing');
+    expect(counted).not.toContain('search');
+    await reloadBroker();
+  });
+
+  it('lets only the operator skip its entry, mend its table and drop an old version', async () => {
+    await typeFailing(3, 'metactl read-model skip search -n prod --context metad-jobs');
+    await expect(type('metactl read-model skip search', application)).rejects.toThrow(
+      'exited with 3',
+    );
+    expect(await type('metactl read-model skip search')).toMatch(/skipped +resource acme\/db-7/);
+    await modelsShow(/search +1 +following +- +-/);
+    const rows = ['acme/db-1 n1', 'acme/db-8 n2'];
+    expect(await readTable('search_v1.place')).toEqual(rows);
+    expect(await type('metactl read-model rebuild search')).toMatch(
+      /tables before +equal\nskipped entries +1\nfirst skipped +resource acme\/db-7/,
+    );
+
+    await execute(modelDatabase, `UPDATE search_v1.place SET node = 'n9' WHERE node = 'n1'`);
+    expect(await typeFailing(7, 'metactl read-model verify search')).toMatch(
+      /live tables +DIFFERS\ndiffering rows +1\n.*place +\{"id":"acme\/db-1"\} +changed +node/s,
+    );
+    expect(await type('metactl read-model rebuild search')).toMatch(/changed rows +1\n/);
+    expect(await readTable('search_v1.place')).toEqual(rows);
+
+    const drop = (version) => `metactl read-model drop billing --model-version ${version}`;
+    expect(await typeFailing(4, `${drop(2)} --yes`)).toContain('still runs');
+    expect(await typeFailing(1, drop(1))).toContain('Pass --yes to confirm');
+    expect(await type(`${drop(1)} --yes`)).toContain('and its schema billing_v1');
+    await expect(readTable('billing_v1.bill')).rejects.toThrow('does not exist');
+    await eventually('no warning remains', () => type('metactl check health --strict'));
+
+    const audited = await readAuditedModelRequests();
+    expect(audited.map(({ action, outcome }) => `${action} ${outcome}`)).toEqual([
+      'read-model.skip done',
+      'read-model.rebuild done',
+      'read-model.verify done',
+      'read-model.rebuild done',
+      'read-model.drop RULE_VIOLATED',
+      'read-model.drop done',
+    ]);
+    expect(audited[0].details.body).toMatchObject({
+      namespace: 'prod',
+      name: 'search',
+      version: 1,
+      failure: { record: { kind: 'resource', id: 'acme/db-7' } },
+    });
+  });
+
   it("restores the timer's backup after the loss of all disks, and both caches follow", async () => {
     await type('systemctl start metad-backup metad-verify');
     await type('metactl cmd PutPlacement --set tenant=after-the-backup cell=large size=1');
+    await assign('db-1', 'lost');
     await cachesShow(placementCount + 2, 'eu-2');
+    await eventually('the bill has the move', async () =>
+      (await readTable('billing_v2.bill')).includes('acme/db-1 2'),
+    );
     await Promise.all(NODES.map((node) => machine.stop(`metad@${node}`, 'SIGKILL')));
     for (const node of NODES) rmSync(localize(`/var/lib/metad/${node}`), { recursive: true });
 
@@ -327,6 +487,22 @@ describeWith(missing, 'the way to production', () => {
     await cachesShow(placementCount + 1, 'eu-2');
     await type('metactl cmd PatchPlacement --set tenant=acme cell=eu-1');
     await cachesShow(placementCount + 1, 'eu-1');
+  });
+
+  it('keeps a bill with a lost event until the operator activates its rebuild', async () => {
+    await modelsShow(
+      /billing +2 +waiting .* the restored cluster lacks events.*\nsearch +1 +following/,
+    );
+    expect(await readTable('search_v1.place')).toContain('acme/db-1 n1');
+    expect(await typeFailing(1, 'metactl read-model activate billing')).toContain('Pass --yes');
+    expect(await readTable('billing_v2.bill')).toContain('acme/db-1 2');
+    expect(await type('metactl read-model activate billing --yes')).toMatch(/changed rows +1\n/);
+    expect(await readTable('billing_v2.bill')).toContain('acme/db-1 1');
+    expect((await readAuditedModelRequests()).at(-1)).toMatchObject({
+      action: 'read-model.activate',
+      outcome: 'done',
+    });
+    expect(modelService.text).not.toMatch(/administrators cannot see|permission/i);
   });
 
   it('then has its tables, its jobs and its health back', async () => {
