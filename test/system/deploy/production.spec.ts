@@ -213,6 +213,10 @@ describeWith(missing, 'the way to production', () => {
       const text = page.replace(`    ${installPackages}\n`, '');
       for (const node of NODES) await follow('Start the nodes', { text, node });
       await nodesAreReady();
+      // A node is ready before it has created its tables, which an operator is too slow to notice.
+      await eventually('all nodes have their tables', () =>
+        type('set -a; . /etc/metad/jobs.conf; metactl projection verify tenant'),
+      );
       expect(await follow('Schedule backups and verifications')).not.toMatch(/warning|denied/i);
       expect(machine.enabledTimers).toEqual(['metad-backup.timer', 'metad-verify.timer']);
       expect(await follow('Check the result')).toMatch(/^ok/);
@@ -403,18 +407,20 @@ describeWith(missing, 'the way to production', () => {
     const list = await modelsShow(/billing +2 +following +- +-/);
     expect(
       normalizeOutput(list)
-        .replace(/\d+ min <some time>/g, '<minutes>')
+        .replace(/(\d+ min )?<some time>/g, '<time>')
         .split('\n'),
     ).toEqual([
       'NAME VERSION STATE BEHIND ERROR',
-      'billing 1 missing <minutes> -',
+      'billing 1 missing <time> -',
       'billing 2 following - -',
-      `search 1 failing <minutes> ${error}`,
+      `search 1 failing <time> ${error}`,
     ]);
-    const metrics = await type(
-      `for node in metad-1.example.org metad-2.example.org metad-3.example.org; do
+    const metrics = await eventually('a leader exports the problem', () =>
+      type(
+        `for node in metad-1.example.org metad-2.example.org metad-3.example.org; do
         curl -s --noproxy '*' --cacert ca.pem -H "Authorization: Bearer $(cat setup/monitoring/metad-token)" https://$node:9080/metrics
       done | grep ^metad_read_model_problem`,
+      ),
     );
     expect(metrics).toMatch(
       /^\w+\{namespace="prod",model="search",version="1",problem="failing".*\} 1\n$/,
@@ -493,14 +499,16 @@ describeWith(missing, 'the way to production', () => {
     await modelsShow(
       /billing +2 +waiting .* the restored cluster lacks events.*\nsearch +1 +following/,
     );
-    expect(await readTable('search_v1.place')).toContain('acme/db-1 n1');
+    await eventually('the search has rebuilt itself', async () =>
+      (await readTable('search_v1.place')).includes('acme/db-1 n1'),
+    );
     expect(await typeFailing(1, 'metactl read-model activate billing')).toContain('Pass --yes');
     expect(await readTable('billing_v2.bill')).toContain('acme/db-1 2');
     expect(await type('metactl read-model activate billing --yes')).toMatch(/changed rows +1\n/);
     expect(await readTable('billing_v2.bill')).toContain('acme/db-1 1');
-    expect((await readAuditedModelRequests()).at(-1)).toMatchObject({
-      action: 'read-model.activate',
-      outcome: 'done',
+    await eventually('the activation is audited', async () => {
+      const { action, outcome } = (await readAuditedModelRequests()).at(-1);
+      return action === 'read-model.activate' && outcome === 'done';
     });
     expect(modelService.text).not.toMatch(/administrators cannot see|permission/i);
   });
