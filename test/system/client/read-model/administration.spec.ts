@@ -58,7 +58,7 @@ async function useNamespace(name: string): Promise<void> {
   rig.client = await MetadClient.over(cluster.nats, options);
 }
 
-async function start(model, { servers = cluster.broker.url, ...settings } = {} as any) {
+async function start(model, { servers = cluster.broker.url, ...settings }: any = {}) {
   const connection = { servers, subjectPrefix: cluster.broker.prefix };
   const handle = await rig.start(model, { namespace, connection, ...settings });
   await handle.ready();
