@@ -290,7 +290,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: 'The read model {{ $labels.model }} in the namespace {{ or $labels.exported_namespace $labels.namespace }} is {{ $labels.problem }}'
+          summary: 'The read model {{ $labels.model }} in the namespace {{ or $labels.exported_namespace $labels.namespace }}: {{ $labels.problem }}'
           runbook: docs/operations/runbook.md#metadreadmodelproblem
       - alert: MetadNodeLeftDrained
         expr: metad_node_state{state="drained"} == 1

@@ -29,6 +29,7 @@ const condition = identity.extend({
   state: z.enum(STATES),
   position: text.nullable().describe('The live tables contain the log up to this position'),
   holdsErasedRows: z.boolean().describe('True while the tables have rows of an erased namespace'),
+  differingRows: count.describe('What the latest verification has found, until a rebuild'),
   job: z
     .object({
       jobId: text,
@@ -50,9 +51,9 @@ const summary = condition
     instances: count,
     behindMs: count.describe('The time since the tables were last found current'),
     problem: z
-      .enum(['failing', 'waiting', 'behind', 'missing'])
+      .enum(['failing', 'waiting', 'behind', 'missing', 'differs'])
       .nullable()
-      .describe('What has been wrong for over a minute'),
+      .describe('What has been wrong for over a minute, or else that rows differ'),
   })
   .meta({ title: 'Admin_ReadModelSummary' });
 

@@ -27,7 +27,7 @@ export async function findReadModelWarnings(
   const warnings = troubled.slice(0, namedMax).map(describeProblem);
   if (count <= warnings.length) return warnings;
   const subject = count === 1 ? '1 read model has' : `${count} read models have`;
-  const total = `${subject} been failing, waiting, behind or missing for over a minute (see metactl read-model list -n _all)`;
+  const total = `${subject} been failing, waiting, behind or missing for over a minute, or failed a verification (see metactl read-model list -n _all)`;
   return [...warnings, total];
 }
 
@@ -36,16 +36,19 @@ function describeProblem(model: ReadModelSummary): string {
   if (problem === 'missing') return `no version of read model ${name} in ${namespace} is running`;
   const title = `version ${version} of read model ${name} in ${namespace}`;
   if (problem === 'behind') return `${title} has been behind for ${formatDuration(behindMs)}`;
+  if (problem === 'differs') return `${title} has failed its verification; rebuild it`;
   // A warning is one line.
   return `${title} is ${problem}: ${describeModelError(model)}`.replaceAll('\n', ' ');
 }
 
-/** Returns why a model fails or waits. The record comes first, because a narrow table cuts off the end. */
+/** Returns what is wrong with a model. The record comes first, because a narrow table cuts off the end. */
 export function describeModelError({
   lastError,
   waitingReason,
-}: Pick<ReadModelSummary, 'lastError' | 'waitingReason'>): string | null {
-  if (lastError === null) return waitingReason;
+  differingRows,
+}: Pick<ReadModelSummary, 'lastError' | 'waitingReason' | 'differingRows'>): string | null {
+  const difference = differingRows > 0 ? `rows that differ from a replay: ${differingRows}` : null;
+  if (lastError === null) return waitingReason ?? difference;
   const { record, message } = lastError;
   return record === null ? message : `${record.kind} ${record.id}: ${message}`;
 }

@@ -38,7 +38,7 @@ export const readModelMetrics = (models: () => readonly ReadModelSummary[]): Met
       ),
   ],
   'metad_read_model_problem{namespace,model,version,problem}': [
-    `1 while a read model has been \`failing\`, \`waiting\`, \`behind\` or \`missing\` for over a minute. At most ${seriesMax} series.`,
+    `1 while a read model has been \`failing\`, \`waiting\`, \`behind\` or \`missing\` for over a minute, or \`differs\` after a verification. At most ${seriesMax} series.`,
     () =>
       selectSeries(models().filter(({ problem }) => problem !== null)).map(
         ({ namespace, name, version, problem }) => [

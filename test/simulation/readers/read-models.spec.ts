@@ -37,7 +37,7 @@ function start() {
         return instance.result;
       }
       const following = { state: 'following', position: request.position, holdsErasedRows: false };
-      const idle = { job: null, lastError: null, waitingReason: null };
+      const idle = { differingRows: 0, job: null, lastError: null, waitingReason: null };
       return { condition: { ...following, ...idle, ...instance.condition } };
     };
     const serve = async () => {
@@ -138,6 +138,12 @@ describe('problems', () => {
     expect(await list()).toMatchObject([{ problem: null, behindMs: 0 }]);
   });
 
+  it('reports differing rows at once', async () => {
+    const { run, list } = start();
+    await run(identityOf(1), { differingRows: 3 });
+    expect(await list()).toMatchObject([{ state: 'following', problem: 'differs' }]);
+  });
+
   it('does not count a long first build', async () => {
     const { clock, run, list } = start();
     const instance = await run(identityOf(1), { state: 'building', position: null });
@@ -232,7 +238,7 @@ describe('an instance', () => {
     const { run, operate } = start();
     const instance = await run(identityOf(1), { state: 'waiting', waitingReason: 'outdated' });
     const rest = { position: null, holdsErasedRows: false, job: null, lastError: null };
-    const condition = { ...rest, state: 'following', waitingReason: null };
+    const condition = { ...rest, differingRows: 0, state: 'following', waitingReason: null };
     instance.result = { condition, outcome: null };
     expect(await operate('show', BILLING)).toMatchObject(condition);
   });

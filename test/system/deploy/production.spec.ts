@@ -450,6 +450,7 @@ describeWith(missing, 'the way to production', () => {
     expect(await typeFailing(7, 'metactl read-model verify search')).toMatch(
       /live tables +DIFFERS\ndiffering rows +1\n.*place +\{"id":"acme\/db-1"\} +changed +node/s,
     );
+    expect(await type('metactl read-model list')).toContain('rows that differ from a replay: 1');
     expect(await type('metactl read-model rebuild search')).toMatch(/changed rows +1\n/);
     expect(await readTable('search_v1.place')).toEqual(rows);
 

@@ -79,7 +79,7 @@ describeWith(missingProgram('promtool'), 'promtool', () => {
       const firing = {
         exp_labels: { ...labels, severity: 'ticket' },
         exp_annotations: {
-          summary: 'The read model billing in the namespace prod is waiting',
+          summary: 'The read model billing in the namespace prod: waiting',
           runbook: 'docs/operations/runbook.md#metadreadmodelproblem',
         },
       };

@@ -87,7 +87,12 @@ export class AdministratorRequests {
       isFailing: build.failure !== null,
       isWaiting: findWaiting(stored)?.isActivated === false && !live.isErased,
     };
-    return { state, position, holdsErasedRows: live.isErased, job, lastError, waitingReason };
+    const tables = {
+      position,
+      holdsErasedRows: live.isErased,
+      differingRows: countDifferences(model.outcomes),
+    };
+    return { state, ...tables, job, lastError, waitingReason };
   }
 
   private async catchUp(end: string | null): Promise<void> {
@@ -114,6 +119,15 @@ export class AdministratorRequests {
       )
       .finally(() => (this.reading = null)));
   }
+}
+
+/** Returns what the latest verification has found, or 0 if a rebuild has mended it. */
+function countDifferences(outcomes: readonly JobOutcome[]): number {
+  const counts = outcomes.flatMap((one) => {
+    if ('error' in one) return [];
+    return one.type === 'rebuild' ? 0 : (one.report.differingRows ?? []);
+  });
+  return counts.at(-1) ?? 0;
 }
 
 function describeOutcome({ jobId, type, ...result }: JobOutcome): ReadModelJobOutcome {

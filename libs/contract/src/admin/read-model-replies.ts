@@ -36,6 +36,8 @@ export interface ReadModelCondition {
   readonly position: string | null;
   /** True while the live tables still have the rows of an erased namespace. */
   readonly holdsErasedRows: boolean;
+  /** The rows in which the latest verification has found a difference, unless a rebuild has followed. */
+  readonly differingRows: number;
   readonly job: ReadModelJob | null;
   readonly lastError: ReadModelFailure | null;
   readonly waitingReason: string | null;
@@ -63,7 +65,7 @@ export interface ReadModelJobOutcome extends Pick<ReadModelJob, 'jobId' | 'type'
   readonly error: string | null;
 }
 
-export type ReadModelProblem = 'failing' | 'waiting' | 'behind' | 'missing';
+export type ReadModelProblem = 'failing' | 'waiting' | 'behind' | 'missing' | 'differs';
 
 export interface ReadModelSummary extends ReadModelIdentity, Omit<ReadModelCondition, 'state'> {
   readonly namespace: string;
@@ -72,7 +74,7 @@ export interface ReadModelSummary extends ReadModelIdentity, Omit<ReadModelCondi
   readonly instances: number;
   /** The time since the tables were last found current, or 0 if they are. It restarts when a leader changes. */
   readonly behindMs: number;
-  /** What has been wrong for over a minute. Only a name without a running version has `missing`. */
+  /** What has been wrong for over a minute, or else `differs`. Only a name without a running version has `missing`. */
   readonly problem: ReadModelProblem | null;
 }
 

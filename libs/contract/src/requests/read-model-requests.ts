@@ -48,6 +48,7 @@ const condition = z.object({
   state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
   position,
   holdsErasedRows: z.boolean(),
+  differingRows: count,
   job: z
     .object({
       jobId: name,

@@ -13,6 +13,7 @@ const NO_CONDITION = {
   state: 'missing',
   position: null,
   holdsErasedRows: false,
+  differingRows: 0,
   job: null,
   lastError: null,
   waitingReason: null,
@@ -71,11 +72,12 @@ export class ModelProgress {
       : state === 'missing'
         ? [state, isLastOfMissingName ? this.missingMs : 0]
         : ['behind', behindMs];
+    const difference = condition.differingRows > 0 ? 'differs' : null;
     return {
       ...condition,
       instances: this.instances,
       behindMs,
-      problem: problemMs >= READ_MODEL_LIMITS.problemMs ? problem : null,
+      problem: problemMs >= READ_MODEL_LIMITS.problemMs ? problem : difference,
     };
   }
 }
