@@ -6,7 +6,8 @@ import { isJsonEqual } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import { checkCondition, dueConditionsOf, type DueCondition } from '@metad/kinds/rules';
 import type { RecordData } from '../metactl/declarative/record-document.js';
-import { formatRecordName } from '../metactl/declarative/stored-record.js';
+import { formatRecordName, readStoredRecord } from '../metactl/declarative/stored-record.js';
+import type { MetactlSession } from '../metactl/session/metactl-session.js';
 import type { Write } from './demands.js';
 
 interface TargetAddress {
@@ -23,6 +24,14 @@ interface StoredTarget {
 /** Returns null if the target does not exist. */
 export type TargetReader = (address: TargetAddress) => Promise<StoredTarget | null>;
 
+export const createTargetReader =
+  (session: MetactlSession): TargetReader =>
+  async ({ kind: name, namespace, id }) => {
+    const kind = await session.kinds.find(name);
+    const stored = kind && (await readStoredRecord(session, { kind, namespace, id }));
+    return kind && stored && { kind, data: stored.data };
+  };
+
 interface ConditionReview<W> {
   /** The given writes, with the order that their conditions need. */
   readonly ordered: W[];
@@ -34,6 +43,10 @@ export const rejectingTargetOf = (error: unknown): Omit<TargetAddress, 'namespac
   error instanceof MetadError && error.details['rule'] === 'check'
     ? (error.details['target'] as TargetAddress | undefined)
     : undefined;
+
+/** Names the condition that has rejected a write, for a warning that it is bypassed. */
+export const describeCondition = ({ details, message }: MetadError): string =>
+  `the condition ${String(details['check'])} (${message})`;
 
 const hasConditionOn = ({ references = [] }: KindDeclaration, target: KindDeclaration): boolean =>
   references.some(({ kind, whenSet }) => kind === target.kind && whenSet !== undefined);

@@ -1,4 +1,4 @@
-import { reviewConditions, type TargetReader } from '../planner/conditions.js';
+import { describeCondition, reviewConditions, type TargetReader } from '../planner/conditions.js';
 import { writesOf } from '../planner/write-planner.js';
 import { formatChangedRecord } from './changed-record.js';
 import type { UndoPlan } from './plan.js';
@@ -15,7 +15,7 @@ export async function describeBypassedConditions(
     .slice(0, listedConditionsMax)
     .map(
       ({ write, error }) =>
-        `warning: the undo of ${formatChangedRecord(write.record)} bypasses the condition ${String(error.details['check'])} (${error.message})`,
+        `warning: the undo of ${formatChangedRecord(write.record)} bypasses ${describeCondition(error)}`,
     );
   const more = unmet.length - warnings.length;
   return more === 0

@@ -101,9 +101,9 @@ it('warns when an undo bypasses a condition', async () => {
   expect(await cellOf('x')).toBe('a');
 });
 
-it('imports records into a closed cell once, but no rows or commands', async () => {
+it('imports records into a closed cell once, but no other rows or commands', async () => {
   const records = linesOf(cell('d', 'draining'), shop('new', 'd'), shop('y', 'a'));
-  expect(await metactl('import', records)).toEqual(ok());
+  expect(await metactl('import', records)).toEqual(ok('2 lines bypass a rule'));
   expect([await cellOf('new'), await cellOf('y')]).toEqual(['d', 'a']);
   await nodes.client.command('PutShop', shop('y', 'b').data);
   expect(await metactl('import', records)).toEqual(ok());

@@ -20,7 +20,7 @@ export type ImportRequest = Omit<CommandRequest, 'deadline'>;
 export interface ImportTarget {
   /** Sends one command and retries until the cluster has either accepted or rejected it. */
   command(namespace: string, command: string, request: ImportRequest): Promise<CommandReply>;
-  /** Writes a record with the admin operation `record.set`, which ignores enum transitions. */
+  /** Writes a record with the admin operation `record.set`, which ignores enum transitions and conditions. */
   setRecord(namespace: string, request: ImportRequest): Promise<CommandReply>;
 }
 

@@ -4,6 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { LEVEL_OF } from '@metad/contract';
 import { subcommandWithClusterConnection } from '../action.js';
 import { PinnedValueReport } from '../declarative/pinned-values.js';
+import { readStoredRecord } from '../declarative/stored-record.js';
 import { UsageError } from '../../errors.js';
 import {
   enumFlag,
@@ -15,9 +16,11 @@ import {
   type FlagValues,
 } from '../flags.js';
 import { parseKeyValueArguments } from '../input/assignments.js';
+import { createTargetReader } from '../../planner/conditions.js';
 import { ProgressBar } from '../../progress-bar.js';
 import { HISTORY_FLAGS, historyMetadataOf, requireValidMeta } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { BypassReport } from './bypass-report.js';
 import { concurrencyMax, concurrencyMin } from './concurrency-window.js';
 import { readCsvMappingFile } from './csv-mapping.js';
 import type { CsvMapping, ImportLine } from './import-line.js';
@@ -59,6 +62,9 @@ const FLAGS = {
   set: keyValueFlag('CSV: fields that have the same value in every row'),
   csvMap: stringFlag('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
   keepSecrets: booleanFlag('keep the stored values of the secret fields that a line omits'),
+  noBypass: booleanFlag(
+    'reject an exported record that breaks a condition or cannot reach its enum values (default: write it, with a warning)',
+  ),
   concurrency: integerFlag(
     '<n>',
     `maximum number of commands in flight (default: ${concurrencyMin} to ${concurrencyMax}, by the cluster's speed)`,
@@ -218,11 +224,19 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   };
   const pinnedValues = new PinnedValueReport(warn);
   const repeatedKeys = new RepeatedKeyReport(warn);
-  const guard = new SecretGuard(target, session.kinds, { keepSecrets, dryRun, warn });
+  const guard = new SecretGuard(target, session.kinds, {
+    keepSecrets,
+    dryRun,
+    readRecord: (address) => readStoredRecord(session, address),
+    warn,
+  });
+  const bypassReport = new BypassReport(createTargetReader(session), warn);
   const sender = new LineSender(guard, session.kinds, {
     label,
     salt,
     dryRun,
+    noBypass: values.noBypass,
+    bypassReport,
     ...historyMetadataOf(values),
     warn,
     onPinnedValue: (warning) => pinnedValues.add(warning),
@@ -273,6 +287,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     pinnedValues.end();
     repeatedKeys.end();
     guard.end();
+    bypassReport.end();
     progress.end();
     if (failedLine !== null) report.printFailure(failedLine, importer.counts);
   });

@@ -16,6 +16,7 @@ import {
   isPermissionDeniedError,
   type KindDeclarationResolver,
 } from '../session/kind-declaration-resolver.js';
+import type { BypassReport, Overwrite } from './bypass-report.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
 import type { ImportRequest, ImportTarget } from './import-target.js';
 import { commandsToRecreateRecord, type RecordCommand } from './record-commands.js';
@@ -31,6 +32,9 @@ interface LineSenderOptions {
   /** Hashed into the command ids of the lines that may hold a secret. */
   readonly salt: string;
   readonly dryRun: boolean;
+  /** True to send only ordinary commands, so that the server rejects a record that breaks a rule. */
+  readonly noBypass?: boolean | undefined;
+  readonly bypassReport?: BypassReport;
   /** The actor and reason of every command. A line's own `meta` takes precedence. */
   readonly meta?: CommandMeta;
   readonly warn?: (text: string) => void;
@@ -41,6 +45,8 @@ interface LineSenderOptions {
 interface CommandOrigin {
   /** The string from which the command id is derived. */
   readonly seed: string;
+  /** The number of the line, as an editor shows it. */
+  readonly line: number;
   /** Identifies the record that the command changes. */
   readonly path: readonly string[];
   readonly dryRun: boolean;
@@ -48,8 +54,8 @@ interface CommandOrigin {
 }
 
 interface RecordSteps extends Record<'creation' | 'writes' | 'claims', readonly RecordCommand[]> {
-  /** Says why `creation` has a `SetRecord`, if it has one. */
-  readonly reason: string;
+  /** The record that `creation` writes, if it consists of a `SetRecord`. */
+  readonly overwrite: Overwrite;
 }
 
 /**
@@ -89,6 +95,7 @@ export class LineSender {
     const seed = line.mayHoldSecret ? `${this.options.salt}\0${unsalted}` : unsalted;
     const origin = {
       seed: attempt === 'first' ? seed : `${seed}\0again`,
+      line: line.fileLine ?? line.number,
       path,
       dryRun: this.options.dryRun || attempt === 'probe',
       isProbe: attempt === 'probe',
@@ -182,28 +189,30 @@ export class LineSender {
         `the record has an owner, but ${kind.kind} has none`,
       );
     }
-    const overwrite = {
+    const id = recordKeyOf(kind, data);
+    const overwrite = { kind, namespace: record.namespace, id, data, rejection: null };
+    const setRecord = {
       command: 'SetRecord',
-      data: { kind: kind.kind, id: recordKeyOf(kind, data), data },
+      data: { kind: kind.kind, id, data },
       expect: { absent: true },
     };
+    const { noBypass = false } = this.options;
     try {
-      const reason = 'ordinary commands cannot give a new record these enum values';
-      const creation = transitions ?? [overwrite];
-      return await this.sendSteps(origin, record, kind, { creation, writes, claims, reason });
+      const creation = transitions ?? (noBypass ? [] : [setRecord]);
+      return await this.sendSteps(origin, record, { creation, writes, claims, overwrite });
     } catch (error) {
-      if (rejectingTargetOf(error) === undefined) throw error;
+      if (noBypass || rejectingTargetOf(error) === undefined) throw error;
       // The record may be older than the state of its target. The server checks the conditions last, so
       // the other rules allow this write at the version that it has seen.
-      const { message: reason, details } = error as MetadError;
-      const version = Number(details['version'] ?? 0);
-      const creation = [{ ...overwrite, ...(version > 0 && { expect: { version } }) }];
+      const rejection = error as MetadError;
+      const version = Number(rejection.details['version'] ?? 0);
+      const creation = [{ ...setRecord, ...(version > 0 && { expect: { version } }) }];
       const seed = `${origin.seed}\0condition`;
-      return this.sendSteps({ ...origin, seed }, record, kind, {
+      return this.sendSteps({ ...origin, seed }, record, {
         creation,
         writes,
         claims,
-        reason,
+        overwrite: { ...overwrite, rejection },
       });
     }
   }
@@ -211,8 +220,7 @@ export class LineSender {
   private async sendSteps(
     origin: CommandOrigin,
     record: ImportRecord,
-    kind: KindDeclaration,
-    { creation, writes, claims, reason }: RecordSteps,
+    { creation, writes, claims, overwrite }: RecordSteps,
   ): Promise<Outcome> {
     const { namespace } = record;
     const steps = [...creation, ...writes, ...claims];
@@ -224,23 +232,44 @@ export class LineSender {
       try {
         const command = { namespace, ...step };
         const own = { ...origin, seed: `${index}\n${origin.seed}` };
-        outcomes.add(
-          step === writes.at(-1)
-            ? await this.sendValues(own, command, kind, record.data)
-            : (await this.sendCommand(own, command, isOverwrite)).outcome,
-        );
+        if (isOverwrite) outcomes.add(await this.sendOverwrite(own, command, overwrite));
+        else if (step !== writes.at(-1))
+          outcomes.add((await this.sendCommand(own, command)).outcome);
+        else outcomes.add(await this.sendValues(own, command, overwrite.kind, record.data));
       } catch (error) {
-        if (isOverwrite && isPermissionDeniedError(error)) throw overwriteNotPermitted(reason);
         // A record that already exists is only updated, under the kind's usual rules.
         exists = index < creation.length && hasCode(error, 'PRECONDITION_FAILED');
         if (exists) continue;
         throw error;
       }
-      // A dry run stores nothing, so it cannot check commands that depend on an earlier one.
-      if (origin.dryRun) break;
+      if (!origin.dryRun) continue;
+      // A dry run stores nothing, so it cannot send commands that depend on an earlier one.
+      if (index < creation.length && !isOverwrite && outcomes.has('applied')) {
+        const states = [...creation, ...writes].map(({ data }) => data);
+        const rejection = await this.options.bypassReport?.checkMoves(overwrite, states);
+        if (rejection) throw rejection;
+      }
+      break;
     }
     if (outcomes.has('applied')) return 'applied';
     return outcomes.has('duplicate') ? 'duplicate' : 'noop';
+  }
+
+  /** Sends a `SetRecord`, and reports the rules that it bypasses if it changes the record. */
+  private async sendOverwrite(
+    origin: CommandOrigin,
+    command: ImportCommand,
+    overwrite: Overwrite,
+  ): Promise<Outcome> {
+    const report = origin.isProbe ? undefined : this.options.bypassReport;
+    const rules = (await report?.findRules(overwrite)) ?? [];
+    try {
+      const { outcome } = await this.sendCommand(origin, command, true);
+      if (outcome === 'applied') report?.add(origin.line, overwrite, rules);
+      return outcome;
+    } catch (error) {
+      throw isPermissionDeniedError(error) ? overwriteNotPermitted(overwrite) : error;
+    }
   }
 
   private async sendCommand(
@@ -292,8 +321,8 @@ const hasCode = (error: unknown, code: MetadError['code']): boolean =>
 const isComputedFieldError = (error: unknown): boolean =>
   error instanceof MetadError && error.details['rule'] === 'computed-field';
 
-const overwriteNotPermitted = (reason: string): MetadError =>
+const overwriteNotPermitted = ({ rejection }: Overwrite): MetadError =>
   new MetadError(
     'RULE_VIOLATED',
-    `${reason}; importing the record requires permission for the admin operation record.set`,
+    `${rejection?.message ?? 'ordinary commands cannot give a new record these enum values'}; importing the record requires permission for the admin operation record.set`,
   );

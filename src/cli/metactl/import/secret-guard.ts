@@ -1,12 +1,20 @@
-import type { CommandReply } from '@metad/contract';
+import { MetadError, type CommandReply, type RecordBody } from '@metad/contract';
+import { secretFieldNames } from '@metad/kinds';
 import { FILE_WARNINGS_MAX } from '../../../files/file-warning.js';
+import type { RecordData } from '../declarative/record-document.js';
+import { describeRemovedSecrets, withStoredSecrets } from '../declarative/secret-values.js';
+import { formatRecordName, type RecordAddress } from '../declarative/stored-record.js';
 import { keepOmittedSecrets, SecretRemovalReporter } from '../sending/secret-removals.js';
-import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
+import {
+  isPermissionDeniedError,
+  type KindDeclarationResolver,
+} from '../session/kind-declaration-resolver.js';
 import type { ImportRequest, ImportTarget } from './import-target.js';
 
 interface SecretGuardOptions {
   readonly keepSecrets: boolean;
   readonly dryRun: boolean;
+  readonly readRecord: (address: RecordAddress) => Promise<RecordBody | null>;
   readonly warn: (text: string) => void;
 }
 
@@ -32,9 +40,32 @@ export class SecretGuard implements ImportTarget {
     return this.reporter.send(command, request, send);
   }
 
-  /** An import sets only absent records, which have no secret to lose. */
-  setRecord(namespace: string, request: ImportRequest): Promise<CommandReply> {
-    return this.target.setRecord(namespace, request);
+  /** `record.set` can neither keep nor list the secrets that it omits, so this method reads them first. */
+  async setRecord(namespace: string, request: ImportRequest): Promise<CommandReply> {
+    const { keepSecrets, dryRun, readRecord } = this.options;
+    const { kind: name, id, data } = request.data as { kind: string; id: string; data: RecordData };
+    const send = (written: RecordData): Promise<CommandReply> =>
+      this.target.setRecord(namespace, { ...request, data: { ...request.data, data: written } });
+    const kind = 'absent' in (request.expect ?? {}) ? null : await this.kinds.find(name);
+    if (kind === null || secretFieldNames(kind).every((field) => field in data)) return send(data);
+    const address = { kind, namespace, id };
+    const stored = await readRecord(address).catch((error: unknown) => {
+      if (!isPermissionDeniedError(error)) throw error;
+      if (!keepSecrets) return 'denied' as const;
+      const message = `--keep-secrets needs permission to read ${formatRecordName(address)}`;
+      throw new MetadError('RULE_VIOLATED', message);
+    });
+    if (keepSecrets && stored !== 'denied')
+      return send(withStoredSecrets(kind, data, stored?.data ?? null));
+    const reply = await send(data);
+    const removal =
+      stored === 'denied'
+        ? `could not check whether it removes a secret of ${formatRecordName(address)}`
+        : stored && describeRemovedSecrets(stored, data);
+    const isProbe = request.dryRun === true && !dryRun;
+    if (removal !== null && !isProbe && (reply.outcome === 'applied' || reply.resent === true))
+      this.report(removal);
+    return reply;
   }
 
   end(): void {
