@@ -18,6 +18,8 @@ export interface Write {
   readonly after: RecordData | null;
   /** The write's place in an order that is likely to fit. Lower ranks exchange capacity first. */
   readonly rank?: number;
+  /** True for a write by `SetRecord`, which is exempt from the checks with `oldSelf`. */
+  readonly isOverwrite?: true;
   /** The targets that other writes must change before this write meets its conditions on them. */
   readonly awaitedTargets?: readonly Pick<SlotDemand, 'kind' | 'id'>[];
   /** True if the record is among the `awaitedTargets` of another write. */

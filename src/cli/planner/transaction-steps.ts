@@ -2,12 +2,9 @@
 // after the last step, but every other rule after each step. To break a cycle under those, one record
 // gets an interim state that releases what the others need. The cluster merges a record's writes
 // into one change, so no reader sees that state.
-import { fieldPaths, isOptionalField, valueAtPath, type FieldDeclaration } from '@metad/kinds';
-import { fieldSchema } from '@metad/kinds/rules';
-import { convertedData, withoutStaleFields } from '../metactl/declarative/computed-data.js';
 import type { RecordData } from '../metactl/declarative/record-document.js';
-import { withValueAt } from '../metactl/import/record-commands.js';
 import { demandsOf, isDeferred, type Demand, type Write } from './demands.js';
+import { interimStatesOf } from './interim-states.js';
 
 export interface Step<W extends Write> {
   readonly write: W;
@@ -16,6 +13,17 @@ export interface Step<W extends Write> {
   /** The interim state that this step replaces. Such a step has no precondition. */
   readonly replaces?: RecordData;
 }
+
+/** What the caller knows about the interim states of a record. */
+export interface InterimHints<W> {
+  /** Returns true if a dry run has rejected this state. */
+  isRefused(write: W, interim: RecordData): boolean;
+  /** Returns past states of the record, whose values may be spare. */
+  detoursOf(write: W): readonly RecordData[];
+}
+
+/** Maximum number of a record's valid interim states that are examined to break one cycle. */
+const interimStatesMax = 64;
 
 /** Adds the amounts of demands to `sums`, by resource. */
 export function sumDemands(
@@ -27,16 +35,23 @@ export function sumDemands(
   return sums;
 }
 
+/** Returns the demands that the cluster checks after each step. */
+const checkedDemands = (write: Write): Demand[] =>
+  demandsOf(write).filter((demand) => !isDeferred(demand));
+
+/** Returns the demands of the step that writes an interim state. */
+export const interimDemands = (write: Write, interim: RecordData): Demand[] =>
+  checkedDemands({ ...write, after: interim, isAwaited: false, awaitedTargets: [] });
+
 /** Returns steps that each fit, or null if no interim state can break a cycle. */
 export function orderSteps<W extends Write>(
   writes: readonly W[],
   freeOf: (resource: string) => number,
+  hints?: InterimHints<W>,
 ): Step<W>[] | null {
   if (writes.length === 1) return writes.map((write) => ({ write }));
   const steps: Step<W>[] = [];
   const taken = new Map<string, number>();
-  const checkedDemands = (write: Write): Demand[] =>
-    demandsOf(write).filter((demand) => !isDeferred(demand));
   const waiting = new Map<Step<W>, Demand[]>(
     writes.map((write) => [{ write }, checkedDemands(write)]),
   );
@@ -47,21 +62,41 @@ export function orderSteps<W extends Write>(
           amount > 0 && amount + (taken.get(resource) ?? 0) > freeOf(resource),
       )
       .map(([resource]) => resource);
+  const states = {
+    used: writes.flatMap(({ before, after }) => [before ?? {}, after ?? {}]),
+    detours: writes.flatMap((write) => hints?.detoursOf(write) ?? []),
+  };
+  // The plan does not know how much of a spare resource is free, so only one record borrows it at a time.
+  const isBorrowed = ({ resource, amount }: Demand): boolean =>
+    amount > 0 && freeOf(resource) === Infinity && (taken.get(resource) ?? 0) > 0;
+  const findInterim = (
+    write: W,
+    releases: readonly Demand[],
+    isNeeded: (demand: Demand) => boolean,
+  ): RecordData | null => {
+    const fits = (interim: RecordData): boolean => {
+      const demands = interimDemands(write, interim);
+      return shortagesOf(demands).length === 0 && !demands.some(isBorrowed);
+    };
+    let count = 0;
+    for (const interim of interimStatesOf(write, releases, states, fits)) {
+      if (interimDemands(write, interim).some(isNeeded) && !hints?.isRefused(write, interim))
+        return interim;
+      if ((count += 1) === interimStatesMax) break;
+    }
+    return null;
+  };
   const addInterimStep = (): boolean => {
     const needed = new Set([...waiting.values()].flatMap(shortagesOf));
-    const states = [
-      ...writes.flatMap(({ before, after }) => [before, after]),
-      ...steps.map(({ interim }) => interim),
-    ].map((state) => state ?? {});
+    const isNeeded = ({ resource, amount }: Demand): boolean => amount < 0 && needed.has(resource);
     for (const [step, demands] of waiting) {
       const { write, replaces } = step;
+      if (replaces !== undefined || !demands.some(isNeeded)) continue;
       const releases = demands.filter(({ amount }) => amount < 0);
-      if (replaces !== undefined || !releases.some(({ resource }) => needed.has(resource)))
-        continue;
-      const interim = interimStateOf(write, releases, states);
+      const interim = findInterim(write, releases, isNeeded);
       if (interim === null) continue;
       steps.push({ write, interim });
-      sumDemands(checkedDemands({ ...write, after: interim, isAwaited: false }), taken);
+      sumDemands(interimDemands(write, interim), taken);
       waiting.delete(step);
       waiting.set({ write, replaces: interim }, checkedDemands({ ...write, before: interim }));
       return true;
@@ -79,67 +114,4 @@ export function orderSteps<W extends Write>(
     if (waiting.size === count && !addInterimStep()) return null;
   }
   return steps;
-}
-
-/** Returns the stored data after only the given releases. A spare value occurs in none of `states`. */
-function interimStateOf(
-  { kind, before, after }: Write,
-  releases: readonly Demand[],
-  states: readonly RecordData[],
-): RecordData | null {
-  if (before === null || after === null) return null;
-  let data = before;
-  for (const demand of releases) {
-    if (demand.type === 'capacity' && demand.field && !demand.movedBy)
-      data = { ...data, [demand.field]: after[demand.field] };
-    const fields = fieldsToSpare(demand);
-    const [spare] = fieldPaths(kind)
-      .filter(
-        ([path]) => fields.includes(path) && valueAtPath(before, path) !== valueAtPath(after, path),
-      )
-      .flatMap(([path, field]) => {
-        const used = new Set(states.map((state) => valueAtPath(state, path)));
-        return spareValuesOf(field, valueAtPath(before, path), used).map((value) => ({
-          path,
-          value,
-        }));
-      });
-    if (spare !== undefined) data = withValueAt(data, spare.path.split('.'), spare.value);
-  }
-  if (data === before) return null;
-  // Serializing removes the fields that have become undefined.
-  const interim = JSON.parse(JSON.stringify(data)) as RecordData;
-  return convertedData(kind, withoutStaleFields(kind, interim, before));
-}
-
-/** Returns the fields that need a temporary value for a record to release a unique value or its room. */
-function fieldsToSpare(release: Demand): readonly string[] {
-  if (release.type === 'capacity') return release.movedBy ?? [];
-  return release.type === 'unique' ? release.fields : [];
-}
-
-/** Returns valid values that other records are unlikely to have. A dry run verifies the choice. */
-function spareValuesOf(
-  field: FieldDeclaration,
-  value: unknown,
-  used: ReadonlySet<unknown>,
-): unknown[] {
-  if (isOptionalField(field) && !('default' in field)) return [undefined];
-  const candidatesAt = (n: number): unknown[] => {
-    if (field.type === 'enum') return field.values.slice(-n - 1).slice(0, 1);
-    if (field.type === 'time') return [new Date(n).toISOString()];
-    if (typeof value === 'number') return [Number('max' in field ? field.max : 2 ** 31 - 1) - n];
-    if (typeof value !== 'string') return [];
-    // Replacing a single character suits most patterns and length limits.
-    return [
-      `${value}swap${n}`,
-      `swap${n}${value}`,
-      value.replace(/\d/, String(9 - (n % 10))),
-      value.replace(/[a-z]/, (35 - (n % 26)).toString(36)),
-    ];
-  };
-  const schema = fieldSchema(field, 'schema');
-  return Array.from({ length: used.size + 1 }, (_, n) => candidatesAt(n))
-    .flat()
-    .filter((candidate) => !used.has(candidate) && schema.safeParse(candidate).success);
 }

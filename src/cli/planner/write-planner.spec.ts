@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
+import { MetadError } from '@metad/contract';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { planWrites, writesOf } from './write-planner.js';
+import { planWrites, rejectedInterimOf, writesOf } from './write-planner.js';
 
 const amount = { type: 'integer', min: 0 };
 const host = parseKindDeclaration(
@@ -117,16 +118,41 @@ describe('the order of writes', () => {
   });
 });
 
+it('blames an interim state only for the rules that are checked after its step', async () => {
+  const writes = changes(
+    { fields: { x: amount, y: amount }, unique: [['x']], uniqueInNamespace: ['y'] },
+    {
+      a: [
+        { x: 1, y: 1 },
+        { x: 2, y: 3 },
+      ],
+      b: [{ x: 2 }, { x: 1 }],
+    },
+  );
+  const [[request]] = (await planWrites(writes, async () => 0)).rounds;
+  const blamedFor = (field) =>
+    rejectedInterimOf(
+      request,
+      new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique', fields: [field], at: 0 }),
+    );
+  expect(blamedFor('x')).toMatchObject({ y: 1 });
+  expect(blamedFor('y')).toBeUndefined();
+});
+
 describe('records that swap full targets', () => {
   it.each([
     [{ optional: true }, undefined],
     [{}, 'aswap0'],
-  ])('pass through a state in which one uses no room (%j)', async (option, spare) => {
+    [{ optional: true }, 'aswap0', 'has(self.host)'],
+    [{ optional: true }, 'aswap0', 'has(self.host) || !has(oldSelf.host)'],
+    [{}, 'swap0a', "!self.host.endsWith('0')"],
+  ])('pass through a state in which one uses no room (%j)', async (...[option, spare, rule]) => {
     const writes = changes(
       {
         references: [{ kind: 'host', by: ['host'] }],
         consumes: 'host.freeCpu',
         fields: { host: { type: 'id', ...option } },
+        ...(rule && { checks: { placed: { rule } } }),
       },
       { x: [{ host: 'a' }, { host: 'b' }], y: [{ host: 'b' }, { host: 'a' }] },
     );

@@ -5,13 +5,20 @@ import { sortKindsParentsFirst } from '../metactl/kinds/parents-first.js';
 import {
   demandsOf,
   freeAmountOf,
+  isDeferred,
   releaseResolves,
   shortageError,
   type Demand,
   type RemainderReader,
   type Write,
 } from './demands.js';
-import { orderSteps, sumDemands, type Step } from './transaction-steps.js';
+import {
+  interimDemands,
+  orderSteps,
+  sumDemands,
+  type InterimHints,
+  type Step,
+} from './transaction-steps.js';
 
 /** A single command, or a transaction if it has several steps. */
 export interface PlannedRequest<W extends Write> {
@@ -48,6 +55,7 @@ export async function planWrites<W extends Write>(
   writes: readonly W[],
   readRemainder: RemainderReader,
   groupOf: (write: W) => unknown = (write) => write,
+  hints?: InterimHints<W>,
 ): Promise<WritePlan<W>> {
   const members = new Map<unknown, W[]>();
   for (const write of sortByKind(writes)) append(members, groupOf(write), write);
@@ -63,22 +71,45 @@ export async function planWrites<W extends Write>(
     if (amount < 0 || free.has(resource)) continue;
     free.set(resource, await freeAmountOf(demand, -(releases.get(resource) ?? 0), readRemainder));
   }
-  return new Simulation(groups, free).run();
+  return new Simulation(groups, free, hints).run();
 }
 
 export const writesOf = <W extends Write>({ steps }: Pick<PlannedRequest<W>, 'steps'>): W[] =>
   steps.filter(({ interim }) => interim === undefined).map(({ write }) => write);
 
-/** Returns the write to which the cluster's rejection of a request refers. */
-export const causeOf = <W extends Write>({ steps }: PlannedRequest<W>, error: MetadError): W =>
-  ((steps[Number(error.details.at)] ?? steps[0]) as Step<W>).write;
+/** Returns the step to which the cluster's rejection of a request refers. */
+const rejectedStepOf = <W extends Write>(
+  { steps }: PlannedRequest<W>,
+  error: MetadError,
+): Step<W> => (steps[Number(error.details.at)] ?? steps[0]) as Step<W>;
+
+export const causeOf = <W extends Write>(request: PlannedRequest<W>, error: MetadError): W =>
+  rejectedStepOf(request, error).write;
+
+/**
+ * Returns the interim state that breaks a rule, or undefined if the rejection has another cause. The
+ * cluster reports a deferred check at the record's first step, although it concerns the final state.
+ */
+export function rejectedInterimOf(
+  request: PlannedRequest<Write>,
+  error: MetadError,
+): Step<Write>['interim'] {
+  if (error.code !== 'RULE_VIOLATED' || !('at' in error.details)) return undefined;
+  const { write, interim } = rejectedStepOf(request, error);
+  const isDeferredCheck = demandsOf(write).some(
+    (demand) => demand.amount > 0 && isDeferred(demand) && releaseResolves(demand, Infinity, error),
+  );
+  return isDeferredCheck ? undefined : interim;
+}
 
 /** Returns true if a dry run was rejected for the lack of something that earlier requests release. */
-export const isResolvedEarlier = (request: PlannedRequest<Write>, error: MetadError): boolean =>
-  demandsOf(causeOf(request, error)).some((demand) => {
+export function isResolvedEarlier(request: PlannedRequest<Write>, error: MetadError): boolean {
+  const [write, interim] = [causeOf(request, error), rejectedInterimOf(request, error)];
+  return (interim ? interimDemands(write, interim) : demandsOf(write)).some((demand) => {
     const released = request.awaited.get(demand.resource);
     return demand.amount > 0 && released !== undefined && releaseResolves(demand, released, error);
   });
+}
 
 /** Puts deletions first. Parents and targets are deleted last and written first. */
 function sortByKind<W extends Write>(writes: readonly W[]): W[] {
@@ -114,6 +145,7 @@ class Simulation<W extends Write> {
   constructor(
     groups: readonly Group<W>[],
     private readonly free: Map<string, number>,
+    private readonly hints: InterimHints<W> | undefined,
   ) {
     const rankOf = (group: Group<W>): number =>
       this.phaseOf(group) === 1 ? (group.writes[0]?.rank ?? 0) : 0;
@@ -235,12 +267,10 @@ class Simulation<W extends Write> {
       this.rejected.push({ writes, cause: writes[0] as W, error: steps });
       return [];
     }
-    const demands = groups
-      .flatMap((group) => group.demands)
-      .filter(({ resource }) => this.free.has(resource));
+    const demands = groups.flatMap((group) => group.demands);
     this.addRequest(steps, demands);
     return demands.flatMap(({ resource, amount }) => {
-      this.free.set(resource, this.freeOf(resource) - amount);
+      if (this.free.has(resource)) this.free.set(resource, this.freeOf(resource) - amount);
       if (amount > 0) return [];
       const earlier = this.released.get(resource)?.amount ?? 0;
       this.released.set(resource, { amount: earlier - amount, round: this.rounds.length });
@@ -252,7 +282,7 @@ class Simulation<W extends Write> {
     const max = DEFAULT_API_LIMITS.batchCommandsMax;
     const subject = `${writes.length} records must change together`;
     if (writes.length <= max) {
-      const steps = orderSteps(writes, this.freeOf);
+      const steps = orderSteps(writes, this.freeOf, this.hints);
       if (steps === null) {
         const message = `${subject}, but no spare value was found for the exchange; give one of them an unused value first`;
         return new MetadError('RULE_VIOLATED', message, { rule: 'unique' });
@@ -269,13 +299,27 @@ class Simulation<W extends Write> {
     // This keeps the order of `sortByKind`, on which a child with an optional parent relies.
     let beginsRound =
       last?.kind !== next?.kind || (last?.after === null) !== (next?.after === null);
-    for (const { resource, amount } of demands) {
+    const borrowed = this.borrowedBy(steps);
+    for (const { resource, amount } of [...demands, ...borrowed]) {
       const release = this.released.get(resource);
       if (amount < 0 || release === undefined) continue;
       awaited.set(resource, release.amount);
       beginsRound ||= release.round === this.rounds.length;
     }
-    if (beginsRound) this.rounds.push([]);
+    // A concurrent request could take what an interim state needs, so such a state runs alone.
+    const previous = this.rounds.at(-1)?.at(-1)?.steps ?? [];
+    if (beginsRound || borrowed.length + this.borrowedBy(previous).length > 0) this.rounds.push([]);
     this.rounds.at(-1)?.push({ steps, awaited });
+  }
+
+  /** Returns what the interim states take of the resources that other writes take or have released. */
+  private borrowedBy(steps: readonly Step<W>[]): Demand[] {
+    return steps
+      .flatMap(({ write, interim }) => (interim ? interimDemands(write, interim) : []))
+      .filter(
+        ({ resource, amount }) =>
+          amount > 0 &&
+          (this.free.has(resource) || amount <= (this.released.get(resource)?.amount ?? 0)),
+      );
   }
 }

@@ -8,19 +8,21 @@ import {
   type KindDeclaration,
 } from '@metad/kinds';
 import { CliError, isPermanentRejection } from '../errors.js';
-import { readStoredRecord } from '../metactl/declarative/stored-record.js';
 import { fetchDeclarations } from '../metactl/records/describe.js';
 import { fetchQueryPages } from '../metactl/records/query-request.js';
 import { isPermissionDeniedError } from '../metactl/session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../metactl/session/metactl-session.js';
 import { sendSetRecord } from '../metactl/session/send-set-record.js';
-import type { TargetReader } from '../planner/conditions.js';
+import { createTargetReader, type TargetReader } from '../planner/conditions.js';
 import { buildRevertRequest, formatChangedRecord, recordsMax } from './changed-record.js';
 import type { RevertSender } from './execute-plan.js';
+import type { LaterChangeReader } from './later-changes.js';
 import type { UndoChecks } from './plan.js';
 
 /** How long to retry one request. This is longer than a leader election takes. */
 const patienceMs = 30_000;
+/** Maximum number of a record's past states that are read to find a spare value. */
+const detoursMax = 16;
 
 /** The sender retries transient errors with the same command id until the timeout. */
 export const createRevertSender =
@@ -55,6 +57,7 @@ export function createUndoChecks(
   session: MetactlSession,
   meta: CommandMeta,
   isPreview: boolean,
+  readLaterChanges: LaterChangeReader,
 ): UndoChecks & { readonly readTarget: TargetReader } {
   function optional<A, R>(
     name: string,
@@ -77,11 +80,7 @@ export function createUndoChecks(
       }
     };
   }
-  const readTarget: TargetReader = async ({ kind: name, namespace, id }) => {
-    const kind = await session.kinds.find(name);
-    const stored = kind && (await readStoredRecord(session, { kind, namespace, id }));
-    return kind && stored && { kind, data: stored.data };
-  };
+  const readTarget = createTargetReader(session);
   const readRemainder: UndoChecks['readRemainder'] = async (demand) => {
     const stored = await readTarget(demand);
     return stored === null ? 0 : Number(stored.data[demand.remainder] ?? Infinity);
@@ -108,7 +107,15 @@ export function createUndoChecks(
     }
     return names;
   };
+  const readDetours: UndoChecks['readDetours'] = async ({ record }) => {
+    const states: RecordBody['data'][] = [];
+    for await (const { record: state } of readLaterChanges(record)) {
+      if (state !== null && states.push(toNestedRecord(state).data) === detoursMax) break;
+    }
+    return states;
+  };
   return {
+    readDetours: optional('reading the history of a record', [], readDetours),
     listChildren: optional('listing the children', [], listChildren),
     readRemainder: optional('reading a capacity', Infinity, readRemainder),
     readTarget: optional('reading the target of a condition', null, readTarget),

@@ -23,6 +23,7 @@ import {
   type RevertRequest,
   type RevertSender,
 } from './execute-plan.js';
+import { formatStep, InterimSearch, type DetourReader } from './interim-search.js';
 import { groupByBatch, type PastBatch } from './partial-batches.js';
 import type { UndoConflict, UndoSelection } from './select-reverts.js';
 
@@ -37,6 +38,7 @@ export interface UndoPlan extends Omit<UndoSelection, 'writes'> {
 export interface UndoChecks {
   readonly readRemainder: RemainderReader;
   readonly dryRun: RevertSender;
+  readonly readDetours: DetourReader;
   /** Returns the names of a record's children, except those that are being deleted. */
   readonly listChildren: (parent: RevertWrite) => Promise<readonly string[]>;
 }
@@ -44,12 +46,13 @@ export interface UndoChecks {
 /**
  * Plans the requests of an undo, and tries them as dry runs. The records of a past batch or transaction
  * form a group, which one transaction reverts, and a conflict of one record excludes the whole group.
- * Excluded records release nothing, so the rest is planned again until no conflict is left.
+ * Excluded records release nothing, so the rest is planned again until no conflict is left. A rejected
+ * interim state is no conflict, because the planner may find another.
  */
 export async function planUndo(
   { writes, ...selection }: UndoSelection,
   batches: readonly PastBatch[],
-  { readRemainder, dryRun, listChildren }: UndoChecks,
+  { readRemainder, dryRun, listChildren, readDetours }: UndoChecks,
 ): Promise<UndoPlan> {
   const groups = groupByBatch(
     [...writes, ...selection.conflicts].map(({ record }) => record),
@@ -70,9 +73,10 @@ export async function planUndo(
     (separate.has(write) ? undefined : groups.get(write.record)) ?? write;
   const readOnce = memoize(readRemainder, ({ resource }) => resource);
   const tryOnce = memoize(dryRun, ({ steps }) =>
-    steps.map(({ write }) => formatChangedRecord(write.record)).join('\n'),
+    steps.map(({ write, interim }) => formatStep(write, interim)).join('\n'),
   );
   const listOnce = memoize(listChildren, ({ record }) => formatChangedRecord(record));
+  const interims = new InterimSearch(tryOnce, readDetours);
   for (;;) {
     const left = writes.filter(({ record }) => !conflicts.has(record));
     const parents = await findParentsOfKeptChildren(left, listOnce);
@@ -80,7 +84,8 @@ export async function planUndo(
       exclude(parents);
       continue;
     }
-    const { rounds, rejected } = await planWrites(left, readOnce, groupOf);
+    const { rounds, rejected } = await planWrites(left, readOnce, groupOf, interims);
+    if (await interims.review({ rounds, rejected })) continue;
     // The cluster's rejections come first: without those writes, the ones that the planner rejected may fit.
     const refused = await findRejections(rounds.flat(), tryOnce);
     const failures = refused.length > 0 ? refused : rejected;

@@ -82,6 +82,7 @@ export function selectReverts(
       id,
       before: stored?.data ?? null,
       after: before?.data ?? null,
+      isOverwrite: true,
       // Each change had room when it was made, so the latest is reverted first. The records that share
       // a capacity are in one partition, whose counter gives their versions and generations.
       rank: -Number((kind.reconciled && original.now?.data['generation']) || (now?.version ?? 0)),

@@ -96,7 +96,7 @@ export const undoChanges = subcommandWithRequestTimeout(
     const batches = selection.writes.length === 0 ? [] : await fetchBatches(session, request);
     const by = which.actor === undefined ? '' : ` by ${which.actor}`;
     const meta = { actor, reason: reason ?? `undo of changes${by} since ${since}` };
-    const checks = createUndoChecks(session, meta, !apply);
+    const checks = createUndoChecks(session, meta, !apply, readLaterChanges);
     const plan = await planUndo(selection, batches, checks);
     const planned = plan.reverts.length;
     const isTable = printer.format === 'table';
