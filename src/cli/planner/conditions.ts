@@ -36,6 +36,8 @@ interface ConditionReview<W> {
   /** The given writes, with the order that their conditions need. */
   readonly ordered: W[];
   readonly unmet: { readonly write: W; readonly error: MetadError }[];
+  /** The conditions that read a managed field of a target which the set changes. */
+  readonly unchecked: { readonly write: W; readonly due: DueCondition }[];
 }
 
 /** Returns the target whose condition has rejected a write, or undefined for any other error. */
@@ -66,6 +68,7 @@ export async function reviewConditions<W extends Write>(
   const awaitedBy = new Map<W, DueCondition[]>();
   const awaited = new Set<W>();
   const unmet: ConditionReview<W>['unmet'] = [];
+  const unchecked: ConditionReview<W>['unchecked'] = [];
   for (const write of writes) {
     const { namespace, before, after } = write;
     for (const due of after === null ? [] : dueConditionsOf(write.kind, before, after)) {
@@ -75,7 +78,9 @@ export async function reviewConditions<W extends Write>(
       if (change === undefined && isAccepted(write)) continue;
       if (!targets.has(name)) targets.set(name, await readTarget({ kind, namespace, id }));
       const stored = targets.get(name) ?? null;
-      const error = errorOf(due, targetAfter(change, stored, due));
+      const target = targetAfter(change, stored, due);
+      if (target === null && change?.after) unchecked.push({ write, due });
+      const error = errorOf(due, target);
       if (error !== null) unmet.push({ write, error });
       else if (change !== undefined && errorOf(due, stored) !== null) {
         awaited.add(change);
@@ -88,7 +93,7 @@ export async function reviewConditions<W extends Write>(
     awaitedTargets: awaitedBy.get(write) ?? [],
     isAwaited: awaited.has(write),
   }));
-  return { ordered, unmet };
+  return { ordered, unmet, unchecked };
 }
 
 /** Returns null if the condition reads a managed field, whose new value only the write can tell. */

@@ -1,6 +1,6 @@
 import { describeCondition, reviewConditions, type TargetReader } from '../planner/conditions.js';
 import { writesOf } from '../planner/write-planner.js';
-import { formatChangedRecord } from './changed-record.js';
+import { formatChangedRecord, type RevertWrite } from './changed-record.js';
 import type { UndoPlan } from './plan.js';
 
 const listedConditionsMax = 10;
@@ -10,15 +10,26 @@ export async function describeBypassedConditions(
   { rounds }: UndoPlan,
   readTarget: TargetReader,
 ): Promise<string[]> {
-  const { unmet } = await reviewConditions(rounds.flat().flatMap(writesOf), readTarget);
-  const warnings = unmet
-    .slice(0, listedConditionsMax)
-    .map(
-      ({ write, error }) =>
-        `warning: the undo of ${formatChangedRecord(write.record)} bypasses ${describeCondition(error)}`,
-    );
-  const more = unmet.length - warnings.length;
-  return more === 0
-    ? warnings
-    : [...warnings, `warning: the undo bypasses ${unmet.length} conditions in all`];
+  const { unmet, unchecked } = await reviewConditions(rounds.flat().flatMap(writesOf), readTarget);
+  const subjectOf = ({ record }: RevertWrite): string =>
+    `the undo of ${formatChangedRecord(record)}`;
+  return [
+    ...listWarnings(
+      unmet.map(({ write, error }) => `${subjectOf(write)} bypasses ${describeCondition(error)}`),
+      `the undo bypasses ${unmet.length} conditions in all`,
+    ),
+    ...listWarnings(
+      unchecked.map(
+        ({ write, due: { condition, kind, id } }) =>
+          `${subjectOf(write)} may bypass the condition ${condition.name}, which reads a managed field of ${kind} ${id}`,
+      ),
+      `the undo may bypass ${unchecked.length} such conditions in all`,
+    ),
+  ];
 }
+
+const listWarnings = (texts: readonly string[], total: string): string[] =>
+  (texts.length > listedConditionsMax
+    ? [...texts.slice(0, listedConditionsMax), total]
+    : texts
+  ).map((text) => `warning: ${text}`);
