@@ -47,6 +47,7 @@ import { ProjectionService } from '../projection/projection.service.js';
 import { ClusterRecords } from './cluster-records.js';
 import { findDependentViewWarnings } from './dependent-view-warnings.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
+import { findWatchFilterWarnings } from './watch-filter-warnings.js';
 import { FieldKeyAdministration } from './secrets/field-key-administration.js';
 
 const pollMs = 20;
@@ -222,6 +223,7 @@ export class KindAdministration {
     const declaration = (definition?.next ?? definition)?.declaration;
     const foreseen = [
       ...(outcome === 'changed' ? await this.checkViews(assumed, written) : []),
+      ...(await findWatchFilterWarnings(this.peers, this.directory, before, declaration)),
       ...this.checkLayout(assumed.following(after), kind),
       ...(declaration ? describeUnboundSecrets(declaration) : []),
     ];

@@ -69,6 +69,11 @@ export abstract class IncomingRequest {
     return this.data.length;
   }
 
+  /** The NATS subject to which the reply is sent, or an empty string. */
+  get replySubject(): string {
+    return '';
+  }
+
   /** True if another node may have received the same request. */
   get mayHaveCopies(): boolean {
     return false;

@@ -5,6 +5,7 @@ import { payloadBytesMaxOf } from '../transport/nats/broker-limits.js';
 import { createNodeInboxPrefix } from '../transport/nats/reply-subject-policy.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
 import { NATS_CONNECTION, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
+import { ConnectionWindows } from './connection-windows.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import type { WatchSink } from './watch-ports.js';
 import type { OpenWatch } from './watch-request.js';
@@ -26,7 +27,10 @@ const HEARTBEAT = Buffer.from('{"event":"heartbeat"}');
 type DeliveryRequest = Pick<
   OpenWatch,
   'watchId' | 'inbox' | 'heartbeat' | 'snapshotBatches' | 'changeBatches'
->;
+> & {
+  /** See `connectionTokenOf`. */
+  readonly connection: string | null;
+};
 
 interface InboxWatch extends Pick<DeliveryRequest, 'inbox' | 'heartbeat'> {
   watcher: Watcher | null;
@@ -54,6 +58,7 @@ export class InboxDelivery {
   private readonly byToken = new Map<string, InboxWatch>();
   /** The watches by name and inbox. Clients choose the ids, so several watches can have one name. */
   private readonly byName = new Map<string, Map<string, Watcher>>();
+  private readonly connectionWindows = new ConnectionWindows();
   private readonly subscriptions: Subscription[] = [];
 
   constructor(
@@ -95,8 +100,9 @@ export class InboxDelivery {
     const name = nameOf(scope, watchId);
     const watch: InboxWatch = { inbox, heartbeat, watcher: null };
     this.byToken.set(token, watch);
+    const sink = this.sinkOf(token, name, request);
     try {
-      const watcher = begin(this.sinkOf(token, name, request));
+      const watcher = begin(sink);
       watch.watcher = watcher;
       if (!watcher.ended) {
         const byInbox = this.byName.get(name) ?? new Map<string, Watcher>();
@@ -104,7 +110,7 @@ export class InboxDelivery {
       }
       return watcher;
     } catch (error) {
-      this.byToken.delete(token);
+      sink.close();
       throw error;
     }
   }
@@ -139,7 +145,7 @@ export class InboxDelivery {
   }
 
   private sinkOf(token: string, name: string, request: DeliveryRequest): WatchSink {
-    const { inbox, snapshotBatches, changeBatches } = request;
+    const { inbox, snapshotBatches, changeBatches, connection } = request;
     const answers = `${this.answers}${token}.`;
     // After a message that is too large, nothing but the reset may follow, or the client would skip
     // that message.
@@ -150,6 +156,7 @@ export class InboxDelivery {
       if (watcher) this.sessions.reset(watcher, 'MESSAGE_TOO_LARGE');
     };
     return {
+      ...(connection && { connectionWindow: this.connectionWindows.acquire(connection) }),
       ...(snapshotBatches && {
         batchBytesMax: Math.min(batchBytesMax, payloadBytesMaxOf(this.connection)),
       }),
@@ -166,6 +173,7 @@ export class InboxDelivery {
       },
       close: () => {
         if (!this.byToken.delete(token)) return;
+        if (connection) this.connectionWindows.release(connection);
         const byInbox = this.byName.get(name);
         byInbox?.delete(inbox);
         if (byInbox?.size === 0) this.byName.delete(name);

@@ -236,7 +236,8 @@ export type ProgressPurpose =
  * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING, CONNECTION_LOST or CLOSED, the
  * consumer can resume from its last position. After MESSAGE_TOO_LARGE, it can do so once the broker's
  * `max_payload` has been raised, and after PARTITION_UNAVAILABLE once a replica of each watched
- * partition answers. After the other reasons it must start from a snapshot.
+ * partition answers. After FILTER_INVALID, the filter is rejected until its field exists again. After the
+ * other reasons the consumer must start from a snapshot.
  */
 export type WatchResetReason =
   | 'SLOW_CONSUMER'
@@ -246,6 +247,7 @@ export type WatchResetReason =
   | 'MESSAGE_TOO_LARGE'
   | 'PARTITION_UNAVAILABLE'
   | 'POSITION_COMPACTED'
+  | 'FILTER_INVALID'
   | 'DEFAULTS_CHANGED'
   | 'INCARNATION_CHANGED';
 

@@ -1,4 +1,5 @@
 import type { LocalRecordReader } from './local-record-reader.js';
+import type { ConnectionWindow } from './session/connection-window.js';
 
 /** The information about the cluster's partitions that watches need. */
 export type WatchPartitionStatusSource = Pick<
@@ -16,6 +17,8 @@ export interface WatchSink {
   readonly batchBytesMax?: number;
   /** The same for a `change-batch` message. */
   readonly changeBatchBytesMax?: number;
+  /** The window that the watch shares with the other watches of its client's connection, if that is known. */
+  readonly connectionWindow?: ConnectionWindow;
   /**
    * Sends one message to the watch's client. A non-null `mark` is a sequence number that requests
    * an acknowledgement. When the client acknowledges, the implementation must call

@@ -6,6 +6,7 @@ import { EventFeed } from './channel/event-feed.js';
 import { EventConsumersLifecycle } from './channel/event-consumers-lifecycle.js';
 import { WatchHub } from './channel/watch-hub.js';
 import { InboxDelivery } from './inbox-delivery.js';
+import { KindChangeOperations } from './kind-change.operations.js';
 import { LocalRecordReader } from './local-record-reader.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
@@ -29,6 +30,7 @@ import { RefusalDelayer } from './refusal-delayer.js';
  *   it ends with a `reset` message.
  * - No messages are queued for a slow watcher. It falls behind and later reads from the log, so it
  *   never delays other watchers.
+ * - The watches of one client connection share a window, so a frozen client cannot fill the broker.
  */
 @Module({
   imports: [CommandModule],
@@ -39,6 +41,7 @@ import { RefusalDelayer } from './refusal-delayer.js';
     EventFeed,
     EventConsumersLifecycle,
     InboxDelivery,
+    KindChangeOperations,
     LocalRecordReader,
     NodeReaderPorts,
     {

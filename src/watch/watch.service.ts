@@ -24,6 +24,7 @@ import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import type { Configuration } from '../config/configuration.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
+import { connectionTokenOf } from './connection-windows.js';
 import { InboxDelivery } from './inbox-delivery.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
@@ -92,7 +93,7 @@ export class WatchService implements OnModuleInit {
     this.readerRequests = new ReaderRequests(readers, inboxDelivery, partitions, kinds);
     this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
     this.heartbeats = new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats());
-    kinds.known.onChange(({ registry }) => sessions.resetIfDefaultsChanged(registry));
+    kinds.known.onChange(({ registry }) => sessions.resetAfterKindChange(registry));
   }
 
   onModuleInit(): void {
@@ -136,8 +137,10 @@ export class WatchService implements OnModuleInit {
       return this.readerRequests.unregister(namespace, request);
     if (request['wait'] !== undefined) return this.readerRequests.checkWait(namespace, request);
     const closing = parseCloseWatchRequest(request);
-    if (closing === null)
-      return this.kinds.withRefresh(() => this.openInbox(namespace, scope, request));
+    if (closing === null) {
+      const connection = connectionTokenOf(incoming.replySubject, namespace);
+      return this.kinds.withRefresh(() => this.openInbox(namespace, scope, request, connection));
+    }
     this.inboxDelivery.close(scope, closing.close, closing.inbox);
     return { closed: closing.close };
   }
@@ -242,6 +245,9 @@ export class WatchService implements OnModuleInit {
     watchDefaults: boolean,
   ): Watcher {
     if (watchDefaults) requireKindForDefaults(filter);
+    // The kind may have changed while the request waited for the partitions.
+    const rejection = filter.findRejection();
+    if (rejection !== null) throw rejection.error;
     const watcher = this.sessions.open(filter, from, sink);
     if (watchDefaults)
       watcher.defaultsHash = defaultsHashOf(filter.kind, this.kinds.known.now.registry);
@@ -252,6 +258,7 @@ export class WatchService implements OnModuleInit {
     namespace: string,
     scope: string,
     value: Readonly<Record<string, unknown>>,
+    connection: string | null,
   ): Promise<object> {
     const incarnation = this.partitions.incarnation();
     const { node } = this.configuration;
@@ -268,7 +275,7 @@ export class WatchService implements OnModuleInit {
     if (model !== undefined) await this.models.admit(namespace, model);
     await this.prepare(filter, request.from, consistency);
     const from = request.orSnapshot ? await this.chooseStart(request) : request.from;
-    const watcher = this.inboxDelivery.open(scope, request, (sink) =>
+    const watcher = this.inboxDelivery.open(scope, { ...request, connection }, (sink) =>
       this.openSession(filter, from, sink, watchDefaults),
     );
     if (reader !== null) {

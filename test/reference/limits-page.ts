@@ -28,6 +28,7 @@ import {
   TRANSACTION_LIMITS,
 } from '@metad/state-machine';
 import { logBufferBytesMax } from '../../src/common/log-output.js';
+import { connectionBytesMax } from '../../src/watch/session/connection-window.js';
 import { parseEnvironmentVariables } from '../../src/config/configuration.js';
 import { FILE_WARNINGS_MAX } from '../../src/files/file-warning.js';
 import { FILE_BYTES_MAX } from '../../src/files/text-file.js';
@@ -662,6 +663,11 @@ function readRows(): Row[] {
       'Unacknowledged messages of a watch',
       `${unanswered}, or ${bytes(WATCH_WINDOW.bytesMax)}`,
       `Delivery pauses; after ${seconds(silenceMs)} the watch is reset with \`SLOW_CONSUMER\``,
+    ],
+    [
+      'Undelivered messages of all watches of a connection, per node',
+      bytes(connectionBytesMax),
+      'Delivery pauses until half of them have arrived',
     ],
   ];
 }

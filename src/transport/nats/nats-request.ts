@@ -84,7 +84,7 @@ export class NatsRequest extends IncomingRequest {
     return this.endpoint.mayHaveCopies === true;
   }
 
-  get replySubject(): string {
+  override get replySubject(): string {
     return this.message.reply ?? '';
   }
 

@@ -99,6 +99,10 @@ export class WatchSessions {
     return this.watchers.size;
   }
 
+  list(): readonly Watcher[] {
+    return [...this.watchers];
+  }
+
   /** Counts the open watches that can receive records of a kind in a namespace. */
   countOfKind(namespace: string, kind: string): number {
     const isOfKind = ({ filter }: Watcher): boolean => filterCoversKind(filter, namespace, kind);
@@ -126,15 +130,11 @@ export class WatchSessions {
     const { partitions, concurrencyLimits: shares, clock, limits } = this;
     if (partitionsForFilter(filter, partitions).length === 0) throw starting();
     const watcher = new Watcher(filter, sink, () => clock.monotonic(), limits.window);
-    const { watches, snapshots } = shares;
-    watches.take(watcher.namespace);
+    shares.watches.take(watcher.namespace);
     this.watchers.add(watcher);
     watcher.progressEntries = this.hub.entriesDispatched;
     if (from !== 'snapshot' && from !== 'base') this.begin(watcher, from);
-    else {
-      const begin = (): void => void this.beginWithSnapshot(watcher, from);
-      watcher.leaveQueue = snapshots.ask(watcher.namespace, begin);
-    }
+    else this.queueSnapshot(watcher, from);
     return watcher;
   }
 
@@ -165,8 +165,11 @@ export class WatchSessions {
         now - watcher.progressAt >= this.limits.progressMs ||
         hub.entriesDispatched - watcher.progressEntries >= this.limits.progressEntries ||
         watcher.isReportedStale !== (staleMs !== null);
-      if (watcher.silenceMs() >= this.limits.silenceMs) this.reset(watcher, 'SLOW_CONSUMER');
-      else if (isDue && watcher.hasRoom) {
+      watcher.probeIfBlocked();
+      if (watcher.silenceMs() >= this.limits.silenceMs) {
+        this.reset(watcher, 'SLOW_CONSUMER');
+        watcher.expireOldestMark();
+      } else if (isDue && watcher.hasRoomForProgress) {
         if (!hub.follows(watcher)) continue;
         // All up-to-date watchers that cover every partition have the same position. Format that
         // position only once, because it may list thousands of partitions.
@@ -194,7 +197,7 @@ export class WatchSessions {
     purpose: ProgressPurpose,
   ): boolean {
     const { hub, messages } = this;
-    if (!hub.follows(watcher) || !watcher.hasRoom) return false;
+    if (!hub.follows(watcher) || !watcher.hasRoomForProgress) return false;
     const isSent = (partition: PartitionId): boolean =>
       watcher.positionIn(partition, hub.cursorOf(partition)) >=
       (indexes === null ? 0 : (indexes.get(partition) ?? Infinity));
@@ -266,14 +269,17 @@ export class WatchSessions {
   }
 
   /**
-   * Resets the watches with `watchDefaults` whose kind has other defaults in `kinds`. The watch of a
-   * removed kind stays open, because it could not be opened again.
+   * Resets the watches whose filter tests a field that no longer exists, and those with `watchDefaults`
+   * whose kind has other defaults in `kinds`. A node learns a declaration before its replicas rewrite any
+   * record, so no watch sees a record lose the field. The watch of a removed kind stays open, because it
+   * could not be opened again.
    */
-  resetIfDefaultsChanged(kinds: KindRegistry): void {
+  resetAfterKindChange(kinds: KindRegistry): void {
     for (const watcher of [...this.watchers]) {
-      if (watcher.defaultsHash === null) continue;
-      const hash = defaultsHashOf(watcher.filter.kind, kinds);
-      if (hash !== null && hash !== watcher.defaultsHash) this.reset(watcher, 'DEFAULTS_CHANGED');
+      const { filter, defaultsHash } = watcher;
+      const hash = defaultsHash === null ? null : defaultsHashOf(filter.kind, kinds);
+      if (filter.findRejection()?.hasLostField) this.reset(watcher, 'FILTER_INVALID');
+      else if (hash !== null && hash !== defaultsHash) this.reset(watcher, 'DEFAULTS_CHANGED');
     }
   }
 
@@ -300,13 +306,26 @@ export class WatchSessions {
     }
   }
 
+  /** A watcher whose connection has no room passes its slot on, and queues again when there is room. */
+  private queueSnapshot(watcher: Watcher, from: 'snapshot' | 'base'): void {
+    if (watcher.ended) return;
+    const { snapshots } = this.concurrencyLimits;
+    watcher.leaveQueue = snapshots.ask(watcher.namespace, () => {
+      if (watcher.hasRoom) return void this.beginWithSnapshot(watcher, from);
+      setImmediate(() => snapshots.release(watcher.namespace, 1, true));
+      void watcher.untilRoom().then(() => this.queueSnapshot(watcher, from));
+    });
+  }
+
   private async beginWithSnapshot(watcher: Watcher, from: 'snapshot' | 'base'): Promise<void> {
     const { hub, partitions, records, messages } = this;
     try {
       const send = from === 'base' ? sendWatchBase : sendWatchSnapshot;
+      watcher.isInSnapshot = true;
       await send(watcher, partitions, records, messages, (partition) =>
         this.catchUp.keepMissed(watcher, partition),
       );
+      watcher.isInSnapshot = false;
       if (watcher.ended) return;
       hub.join(watcher);
       this.catchUp.begin(watcher);

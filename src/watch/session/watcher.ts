@@ -7,7 +7,11 @@ import type { ChangeBatch } from '../change-batch.js';
 import { selectionOfFilter } from '../filter-selection.js';
 import type { EncodedEntry } from '../watch-message-encoder.js';
 import type { WatchSink } from '../watch-ports.js';
+import { ConnectionWindow } from './connection-window.js';
 import { FlowControlWindow, type FlowControlLimits } from './flow-control-window.js';
+
+/** A message that only requests an acknowledgement. Clients of every release acknowledge an unknown event. */
+const PROBE = Buffer.from('{"event":"probe"}');
 
 /** A watcher's position in a partition in which it is still catching up. */
 export interface CatchUpPosition {
@@ -43,10 +47,18 @@ export class Watcher {
    */
   private readonly previous = new Map<PartitionId, number>();
   private readonly window: FlowControlWindow;
+  private readonly connection: ConnectionWindow;
   private wake: (() => void) | null = null;
   /** The sequence number that `untilAcknowledged` waits for, and the function that ends the wait. */
   private awaited: { readonly mark: number; readonly resolve: () => void } | null = null;
   private hasEnded = false;
+  /** See `ConnectionWaiter`. */
+  servedAt = 0;
+  /**
+   * True while the snapshot is being sent. A snapshot does not wait for the connection's window, because
+   * it holds one of the node's few slots, which also limit how far snapshots can exceed that window.
+   */
+  isInSnapshot = false;
   /** True while a catch-up is running for this watcher. */
   catchingUp = false;
   /**
@@ -78,7 +90,8 @@ export class Watcher {
     limits?: FlowControlLimits,
   ) {
     this.selection = selectionOfFilter(filter);
-    this.window = new FlowControlWindow(now, limits);
+    this.connection = sink.connectionWindow ?? new ConnectionWindow();
+    this.window = new FlowControlWindow(now, this.connection, limits);
     this.progressAt = now();
   }
 
@@ -96,7 +109,13 @@ export class Watcher {
     return this.hasEnded;
   }
 
+  /** True if the watcher may be sent records or events. */
   get hasRoom(): boolean {
+    return this.window.isOpen && (this.connection.isOpen || this.isInSnapshot);
+  }
+
+  /** Progress messages are small, so they need no room in the connection's window. */
+  get hasRoomForProgress(): boolean {
     return this.window.isOpen;
   }
 
@@ -118,7 +137,7 @@ export class Watcher {
 
   /**
    * Returns true if a newly applied log entry should be sent now to this watcher, which must not be
-   * behind in the partition. If the flow-control window is full, marks the watcher as behind, so
+   * behind in the partition. If a flow-control window is full, marks the watcher as behind, so
    * that it reads the entry from the log later.
    */
   takes(partition: PartitionId, index: number, previous: number): boolean {
@@ -127,7 +146,7 @@ export class Watcher {
       if (index <= skipped) return false;
       this.ahead.delete(partition);
     }
-    if (this.window.isOpen) return true;
+    if (this.hasRoom) return true;
     this.fallBehind(partition, index - 1, previous);
     return false;
   }
@@ -171,10 +190,12 @@ export class Watcher {
    * are only added to it, so the caller must arrange a `flush`.
    */
   sendEntry(entry: EncodedEntry): void {
+    this.servedAt = this.connection.sentBytes;
     const bytesMax = this.sink.changeBatchBytesMax;
     if (bytesMax !== undefined && entry.asBatchEntry !== undefined) {
       const batch = entry.asBatchEntry().appendTo(this.batch);
       if (batch.bytesMax <= bytesMax) {
+        this.connection.reserve(batch.bytesMax - (this.batch?.bytesMax ?? 0));
         this.batch = batch;
         return;
       }
@@ -188,6 +209,7 @@ export class Watcher {
     const { batch } = this;
     if (batch === null) return false;
     this.batch = null;
+    this.connection.reserve(-batch.bytesMax);
     this.send(batch.message);
     return true;
   }
@@ -207,7 +229,7 @@ export class Watcher {
 
   answered(mark: number): void {
     this.window.answered(mark);
-    if (this.window.isOpen) this.resume();
+    this.resumeOrWait();
     if (this.awaited !== null && mark >= this.awaited.mark) this.awaited.resolve();
   }
 
@@ -219,12 +241,26 @@ export class Watcher {
     });
   }
 
-  /** Resolves when the flow-control window has room again or the watch has ended. */
+  /** Resolves when the flow-control windows have room again or the watch has ended. */
   untilRoom(): Promise<void> {
-    if (this.hasEnded || this.window.isOpen) return Promise.resolve();
+    if (this.hasEnded || this.hasRoom) return Promise.resolve();
     return new Promise((resolve) => {
       this.wake = resolve;
+      this.resumeOrWait();
     });
+  }
+
+  /**
+   * Requests an acknowledgement if the watcher waits for the connection's window and expects none. The
+   * window may be full of the messages of watches that their consumer does not read.
+   */
+  probeIfBlocked(): void {
+    if (this.needsProbe) this.send(PROBE, true);
+  }
+
+  /** See `FlowControlWindow.expireOldestMark`. */
+  expireOldestMark(): void {
+    this.window.expireOldestMark();
   }
 
   end(last: Uint8Array | null): void {
@@ -239,9 +275,22 @@ export class Watcher {
     this.resume();
   }
 
-  private resume(): void {
+  /** Ends the call of `untilRoom`, if there is one. */
+  resume(): void {
     const { wake } = this;
     this.wake = null;
+    this.connection.removeWaiter(this);
     wake?.();
+  }
+
+  private get needsProbe(): boolean {
+    return this.wake !== null && !this.window.awaitsAcknowledgement;
+  }
+
+  private resumeOrWait(): void {
+    if (this.wake === null || !this.window.isOpen) return;
+    if (this.hasRoom) return this.resume();
+    this.connection.addWaiter(this);
+    if (this.needsProbe && this.connection.takePromptProbe()) this.probeIfBlocked();
   }
 }

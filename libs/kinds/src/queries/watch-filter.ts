@@ -2,6 +2,7 @@ import {
   ALL_NAMESPACES,
   invalidFieldError,
   NAME_PATTERN,
+  type MetadError,
   type PartitionMap,
 } from '@metad/contract';
 import type { ErasureScope, RecordChange, StoredRecord } from '@metad/eventsourcing';
@@ -12,11 +13,13 @@ import {
   fieldOfFilter,
   isLockKind,
   isSelectorParameter,
+  parseFilter,
   type KindDeclaration,
   type RecordPredicate,
 } from '../index.js';
 import type { ActiveKinds } from '../rules/index.js';
 import {
+  findFilterError,
   findMatchingKinds,
   partitionKeysMatchingFilter,
   requireMatchingKinds,
@@ -43,6 +46,18 @@ export interface WatchFilterOptions {
   readonly erasures?: true;
 }
 
+/** Why a filter that was valid when its watch was opened is no longer valid. */
+export interface FilterRejection {
+  /** The error of a request to open a watch with the filter. */
+  readonly error: MetadError;
+  /**
+   * True if a tested field has been removed or has another type. The records lose that field, and would
+   * all seem to leave or enter the filter. Otherwise only a value is no longer allowed, such as one of an
+   * enum, and the filter still selects the right records.
+   */
+  readonly hasLostField: boolean;
+}
+
 /**
  * Selects the changes that a watch receives. The filter properties `kind` and `id` match a record's
  * kind and id, and all other properties match its fields.
@@ -67,6 +82,8 @@ export class WatchFilter {
   readonly key: string;
   private readonly fields: Wanted;
   private readonly testOf: Map<string, RecordPredicate> | null;
+  /** The declaration from which each predicate in `testOf` was built. */
+  private readonly testedDeclarations = new Map<string, KindDeclaration>();
   private keys: readonly string[] | null = [];
   private seen: ActiveKinds;
 
@@ -115,6 +132,29 @@ export class WatchFilter {
     return this.keys;
   }
 
+  /**
+   * Returns null unless a change to a kind has made the filter invalid. A removed kind does not count.
+   * `assumed` takes the place of its kind's current declaration.
+   */
+  findRejection(assumed?: KindDeclaration): FilterRejection | null {
+    if (this.tests === null) return null;
+    if (assumed !== undefined && !this.testedDeclarations.has(assumed.kind)) return null;
+    const pairs = [...this.testedDeclarations].flatMap(([kind, before]) => {
+      const after = kind === assumed?.kind ? assumed : this.seen.registry.kind(kind)?.declaration;
+      return after === undefined ? [] : [{ before, after }];
+    });
+    if (pairs.every(({ before, after }) => before === after)) return null;
+    const declarations = pairs.map(({ after }) => after);
+    const error = findFilterError(this.wanted, 'filter', declarations);
+    if (error === null) return null;
+    const hasLostField = pairs.every(({ before, after }) =>
+      parseFilter(before, this.fields).some(
+        ({ path }) => typeAt(before, path) !== typeAt(after, path),
+      ),
+    );
+    return { error, hasLostField };
+  }
+
   private follow(): void {
     const { seen } = this;
     const { now } = this.kinds;
@@ -127,16 +167,28 @@ export class WatchFilter {
   }
 
   private take(found: readonly KindWithRequiredFieldValues[]): void {
-    for (const { kind } of found)
+    for (const { kind } of this.testOf === null ? [] : found) {
       this.testOf?.set(kind.kind, buildRecordPredicate(kind, this.fields));
+      this.testedDeclarations.set(kind.kind, kind);
+    }
     const keys = partitionKeysMatchingFilter(found, this.namespace);
     this.keys = this.keys && keys && [...new Set([...this.keys, ...keys])];
   }
 }
 
-/** Returns true if `name` refers to a property of the kind's records, or is its selector. */
+/** Returns the type of a field's stored values, which a change between `text` and `enum` keeps. */
+function typeAt(kind: KindDeclaration, path: string): string | undefined {
+  const type = kind.key.includes(path) ? 'key' : fieldAtPath(kind, path)?.type;
+  return type === 'enum' ? 'text' : type;
+}
+
+/**
+ * Returns true if `name` refers to a property of the kind's records, or is its selector. A dropped field
+ * counts too, also in the singular by which a list is tested, so that a condition on it is never ignored.
+ */
 export const isWatchFilterName = (kind: KindDeclaration, name: string): boolean =>
   ['id', 'owner', 'ttlMs', ...kind.key].includes(name) ||
+  (kind.dropped ?? []).some((field) => [name.split('.')[0], `${name}s`].includes(field)) ||
   isSelectorParameter(kind, name) ||
   fieldAtPath(kind, fieldOfFilter(kind, name)) !== undefined;
 

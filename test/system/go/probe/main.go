@@ -37,6 +37,7 @@ var (
 	url         = flag.String("nats", "", "URL of the broker")
 	inboxPrefix = flag.String("inbox-prefix", "", "inbox prefix of a user with access to one kind")
 	folder      = flag.String("folder", "", "folder of the caches' files")
+	filter      = flag.String("filter", "{}", "filter of the caches, as JSON")
 	maxStale    = flag.Duration("max-stale", time.Second, "bound on staleness")
 	instance    = flag.String("instance", "", "if set, the caches are the named readers plain and bounded")
 	skipChanges = flag.Bool("skip-changes", false, "whether OnChange may miss changes")
@@ -117,6 +118,7 @@ func serveCache(client *metad.Client, name string, config metad.CacheConfig[data
 	if *instance != "" {
 		config.Reader, config.Instance = filepath.Base(name), *instance
 	}
+	check(json.Unmarshal([]byte(*filter), &config.Filter))
 	config.OnOpen = func(node, from string) { log.Printf("%s: watching on %s from %s", name, node, from) }
 	config.OnError = func(err error) { log.Printf("%s: %v", name, err) }
 	cache, err := metad.NewCache(client, "placement", config)

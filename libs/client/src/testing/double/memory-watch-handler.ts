@@ -70,7 +70,7 @@ export class MemoryWatchHandler {
       { known: partitions, withRefresh: (work) => work() },
     );
     partitions.onKindsChanged(() => {
-      for (const { watch } of this.open.values()) watch.resetIfDefaultsChanged();
+      for (const { watch } of this.open.values()) watch.resetAfterKindChange();
     });
     partitions.onRestore(() => {
       for (const { watch } of this.open.values()) watch.reset('INCARNATION_CHANGED');

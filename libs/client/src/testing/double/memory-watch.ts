@@ -193,7 +193,8 @@ export class MemoryWatch {
     });
   }
 
-  resetIfDefaultsChanged(): void {
+  resetAfterKindChange(): void {
+    if (this.filter.findRejection()?.hasLostField) return this.reset('FILTER_INVALID');
     if (this.defaultsHash === null) return;
     if (defaultsHashOf(this.filter.kind, this.partitions.now.registry) !== this.defaultsHash)
       this.reset('DEFAULTS_CHANGED');

@@ -48,6 +48,16 @@ export function requireMatchingKinds(
   return found;
 }
 
+/** Returns the error that `requireMatchingKinds` would throw, or null. */
+export function findFilterError(
+  filter: Data,
+  path: string,
+  kinds: readonly KindDeclaration[],
+): MetadError | null {
+  const found = search(filter, path, kinds);
+  return typeof found === 'function' ? found() : null;
+}
+
 /** Returns the kinds whose records can match a filter, or an empty list if there are none. */
 export function findMatchingKinds(
   filter: Data,
@@ -87,7 +97,8 @@ function search(
       ({ kind }) => name === 'id' || isSelectorParameter(kind, name) || fieldsOf(kind).has(name),
     );
     if (having.length === 0) {
-      return () => unknownField(before, name, path, before.length === kinds.length);
+      return () =>
+        unknownField(before, name, path, wanted === undefined && before.length === kinds.length);
     }
     const narrowed = having.map((one) => narrow(one, name, value));
     found = narrowed.filter((one) => typeof one !== 'string');

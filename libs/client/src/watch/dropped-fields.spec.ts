@@ -1,0 +1,43 @@
+import { expect, it } from '@jest/globals';
+import { eventually } from '../../../../test/fixtures/eventually.js';
+import { MetadClient } from '../metad-client.js';
+import { MemoryMetad } from '../testing/index.js';
+
+const site = (fields: object, more = {}) => ({
+  kind: 'site',
+  about: 'A site',
+  key: ['name'],
+  fields,
+  ...more,
+});
+const PAIRED = site({
+  team: { type: 'text', from: 'self.crew' },
+  crew: { type: 'text', from: 'self.team' },
+});
+
+it('a cache keeps its records when a rename drops the field of its filter', async () => {
+  const metad = new MemoryMetad({ kinds: [site({ team: { type: 'text' } })] });
+  const { connection, ...wire } = metad.wire;
+  const [warnings, errors]: string[][] = [[], []];
+  const onWarning = ({ code }) => warnings.push(code);
+  const client = await MetadClient.over(connection, { ...wire, namespace: 'prod', onWarning });
+  await client.command('PutSite', { name: 'a', team: 'red' });
+  const caches = [false, true].map((retryDenied) =>
+    client.cache('site' as never, {
+      filter: { team: 'red' },
+      retryDenied,
+      onError: ({ message }) => errors.push(message),
+    }),
+  );
+  for (const cache of caches) await cache.ready();
+  await metad.applyKind(PAIRED);
+  await metad.applyKind(site({ crew: { type: 'text' } }, { dropped: ['team'] }));
+  await eventually('both watches are rejected', () => errors.length + warnings.length === 2);
+  expect([errors, warnings]).toEqual([
+    [expect.stringContaining('team is not a field of site')],
+    ['WATCH_REJECTED'],
+  ]);
+  for (const cache of caches) expect([cache.size, cache.standing().live]).toEqual([1, false]);
+  await client.close();
+  await metad.close();
+});
