@@ -72,7 +72,7 @@ export interface KindOutcome {
   readonly usesManagedFields?: boolean;
   /**
    * One sentence for each removed column on which a user's view depends, and for each namespace that
-   * the kind's last change has taken over its quota.
+   * the kind's last change has taken over its quota. `metactl` adds those about expressions.
    */
   readonly warnings?: readonly string[];
   /** Nodes that have not confirmed the new declaration. */

@@ -152,6 +152,12 @@ export {
   type DueCondition,
 } from './references/run-conditions.js';
 export { findReferringKind, referenceTargetErrors } from './references/target-errors.js';
+export {
+  affectsConditions,
+  reviewConditions,
+  reviewOwnExpressions,
+  type KindVersions,
+} from './review/review-expressions.js';
 export { withUnknownFieldsKept } from './known-fields.js';
 export {
   describeMissingTarget,

@@ -28,10 +28,16 @@ export async function applyKind(session: MetactlSession, plan: KindPlan): Promis
   const progress = new ChangeProgress(kind, (text) => session.printer.note(text));
   try {
     const outcome = await submitAndWait(session, plan, progress);
-    const warnings = outcome.outcome === 'unchanged' ? [] : (outcome.warnings ?? []);
-    for (const warning of warnings.filter((one) => !printed.includes(one)))
+    const added = (outcome.warnings ?? []).filter((one) => !printed.includes(one));
+    for (const warning of outcome.outcome === 'unchanged' ? [] : added)
       session.printer.note(`warning: ${warning}`);
-    return { ...outcome, ...(loosens && { loosens }), ...(records && { records }) };
+    const warnings = [...printed, ...added];
+    return {
+      ...outcome,
+      ...(warnings.length > 0 && { warnings }),
+      ...(loosens && { loosens }),
+      ...(records && { records }),
+    };
   } catch (error) {
     if (error instanceof MetadError && error.details['rule'] === 'records-fit') {
       throw new CliRejectedError(await describeRefusal(session, source, error));

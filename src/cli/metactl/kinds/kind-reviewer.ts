@@ -13,6 +13,7 @@ import {
 import { CliError, CliRejectedError } from '../../errors.js';
 import { booleanFlag } from '../flags.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { mayHaveExpressions, reviewExpressions } from './expression-review.js';
 import { parseKindSource } from './kind-source.js';
 import { fetchKindState, type KindVersion } from './kind-state.js';
 import { describeRefusal } from './migration-hint.js';
@@ -38,12 +39,15 @@ export interface ReviewOptions {
 }
 
 /**
- * Finds the loosened rules and the blocking records of all declarations in an input, before the first
- * one is submitted. A change that the cluster refuses in the end rejects valid writes until then.
+ * Finds the loosened rules, the mistaken expressions and the blocking records of all declarations in an
+ * input, before the first one is submitted. A change that the cluster refuses in the end rejects valid
+ * writes until then.
  */
 export class KindReviewer {
   /** The declarations that precede the one under review, and so count as applied. */
   private readonly assumed = new Map<string, KindDeclaration>();
+  /** The stored declarations of the kinds that the input changes. */
+  private readonly former = new Map<string, KindDeclaration>();
   private readonly read: RecordReader;
 
   constructor(
@@ -61,7 +65,11 @@ export class KindReviewer {
   async review(plans: readonly KindPlan[]): Promise<readonly KindPlan[]> {
     const { noLoosening, records } = this.options;
     const hasChanges = plans.some(({ planned }) => planned.outcome === 'changed');
-    const reviewed = hasChanges || records !== undefined ? await this.reviewEach(plans) : plans;
+    const compared = hasChanges || records !== undefined ? await this.reviewEach(plans) : plans;
+    const reviewed = await this.addExpressionFindings(compared);
+    // These warnings also precede a refusal, which they may explain.
+    for (const line of reviewed.flatMap(({ planned }) => planned.warnings ?? []))
+      this.session.printer.note(`warning: ${line}`);
     const loosened = reviewed.flatMap(({ planned: { kind, loosens = [] } }) =>
       loosens.map(({ field, effect }) => `${kind} loosens ${field}: ${effect}`),
     );
@@ -69,8 +77,7 @@ export class KindReviewer {
     if (noLoosening && loosened.length > 0)
       refusals.unshift('--no-loosening refuses the input; nothing was changed', ...loosened);
     if (refusals.length > 0) throw new CliRejectedError(refusals.join('\n'));
-    const warnings = [...loosened, ...reviewed.flatMap(({ planned }) => planned.warnings ?? [])];
-    for (const line of warnings) this.session.printer.note(`warning: ${line}`);
+    for (const line of loosened) this.session.printer.note(`warning: ${line}`);
     for (const line of reviewed.flatMap(({ planned }) => describeUnpatchableRecords(planned)))
       this.session.printer.note(line);
     return reviewed;
@@ -103,6 +110,7 @@ export class KindReviewer {
     const after = { declaration, written: source.written as RawKindDeclaration };
     const before = outcome === 'created' ? null : await fetchKindState(this.session, kind);
     const loosens = before === null ? [] : loosenedRules(before.declaration, declaration);
+    if (before !== null && outcome === 'changed') this.former.set(kind, before.declaration);
     const isUseful =
       checksRecords === true && before?.state === 'ready' && !this.options.noRecordCheck;
     const records =
@@ -113,6 +121,29 @@ export class KindReviewer {
         : null;
     this.assumed.set(kind, declaration);
     return { ...planned, ...(loosens.length > 0 && { loosens }), ...(records && { records }) };
+  }
+
+  private async addExpressionFindings(plans: readonly KindPlan[]): Promise<readonly KindPlan[]> {
+    const sources = plans.map(({ source }) => source);
+    const reviewed: KindPlan[] = [];
+    for (const { source, planned } of plans) {
+      const isChanged = planned.outcome === 'changed';
+      const isRequired = isChanged && this.options.noLoosening === true;
+      const isReviewable = isChanged ? this.former.has(planned.kind) : mayHaveExpressions(source);
+      const found = isReviewable
+        ? await this.attempt(`the expressions that concern ${planned.kind} were`, isRequired, () =>
+            reviewExpressions(this.session, source, sources, this.former),
+          )
+        : null;
+      const warnings = [...(planned.warnings ?? []), ...(found?.warnings ?? [])];
+      const loosens = [...(planned.loosens ?? []), ...(found?.loosens ?? [])];
+      const added = {
+        ...(warnings.length > 0 && { warnings }),
+        ...(loosens.length > 0 && { loosens }),
+      };
+      reviewed.push({ source, planned: { ...planned, ...added } });
+    }
+    return reviewed;
   }
 
   /** Turns the failure of an optional check into a warning, because the cluster has the last word. */

@@ -46,13 +46,15 @@ export function compileReferenceCondition(
 }
 
 /** A condition is no invariant, so it may also read the managed fields of its target. */
-const typeOfTarget = memoizeByObject((kind: KindDeclaration) => {
+export const targetAsField = memoizeByObject((kind: KindDeclaration) => {
   const managed = Object.entries(kind.fields).filter(([, field]) => field.managed);
-  return typeOfField({
-    type: 'object',
+  return {
+    type: 'object' as const,
     fields: { ...readableFieldsOf(kind), ...Object.fromEntries(managed) },
-  });
+  };
 });
+
+const typeOfTarget = (kind: KindDeclaration): ValueType => typeOfField(targetAsField(kind));
 
 /** Lists a kind's conditions in the order of the declaration. */
 export const conditionsOf = memoizeByObject(

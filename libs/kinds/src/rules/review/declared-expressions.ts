@@ -1,0 +1,97 @@
+// Lists the expressions of a declaration together with the fields that they read.
+import { itemDeclaration, type FieldDeclaration, type KindDeclaration } from '../../declaration.js';
+import { recordAsField } from '../checks/kind-checks.js';
+import type { SyntaxNode } from '../expressions/cel-library.js';
+import { parseExpression } from '../expressions/parse-expression.js';
+import { targetAsField } from '../references/conditions.js';
+
+/** A record, or a field at any depth of it. */
+export interface FieldPlace {
+  readonly kind: string;
+  /** The path in the declaration, such as `fields.disks.of.fields.state`. */
+  readonly path: string;
+  /** The path in a record, such as `disks[].state`. */
+  readonly name: string;
+  readonly field: FieldDeclaration;
+}
+
+export interface DeclaredExpression {
+  /** Names the expression in a sentence, as in `the check placed of machine`. */
+  readonly title: string;
+  readonly source: string;
+  readonly root: SyntaxNode;
+  /** The value of `self` and `oldSelf`. */
+  readonly self: FieldPlace;
+  /** Only a condition on a reference has a target. */
+  readonly target?: FieldPlace;
+  /** The field that the expression computes. A rule has none. */
+  readonly result?: FieldPlace;
+}
+
+const join = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`);
+
+const recordPlace = ({ kind }: KindDeclaration, field: FieldDeclaration): FieldPlace => ({
+  kind,
+  path: '',
+  name: '',
+  field,
+});
+
+/** Returns a declared member of an object. */
+export function memberPlace(owner: FieldPlace, name: string): FieldPlace | null {
+  const fields = owner.field.type === 'object' ? owner.field.fields : {};
+  if (!Object.hasOwn(fields, name)) return null;
+  return {
+    kind: owner.kind,
+    path: join(owner.path, `fields.${name}`),
+    name: join(owner.name, name),
+    field: fields[name] as FieldDeclaration,
+  };
+}
+
+/** Returns the items of a list, or the values of a map or of labels. */
+export function itemPlace({ kind, path, name, field }: FieldPlace): FieldPlace | null {
+  if (field.type !== 'list' && field.type !== 'map' && field.type !== 'labels') return null;
+  const item = field.type === 'labels' ? ({ type: 'text' } as const) : itemDeclaration(field);
+  return { kind, path: `${path}.of`, name: `${name}[]`, field: item };
+}
+
+function* placesIn(place: FieldPlace | null): Generator<FieldPlace> {
+  if (place === null) return;
+  yield place;
+  yield* placesIn(itemPlace(place));
+  for (const name of Object.keys(place.field.type === 'object' ? place.field.fields : {}))
+    yield* placesIn(memberPlace(place, name));
+}
+
+/** Lists the checks and the computed fields of a kind. */
+export function* ownExpressionsOf(kind: KindDeclaration): Generator<DeclaredExpression> {
+  const record = recordPlace(kind, recordAsField(kind));
+  for (const place of placesIn(record)) {
+    const { checks = {}, from } = place.field;
+    const owner = place === record ? kind.kind : `the field ${place.name} of ${kind.kind}`;
+    for (const [name, { rule }] of Object.entries(checks))
+      yield { title: `the check ${name} of ${owner}`, ...parse(rule), self: place };
+    if (from !== undefined)
+      yield { title: `the expression of ${owner}`, ...parse(from), self: record, result: place };
+  }
+}
+
+/** Lists the conditions on a kind's references to the given kind. */
+export function* conditionsOn(
+  kind: KindDeclaration,
+  target: KindDeclaration,
+): Generator<DeclaredExpression> {
+  for (const { kind: name, whenSet = {} } of kind.references ?? []) {
+    for (const [condition, { rule }] of Object.entries(name === target.kind ? whenSet : {})) {
+      yield {
+        title: `the condition ${condition} of ${kind.kind}`,
+        ...parse(rule),
+        self: recordPlace(kind, recordAsField(kind)),
+        target: recordPlace(target, targetAsField(target)),
+      };
+    }
+  }
+}
+
+const parse = (source: string) => ({ source, root: parseExpression(source) });

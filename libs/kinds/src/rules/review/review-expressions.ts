@@ -1,0 +1,104 @@
+// Finds expressions that are valid, but cannot mean what they say. The results are only advice for
+// people: no decider may use them, so they can change between releases.
+import type { FieldDeclaration, KindDeclaration } from '../../declaration.js';
+import type { LoosenedRule } from '../options/declaration-option.js';
+import { someFieldPair } from '../options/field-pairs.js';
+import { commonRules } from '../options/moved-rules.js';
+import {
+  conditionsOn,
+  ownExpressionsOf,
+  type DeclaredExpression,
+  type FieldPlace,
+} from './declared-expressions.js';
+import { findEnumUses, valuesOf } from './enum-uses.js';
+import { findUnguardedReads, neverRejects } from './rule-explorer.js';
+
+/** A kind before and after a change. Both are the same declaration if the kind stays as it is. */
+export interface KindVersions {
+  readonly was: KindDeclaration;
+  readonly is: KindDeclaration;
+}
+
+export interface ExpressionReview {
+  readonly warnings: readonly string[];
+  /** The rules that can no longer reject, each with the kind that has removed the value. */
+  readonly loosens: readonly (LoosenedRule & { readonly kind: string })[];
+}
+
+/** Reviews the checks and computed fields of a kind. */
+export const reviewOwnExpressions = (kind: KindVersions): ExpressionReview =>
+  review(kind, [...ownExpressionsOf(kind.was)], [...ownExpressionsOf(kind.is)]);
+
+/** Reviews the conditions on a kind's references to one target kind. */
+export const reviewConditions = (kind: KindVersions, target: KindVersions): ExpressionReview =>
+  review(kind, [...conditionsOn(kind.was, target.was)], [...conditionsOn(kind.is, target.is)]);
+
+/** Returns true if a change of a kind can add to the review of the conditions that other kinds have. */
+export const affectsConditions = ({ was: before, is: after }: KindVersions): boolean =>
+  someFieldPair(
+    before,
+    after,
+    ({ was, is }) =>
+      was !== undefined &&
+      is !== undefined &&
+      (losesValues(was, is) || (is.optional === true && was.optional !== true)),
+  );
+
+const losesValues = (was: FieldDeclaration, is: FieldDeclaration): boolean =>
+  is.type === 'enum' && (was.type !== 'enum' || was.values.some((one) => !is.values.includes(one)));
+
+function review(
+  { was, is }: KindVersions,
+  before: readonly DeclaredExpression[],
+  after: readonly DeclaredExpression[],
+): ExpressionReview {
+  const common = commonRules(was, is);
+  // A rule whose text has changed counts as loosened anyway.
+  const loosens = after.flatMap((rule) => {
+    const former = before.find(
+      ({ self, source }) => self.path === rule.self.path && common(source) === common(rule.source),
+    );
+    const place = former && !rule.result ? findNarrowedEnum(former, rule) : undefined;
+    if (!former || !place || !neverRejects(rule) || neverRejects(former)) return [];
+    const effect = `${rule.title} can no longer reject a write`;
+    return [{ kind: place.kind, field: `${place.path}.values`, effect }];
+  });
+  return { warnings: [...new Set(after.flatMap(describeMistakes))], loosens };
+}
+
+/** Returns an enum that the rule reads and that has lost a value. A text has lost those that the rule names. */
+function findNarrowedEnum(
+  former: DeclaredExpression,
+  rule: DeclaredExpression,
+): FieldPlace | undefined {
+  const [was, is] = [findEnumUses(former), findEnumUses(rule)];
+  const lost = is.unknownValues.find(
+    ({ value }) => !was.unknownValues.some((one) => one.value === value),
+  );
+  return (
+    lost?.place ??
+    is.enums.find(({ kind, path, field }) =>
+      was.enums.some(
+        (one) => one.kind === kind && one.path === path && losesValues(one.field, field),
+      ),
+    )
+  );
+}
+
+function describeMistakes(expression: DeclaredExpression): string[] {
+  const { title, target } = expression;
+  const unknown = findEnumUses(expression).unknownValues.map(
+    ({ place, value }) =>
+      `${title} names ${JSON.stringify(value)}, which is not a value of the field ${place.name} of ${place.kind}; ` +
+      `its values are ${valuesOf(place).join(', ')}`,
+  );
+  if (target === undefined) return unknown;
+  const unguarded = findUnguardedReads(expression)
+    .filter((path) => path.startsWith('target.'))
+    .map(
+      (path) =>
+        `${title} reads ${path}, which may be absent, and then rejects the write because it cannot be evaluated; ` +
+        'test the field with has() first',
+    );
+  return [...unknown, ...unguarded];
+}
