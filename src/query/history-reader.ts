@@ -1,10 +1,10 @@
-import { formatLogPosition, MetadError } from '@metad/contract';
+import { formatLogPosition, incarnationChangedError, MetadError } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import type { HistoryScope, SqlRow } from '@metad/kinds/queries';
+import type { CursorOrigin, HistoryScope, SqlRow } from '@metad/kinds/queries';
 import { horizonDetails } from '../events/horizon-details.js';
 import type { RetentionHorizon } from '../events/replay-ports.js';
 import type { QueryRowsWithPartitionCheckpoints } from '../projection/projection-table-reader.js';
-import type { ReadModel } from './query-ports.js';
+import type { ReadBarrier, ReadModel } from './query-ports.js';
 
 interface PartitionHorizon extends RetentionHorizon {
   readonly partition: PartitionId;
@@ -33,12 +33,12 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
     private readonly model: Pick<ReadModel, 'select'>,
     private readonly scope: HistoryScope,
     private readonly partitions: readonly PartitionId[],
-    private readonly incarnation: string,
+    private readonly logs: Pick<ReadBarrier, 'incarnation' | 'sharesEntry'>,
   ) {}
 
   /** Returns a reader for the same request that runs its statements with `model`. */
   using(model: Pick<ReadModel, 'select'>): HistoryReader {
-    return new HistoryReader(model, this.scope, this.partitions, this.incarnation);
+    return new HistoryReader(model, this.scope, this.partitions, this.logs);
   }
 
   async select(
@@ -63,18 +63,35 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
   }
 
   /**
-   * Returns the index of the horizon under which the last statement read a history row. The result
-   * is 0 if there is no horizon, or if the row is not a change of a record.
+   * Returns the incarnation and the horizon under which the last statement read a row. The result is
+   * empty unless the row is a change of a record, because other rows are not ordered by the logs.
    */
-  horizonOf(row: SqlRow): number {
-    return this.find(row)?.index ?? 0;
+  originOf(row: SqlRow): CursorOrigin {
+    if (row['valid_from_index'] === undefined) return {};
+    return { horizon: this.find(row)?.index, incarnation: this.logs.incarnation() };
+  }
+
+  /**
+   * Throws INCARNATION_CHANGED unless the current logs have the entry of a cursor's row at the same
+   * position. A restore may have dropped that entry, and a change of the layout moves all entries.
+   */
+  requireSameLog(row: SqlRow, { incarnation }: CursorOrigin): void {
+    const current = this.logs.incarnation();
+    if (incarnation === undefined || incarnation === current) return;
+    const entry = { partition: Number(row['partition']), index: Number(row['valid_from_index']) };
+    if (this.logs.sharesEntry(incarnation, entry)) return;
+    throw incarnationChangedError(
+      'the cursor is from before a restore or a change of the layout; start again from the first page',
+      current,
+      this.partitions[0] ?? 0,
+    );
   }
 
   /**
    * Throws POSITION_COMPACTED if a trim has passed the last row that a list has returned, because
    * the next rows would leave a gap. `horizon` is the horizon under which that row was read.
    */
-  requireNoGapAfter(row: SqlRow, horizon: number): void {
+  requireNoGapAfter(row: SqlRow, { horizon = 0 }: CursorOrigin): void {
     const now = this.find(row);
     if (now === undefined || now.index <= horizon || Number(row['valid_from_index']) > now.index)
       return;
@@ -88,7 +105,7 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
   private compacted(horizon: PartitionHorizon, advice: string): MetadError {
     const { partition, index } = horizon;
     const details = horizonDetails(horizon);
-    const available = formatLogPosition(this.incarnation, partition, index);
+    const available = formatLogPosition(this.logs.incarnation(), partition, index);
     const message = `the history before ${details.at} (position ${available}) has been removed; ${advice}`;
     return new MetadError('POSITION_COMPACTED', message, {
       partition,

@@ -1,8 +1,10 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { MetadError, type QueryReply, type QueryRequest } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
+import { hashQueryForPageCursor } from '@metad/kinds/queries';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { encodeJson } from '../transport/pre-encoded-json-reply.js';
+import { LocalReadBarrier } from './local/local-read-barrier.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 import { createQueryService } from './testing/create-query-service.js';
 import { spreadMap } from './testing/spread-map.js';
@@ -81,6 +83,83 @@ it('encodes the items of a page once, and gives HTTP the same reply as NATS', as
   expect(toJSON).toHaveBeenCalledTimes(2);
   expect(Object.keys(JSON.parse(text))).toEqual(['items', 'cursor', 'position', 'lagMs']);
   expect(JSON.stringify(reply)).toBe(text);
+});
+
+describe('a cursor from another incarnation', () => {
+  const record = { kind: 'resource', id: 'acme/db-1' };
+  const change = { kind: 'resource', namespace: 'prod', record_id: 'acme/db-1', record: null };
+  const historyRow = {
+    ...change,
+    partition: 2,
+    valid_from_index: 5,
+    step: 0,
+    valid_from: new Date(0),
+  };
+  const changedRow = { ...change, now: { ...historyRow, type: 'ResourceReleased' } };
+
+  async function page(cluster, name, params, row, cursor?) {
+    const directory = { cluster: () => cluster };
+    const { incarnation, sharesEntry } = LocalReadBarrier.prototype;
+    const logs = {
+      incarnation: incarnation.bind({ directory }),
+      sharesEntry: sharesEntry.bind({ directory }),
+    };
+    const select = async () => ({ rows: [row, row], at: tables });
+    const node = createQueryService(
+      new KnownKinds(),
+      lookup,
+      { ...barrier, ...logs },
+      { ...model, select },
+    );
+    const reply = await node.execute('prod', name, {
+      params,
+      limit: 1,
+      cursor,
+      consistency: 'any',
+    });
+    return JSON.parse(encodeJson(reply)).cursor;
+  }
+  const history = (cluster, cursor?) => page(cluster, 'GetHistory', record, historyRow, cursor);
+  const old = { incarnation: 'old' };
+  const newLayout = { incarnation: 'new', former: ['old'] };
+  const restoredUpTo = (...indexes) => ({
+    incarnation: 'new',
+    forks: indexes.map((index, at) => ({
+      incarnation: at === 0 ? 'old' : `between${at}`,
+      lastIndexes: [9, 9, index],
+    })),
+  });
+
+  it.each([
+    ['a change of the layout', newLayout],
+    ['a restore that dropped its row', restoredUpTo(4)],
+    ['a second restore that dropped its row', restoredUpTo(9, 4)],
+  ])('is refused by the history after %s', async (_event, cluster) => {
+    await expect(history(cluster, await history(old))).rejects.toMatchObject({
+      code: 'INCARNATION_CHANGED',
+      details: { incarnation: 'new', available: 'm1.new.2.0' },
+    });
+  });
+
+  it('continues after restores that kept its row, and then belongs to the new incarnation', async () => {
+    const cluster = restoredUpTo(5, 8);
+    expect(await history(cluster, await history(old))).toBe(await history(cluster));
+  });
+
+  it('continues if it is of release 0.8, which names no incarnation', async () => {
+    const hash = hashQueryForPageCursor('GetHistory', 'prod', record);
+    const keys = ['prod', 'acme/db-1', 2, '5', 0];
+    const cursor = Buffer.from(JSON.stringify({ v: 1, q: hash, k: keys })).toString('base64url');
+    expect(await history(newLayout, cursor)).toBe(await history(newLayout));
+  });
+
+  it.each([
+    ['ListServices', {}, { namespace: 'prod', service: 'a', instances: 1 }],
+    ['ChangedSince', { since: '2026-01-01T00:00:00Z' }, changedRow],
+  ])('continues %s, whose order does not depend on the logs', async (name, params, row) => {
+    const cursor = await page(old, name, params, row);
+    expect(await page(newLayout, name, params, row, cursor)).toBe(cursor);
+  });
 });
 
 describe('a point in time in a query', () => {

@@ -331,7 +331,7 @@ export class QueryService {
     const scope = query.historyScope?.(request.params as never);
     if (scope === undefined) return null;
     requireKindWithHistory(scope);
-    return new HistoryReader(model, scope, [...applied.keys()], this.barrier.incarnation());
+    return new HistoryReader(model, scope, [...applied.keys()], this.barrier);
   }
 
   /**

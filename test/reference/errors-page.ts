@@ -22,7 +22,7 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   POSITION_COMPACTED:
     'The history after this position or time is no longer stored. `available` is the first readable position. Behind a retention horizon, `horizon` has its `index` and its time `at`.',
   INCARNATION_CHANGED:
-    'The position belongs to another incarnation of the cluster. `available` is the start of the current one.',
+    'The position or cursor belongs to another incarnation of the cluster. `available` is the start of the current one.',
   TOO_LARGE: 'A size or count exceeds a limit. `limit` names it and `max` is its value.',
   RULE_VIOLATED:
     'The command breaks a rule. `rule` is the stable id of that rule. The rule `feature-level` means that the cluster needs an [upgrade](upgrading.md).',

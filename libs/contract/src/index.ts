@@ -41,6 +41,7 @@ export { LOCK_WAIT_MS_MAX, type LockWait } from './envelope.js';
 export {
   formatLogPosition,
   formatMultiPartitionPosition,
+  incarnationChangedError,
   validateLogPosition,
   parseLogPosition,
 } from './position.js';

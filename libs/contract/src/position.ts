@@ -94,12 +94,21 @@ export function validateLogPosition(
     const message =
       'the position is from another incarnation of the cluster, for example from before a restore; retry without it';
     const [partition = 0] = indexes.keys();
-    const available = formatLogPosition(incarnation, partition, 0);
-    throw new MetadError('INCARNATION_CHANGED', message, { incarnation, available });
+    throw incarnationChangedError(message, incarnation, partition);
   }
   for (const partition of indexes.keys()) {
     if (partitions.includes(partition)) continue;
     throw invalidFieldError(field, `refers to partition ${partition}, which does not exist`);
   }
   return indexes;
+}
+
+/** Builds the error that names the current incarnation, and its start in one partition. */
+export function incarnationChangedError(
+  message: string,
+  incarnation: string,
+  partition: number,
+): MetadError {
+  const available = formatLogPosition(incarnation, partition, 0);
+  return new MetadError('INCARNATION_CHANGED', message, { incarnation, available });
 }

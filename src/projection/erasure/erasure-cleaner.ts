@@ -11,6 +11,7 @@ import {
   type SqlDatabase,
   type SqlSession,
 } from '@metad/projection';
+import { incarnationsSharing, type ForkedIncarnation } from '../history/forked-incarnation.js';
 import { eraseFromJobResults, mayJobResultsQuoteRecords } from './job-reports.js';
 import {
   findRunningBuild,
@@ -23,8 +24,6 @@ import {
   findHistoryTables,
   findRetainedHistory,
   hasRowsBefore,
-  incarnationsSharing,
-  type ForkedIncarnation,
   type UnversionedCopy,
 } from './unversioned-copies.js';
 

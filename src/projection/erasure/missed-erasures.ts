@@ -11,6 +11,7 @@ import {
   type VerificationReport,
 } from '@metad/projection';
 import { hashErasureScope, type RememberedErasure } from '@metad/state-machine';
+import { incarnationsSharing } from '../history/forked-incarnation.js';
 import {
   findLayoutWithMissedErasure,
   hasFormerLayout,
@@ -21,12 +22,7 @@ import {
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
 import { endRetainedHistory, RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
 import { listVersionsBehind } from './stored-versions.js';
-import {
-  findHistoryTables,
-  findRetainedHistory,
-  incarnationsSharing,
-  pageRangesOf,
-} from './unversioned-copies.js';
+import { findHistoryTables, findRetainedHistory, pageRangesOf } from './unversioned-copies.js';
 
 /*
  * The database may be a copy from before an erasure whose log entry no longer exists. These

@@ -1,6 +1,6 @@
 import pg from 'pg';
 import type { Erasure, SqlDatabase } from '@metad/projection';
-import type { SystemState } from '@metad/state-machine';
+import { incarnationsSharing, type ForkedIncarnation } from '../history/forked-incarnation.js';
 import { RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
 
 /** A table that holds copies of records, and that has neither a checkpoint nor a digest. */
@@ -17,24 +17,6 @@ export interface UnversionedCopy {
 
 /** Number of 8 KiB pages that one statement examines, so that it ends within its timeout. */
 const pagesPerStatement = 2_000;
-
-/** An incarnation, with the points at which restores left the logs of its ancestors. */
-export interface ForkedIncarnation {
-  readonly incarnation: string;
-  readonly forks?: SystemState['forks'];
-}
-
-/**
- * Returns the incarnations whose logs contain an entry. Their rows with a higher index follow the
- * entry. The rows of any other incarnation count as earlier.
- */
-export function incarnationsSharing(
-  { incarnation, forks = [] }: ForkedIncarnation,
-  { partition, index }: Pick<Erasure, 'partition' | 'index'>,
-): string[] {
-  const last = forks.findLastIndex(({ lastIndexes }) => (lastIndexes[partition] ?? 0) < index);
-  return [...forks.slice(last + 1).map((fork) => fork.incarnation), incarnation];
-}
 
 /** Describes the table of retained history rows. Returns an empty list if there is no such table. */
 export async function findRetainedHistory(

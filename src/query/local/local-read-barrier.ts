@@ -10,6 +10,7 @@ import {
   TransactionBarrier,
   type PartSelector,
 } from '../../consensus/transactions/transaction-barrier.js';
+import { incarnationsSharing } from '../../projection/history/forked-incarnation.js';
 
 /**
  * Measures how fresh this node's state machines are, and waits until they are fresh enough for a
@@ -33,6 +34,11 @@ export class LocalReadBarrier {
 
   incarnation(): string {
     return this.directory.cluster().incarnation;
+  }
+
+  /** Returns true if an entry in the logs of the given incarnation is also in the current logs. */
+  sharesEntry(incarnation: string, entry: { partition: number; index: number }): boolean {
+    return incarnationsSharing(this.directory.cluster(), entry).includes(incarnation);
   }
 
   /** Returns all partitions except the system partition, in ascending order. */

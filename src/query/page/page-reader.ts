@@ -8,7 +8,7 @@ import type {
   SqlRow,
 } from '@metad/kinds/queries';
 import {
-  cursorHorizon,
+  cursorOrigin,
   databaseTimeToIsoString,
   decodeCursor,
   encodeCursor,
@@ -83,7 +83,8 @@ async function readChunks(
   const order = resolveListOrder(query, request.params);
   let last = cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
   let after = last;
-  let horizon = cursor === undefined ? 0 : cursorHorizon(cursor);
+  let origin = cursor === undefined ? {} : cursorOrigin(cursor);
+  if (last) history?.requireSameLog(columnsOf(order, last), origin);
   const page = new PageBuilder(request.limit, request.bytesMax, (row) =>
     query.toItem(row, request.params as never),
   );
@@ -97,18 +98,18 @@ async function readChunks(
       values,
       query.joinedProjection,
     );
-    if (last) history?.requireNoGapAfter(columnsOf(order, last), horizon);
+    if (last) history?.requireNoGapAfter(columnsOf(order, last), origin);
     if (at !== null && !isSameState(at, read.at)) return null;
     at = read.at;
     const added = page.addRows(read.rows);
     const lastRow = read.rows[added - 1];
     if (lastRow !== undefined) {
       after = last = keysOf(order, lastRow);
-      horizon = history?.horizonOf(lastRow) ?? 0;
+      origin = history?.originOf(lastRow) ?? {};
     }
     const found = { items: page.items, json: page.json, at, mayBeTorn: read.mayBeTorn === true };
     if (added < read.rows.length) {
-      return { ...found, cursor: encodeCursor(hash, last ?? [], horizon) };
+      return { ...found, cursor: encodeCursor(hash, last ?? [], origin) };
     }
     if (read.rows.length === wanted) continue;
     if (!order.hasNulls || after?.[0] === null) return { ...found, cursor: null };

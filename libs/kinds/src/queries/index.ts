@@ -10,13 +10,8 @@ export { kindNamedIn, kindReadByQuery, limitWatchRequestToKind } from './kind-ac
 export { queryCatalogOf } from './query-catalog.js';
 export type { QueryCatalog } from './query-catalog.js';
 export { catchupQueryParamsSchema, outcomeNotFoundError } from './shared-queries.js';
-export {
-  cursorHorizon,
-  decodeCursor,
-  encodeCursor,
-  hashQueryForPageCursor,
-} from './page-cursor.js';
-export type { CursorKey } from './page-cursor.js';
+export { cursorOrigin, decodeCursor, encodeCursor, hashQueryForPageCursor } from './page-cursor.js';
+export type { CursorKey, CursorOrigin } from './page-cursor.js';
 export { findMatchingKinds, requireMatchingKinds } from './search/record-search.js';
 export { resolveListOrder } from './search/sorting.js';
 export type { ListOrder } from './search/sorting.js';

@@ -20,19 +20,43 @@ const cursorSchema = z.object({
   k: z.array(z.union([z.number(), cleanText, z.null()])).readonly(),
   /** The index of the retention horizon under which a history row was read. Omitted if it is 0. */
   h: z.int().optional(),
+  /**
+   * The incarnation whose logs the keys of a history row refer to. Releases before 0.9 neither write
+   * nor check it, so the nodes of a mixed cluster accept each other's cursors.
+   */
+  i: z.string().optional(),
 });
 type PageCursor = z.infer<typeof cursorSchema>;
 
 export const hashQueryForPageCursor = (name: string, namespace: string, params: unknown): string =>
   digestOf('sha256', JSON.stringify([name, namespace, params]), 'base64url').slice(0, 16);
 
-export function encodeCursor(hash: string, keys: readonly CursorKey[], horizon = 0): string {
-  const cursor: PageCursor = { v: 1, q: hash, k: keys, ...(horizon > 0 && { h: horizon }) };
+/** The state of the history in which a cursor's row was read. It is empty for other rows. */
+export interface CursorOrigin {
+  readonly horizon?: number | undefined;
+  readonly incarnation?: string | undefined;
+}
+
+export function encodeCursor(
+  hash: string,
+  keys: readonly CursorKey[],
+  { horizon = 0, incarnation }: CursorOrigin = {},
+): string {
+  const cursor: PageCursor = {
+    v: 1,
+    q: hash,
+    k: keys,
+    ...(horizon > 0 && { h: horizon }),
+    ...(incarnation !== undefined && { i: incarnation }),
+  };
   return Buffer.from(JSON.stringify(cursor)).toString('base64url');
 }
 
-/** Returns the index of the retention horizon that was given to `encodeCursor`. */
-export const cursorHorizon = (text: string): number => parse(text)?.h ?? 0;
+/** Returns the origin that was given to `encodeCursor`. */
+export function cursorOrigin(text: string): CursorOrigin {
+  const cursor = parse(text);
+  return { horizon: cursor?.h, incarnation: cursor?.i };
+}
 
 /**
  * Describes the values that a page cursor may hold for one sort column. A number N allows integers
