@@ -12,4 +12,5 @@ export type {
   /** @deprecated Use `MetadataClientGlobalOption`. */
   MetadataClientGlobalOption as MetadataClientRoot,
 } from './metadata-client.module.js';
+export { MetadEventDeserializer, type EventFeedMessage } from './metad-event.deserializer.js';
 export { MetadExceptionFilter } from './metad-exception.filter.js';
