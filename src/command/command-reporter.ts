@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { MetadError } from '@metad/contract';
+import { isEarlyCommandError, type MetadError } from '@metad/contract';
 import { isWritesPausedError } from '@metad/state-machine';
 import { TRACING_TOKEN } from '../common/tokens.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
@@ -31,8 +31,9 @@ export class CommandReporter {
   reportFailure(submission: InFlightCommand, error: MetadError): void {
     const { namespace, command, routed, request, trace, isAnsweredByLeader } = submission;
     const { via, provedBy } = request;
-    // Every standby gets this answer every few seconds, and nothing has failed.
-    if (isEndOfWait(error)) return trace?.end(null);
+    // Nothing has failed: a standby gets the first answer every few seconds, and the second one is
+    // the consequence of another command's delay or refusal.
+    if (isEndOfWait(error) || isEarlyCommandError(error)) return trace?.end(null);
     this.count(submission, isWritesPausedError(error) ? 'paused' : error.code);
     // A leader writes the commands that it rejects to the audit log, so the forwarding node
     // normally does not. The exception is a command from an authenticated caller. The forwarding

@@ -45,7 +45,16 @@ export const toDrivenCommand = (
   { namespace, command, request, partition, checked: { parts } }: RoutedCommand,
   provedBy: string | null = null,
   onWait?: DrivenCommand['onWait'],
-): DrivenCommand => ({ namespace, command, request, partition, parts, provedBy, onWait });
+): DrivenCommand => ({
+  namespace,
+  command,
+  request,
+  partition,
+  parts,
+  provedBy,
+  onWait,
+  awaitsPredecessors: true,
+});
 
 /** Checks a command's data against its kind and finds the partition of its key. */
 @Injectable()
@@ -71,6 +80,7 @@ export class CommandRouter {
       this.requireLevel(LEVEL_OF.locks, 'a lock');
       if (request.wait !== undefined) this.requireLevel(LEVEL_OF.lockQueues, 'the field wait');
     }
+    if (request.after !== undefined) this.requireLevel(LEVEL_OF.orderedCommands, 'the field after');
     this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
     this.checkPreconditionLevel(command, request, checked);

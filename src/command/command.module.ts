@@ -10,6 +10,7 @@ import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
 import { DiskReserveGuard } from './admission/disk-reserve-guard.js';
 import { FairQueue } from './admission/fair-queue.js';
+import { KeysResponder } from './keys-responder.js';
 import { LeaderRouter } from './leader-router.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { LockQueueService } from './lock-queue.service.js';
@@ -44,6 +45,7 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
     PartAdmission,
     DiskReserveGuard,
     RejectedBytesQuota,
+    KeysResponder,
     LeaderRouter,
     LeaderWaitQueue,
     FairQueue,
@@ -67,7 +69,9 @@ export class CommandModule {
     transport: NatsServerStrategy,
     directory: PartitionDirectory,
     { intake }: CommandAdmission,
+    keysResponder: KeysResponder,
   ) {
+    transport.answerKeysRequest = (request) => void keysResponder.answer(request);
     // A cluster of one node exchanges no Raft messages. A burst can therefore wait in its connection to
     // the broker without delaying any commit, and need not be refused.
     transport.admitCommand = (request, start) =>

@@ -42,6 +42,7 @@ const GOLDEN_FILE_OF = {
   briefRepliesAfterDrops: 'dropped-replies',
   replayWatches: 'replay-watches',
   registeredModels: 'registered-models',
+  orderedCommands: 'ordered-commands',
 };
 
 const featuresUpTo = (last: number) =>

@@ -2,6 +2,7 @@ import { ensureFolder } from '../../load/system-under-test.js';
 import { assertInstalled, CannotStart } from '../../peers/packages.js';
 import type { VersusOptions } from '../versus.js';
 import { buildsToCompare, type Builds } from './builds.js';
+import { compareClients } from './clients.js';
 import { compareCommands } from './commands.js';
 import { compareFailovers } from './failover.js';
 import { compareMoves, compareTransactions } from './gathered.js';
@@ -19,6 +20,7 @@ type CompareBuilds = (builds: Builds, options: VersusOptions) => Promise<string[
 
 const LOADS = new Map<string, CompareBuilds>([
   ['commands', compareCommands],
+  ['clients', compareClients],
   ['transactions', compareTransactions],
   ['moves', compareMoves],
   ['read-after-write', compareReadsAfterWrites],

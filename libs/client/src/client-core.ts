@@ -10,6 +10,9 @@ import {
 import type { Clock, Random } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import type { BackoffOptions } from './call/backoff.js';
+import { CommandOrder } from './call/command-order.js';
+import { OrderSupport } from './call/order-support.js';
+import { RecordKeys } from './call/record-keys.js';
 import { RequestSerializer } from './call/request-serializer.js';
 import { RetryingCaller } from './call/retrying-caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
@@ -219,9 +222,14 @@ export class ClientCore {
   }
 
   private newCaller(options: ClientOptions): RetryingCaller {
-    const { requester, renewalRequester, follower, routes, subjects, clock, random } = this;
+    const { requester, renewalRequester, routes, subjects, clock, random } = this;
+    const connection = this.follower;
+    const keys = new RecordKeys(this.points);
+    const onRestored = this.onRestored.bind(this);
+    const support = new OrderSupport({ requester, connection, routes, keys, clock, onRestored });
+    const order = new CommandOrder(keys, support, clock);
     return new RetryingCaller(
-      { requester, renewalRequester, connection: follower, routes, subjects, clock, random },
+      { requester, renewalRequester, connection, routes, order, subjects, clock, random },
       {
         attemptTimeoutMs: options.attemptTimeoutMs ?? attemptTimeoutMsDefault,
         backoff: this.backoff,

@@ -44,7 +44,7 @@ export interface ClientOptions<
   readonly attemptTimeoutMs?: number;
   /** Delay between attempts. Default: 20 ms, doubling up to 1,000 ms, with full jitter. */
   readonly backoff?: BackoffOptions;
-  /** Maximum number of calls in flight. Further calls are retried, and fail with OVERLOADED when their time ends. Default 16,384. */
+  /** Maximum number of calls in flight or held behind others. Further calls are retried, and fail with OVERLOADED when their time ends. Default 16,384. */
   readonly pendingMax?: number;
   /**
    * Maximum time for which `close()` of the client, an election or a shard worker waits for
@@ -108,7 +108,7 @@ export interface CommandOptions {
   readonly dryRun?: boolean;
   /** If true, the reply has no events and no record, which saves time with large records. */
   readonly brief?: boolean;
-  /** If true, the reply has `removedSecrets`. A later command may overtake this one. Needs metad 0.9. */
+  /** If true, the reply has `removedSecrets`. Needs metad 0.9. */
   readonly listRemovedSecrets?: boolean;
   /** Only for `_AcquireLock`, which `lock` and `elect` send. The wait extends `timeoutMs`. */
   readonly wait?: LockWait;

@@ -513,9 +513,9 @@ describe('waitForJob', () => {
 
 describe('a client that is being refused', () => {
   const backlog = refusal('OVERLOADED', { limit: 'backlog', retryAfterMs: 250 });
-  const many = (client: MetadClient, count: number, options = {}) =>
+  const many = (client: MetadClient, count: number) =>
     Array.from({ length: count }, (_, at) =>
-      client.command('AssignResource', { ...assign, resourceId: `r${at}` }, options),
+      client.command('AssignResource', { ...assign, resourceId: `r${at}` }),
     );
 
   /** Returns a client whose first command was refused once. Later attempts get no reply. */
@@ -551,7 +551,7 @@ describe('a client that is being refused', () => {
   it('does not send its waiting calls as fast as they are refused', async () => {
     const heard = scripted(refusal('OVERLOADED', { limit: 'backlog', retryAfterMs: 5_000 }));
     const client = await clientWith();
-    void Promise.allSettled(many(client, 1));
+    void failure(client.command('AssignResource', assign));
     await clock.advance(0);
     void Promise.allSettled(many(client, 1_000));
     await clock.advance(600);
@@ -639,8 +639,8 @@ describe('a client that is being refused', () => {
     const { client, sent } = await refusedClient();
     void Promise.allSettled(many(client, 64));
     const stop = new AbortController();
-    const [late, aborted] = [{ timeoutMs: 500 }, { signal: stop.signal }].map((options) =>
-      failure(many(client, 1, options)[0]),
+    const [late, aborted] = [{ timeoutMs: 500 }, { signal: stop.signal }].map((options, at) =>
+      failure(client.command('AssignResource', { ...assign, resourceId: `s${at}` }, options)),
     );
     await clock.advance(500);
     stop.abort(new Error('stopped'));

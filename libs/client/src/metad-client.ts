@@ -12,6 +12,7 @@ import { isObject } from '@metad/foundation';
 import {
   BUILT_IN_DECLARATIONS,
   isLockKind,
+  lockKindDeclaration,
   type AnyKindDeclaration,
   type KindDeclaration,
 } from '@metad/kinds';
@@ -21,6 +22,7 @@ import {
   REPEATED_CLAIM,
   REVEALED_KIND,
   toDryRunError,
+  UNORDERED,
   type SerializedRequest,
 } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
@@ -125,6 +127,7 @@ type Fields = Readonly<Record<string, unknown>>;
  *
  * Invariants:
  * - All attempts of a command carry the same `commandId`, so automatic retries are safe.
+ * - The commands for one record take effect in the order of their calls.
  * - Later `session` queries carry the log positions of earlier writes, so a caller reads its own
  *   writes on any node.
  */
@@ -635,16 +638,31 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       ...(options.listRemovedSecrets === true && { listRemovedSecrets: true }),
       ...(wait !== undefined && { wait }),
     };
+    const renews = isRenewal(name, data, expect);
+    const isUnordered =
+      renews ||
+      dryRun === true ||
+      Object.hasOwn(lockKindDeclaration.commands, name) ||
+      (options as { [UNORDERED]?: true })[UNORDERED] === true;
     return {
       kind: 'command',
       namespace,
       name,
       payload: core.requestSerializer.serialize(name, body),
+      ordered: isUnordered
+        ? undefined
+        : {
+            commandId,
+            hasGivenId: commandId === options.commandId,
+            // The leader finds the removed secrets in a dry run, which must see the earlier commands.
+            canFollow: options.listRemovedSecrets !== true,
+            data,
+          },
       isBrief: brief,
       // Most locks are free, so a first claim may share a message, where it only gets a ticket.
       isSentAlone:
         (name === 'Transaction' && !this.isLikeBatch(data)) || wait?.ticket !== undefined,
-      isRenewal: isRenewal(name, data, expect),
+      isRenewal: renews,
       isRepeatedClaim: (options as { [REPEATED_CLAIM]?: boolean })[REPEATED_CLAIM] === true,
       parkedMsMax: wait?.ms ?? 0,
       subject:

@@ -33,6 +33,8 @@ export interface CommandRequest<Data = Record<string, unknown>> {
   readonly ifExists?: boolean | undefined;
   /** An ISO 8601 time. The command is rejected if its log entry has a later time. */
   readonly deadline?: string;
+  /** The ids of commands that must have an outcome in the same partition first. Needs feature level 9. */
+  readonly after?: readonly string[];
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
   /** If true, the reply omits the events and the record. A dry run ignores this field. */

@@ -139,4 +139,6 @@ export const LEVEL_OF = {
   replayWatches: 9,
   /** A `readers` entry may register the version of a read model. */
   registeredModels: 9,
+  /** A command with `after` is executed only once the commands that it names have an outcome. */
+  orderedCommands: 9,
 } as const;

@@ -21,6 +21,13 @@ export {
   unknownNameError,
 } from './field-errors.js';
 export type { FieldError } from './field-errors.js';
+export {
+  AFTER_IDS_MAX,
+  earlyCommandError,
+  isEarlyCommandError,
+  KEYS_REQUEST_NAMES_MAX,
+} from './command-order.js';
+export type { KeysReply, KeysRequest, KindKeys } from './command-order.js';
 export { expectsFence, isRenewal, mayDescribeRenewal } from './renewals.js';
 export { withErrorLimit } from './error-limit.js';
 export { collectFieldErrors, parseWithSchema } from './schema-errors.js';

@@ -29,7 +29,7 @@ export function queryNames({ kind, plural = `${kind}s` }: Named): { get: string;
  * if a required value is missing. A null `namespace` means all namespaces.
  */
 export function partitionKeyOf(
-  { partitionKey }: KindDeclaration,
+  { partitionKey }: Pick<KindDeclaration, 'partitionKey'>,
   namespace: string | null,
   data: Data,
 ): string | null {

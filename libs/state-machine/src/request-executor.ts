@@ -58,7 +58,8 @@ type DryRunEffects = Pick<DryRunResult, keyof ForeignEffects | 'addedClaims'>;
  *
  * 1. does nothing if an open part locks one of the request's keys or its id;
  * 2. returns the stored result if the request is a retry;
- * 3. does nothing if the partition is paused, unless the request is a renewal or another home's part;
+ * 3. does nothing if a command in its field `after` has no outcome yet, or if the partition is paused and
+ *    the request is neither a renewal nor another home's part;
  * 4. checks the deadline, and runs the request;
  * 5. stores the result for later retries, or opens a part if other partitions must agree first.
  *
@@ -84,6 +85,8 @@ export class RequestExecutor {
     if (blocker !== null) return { status: 'locked', by: blocker.index };
     const answer = this.answerRetry(addressed, execution);
     if (answer !== null) return answer;
+    if (request.after?.some((id) => this.state.remembered.find(id, namespace) === null) === true)
+      return { status: 'early' };
     if (this.state.isPaused) return this.executeDuringPause(addressed, execution);
     const outcome = this.runCommand(addressed, execution);
     if (!outcome.accepted) return this.remember(addressed, outcome, execution);

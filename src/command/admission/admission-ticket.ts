@@ -1,4 +1,4 @@
-import type { MetadError } from '@metad/contract';
+import { isEarlyCommandError, type MetadError } from '@metad/contract';
 import { evaluatesExpressions } from '@metad/kinds/rules';
 import { isWritesPausedError } from '@metad/state-machine';
 import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
@@ -80,7 +80,7 @@ export class AdmissionTicket {
   /** Must be called before `release` if the command has failed. */
   recordFailure(error: MetadError): void {
     const { code, details } = error;
-    if (code !== 'OVERLOADED' || isWritesPausedError(error)) return;
+    if (code !== 'OVERLOADED' || isWritesPausedError(error) || isEarlyCommandError(error)) return;
     const { slots } = this.share;
     const { namespace, routed, isAnsweredByLeader } = this.submission;
     const { limit = 'inFlightMax' } = details as { readonly limit?: string };

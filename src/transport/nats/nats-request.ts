@@ -5,7 +5,7 @@ import {
   splitJsonArray,
   MetadError,
 } from '@metad/contract';
-import { resolveRequestNamespace } from '@metad/contract/requests';
+import { isKeysRequest, resolveRequestNamespace } from '@metad/contract/requests';
 import type { Msg } from '@nats-io/transport-node';
 import {
   IncomingRequest,
@@ -82,6 +82,10 @@ export class NatsRequest extends IncomingRequest {
 
   override get mayHaveCopies(): boolean {
     return this.endpoint.mayHaveCopies === true;
+  }
+
+  get asksForKeys(): boolean {
+    return isKeysRequest(this.message.data);
   }
 
   override get replySubject(): string {

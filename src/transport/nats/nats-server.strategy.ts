@@ -149,6 +149,9 @@ export class NatsServerStrategy extends HandlerRegistry {
   isReadOnlyOperation: (noun: string, verb: string) => boolean = () => false;
   /** Decides when a command from the shared subjects is passed to Nest. It may reject the command instead. */
   admitCommand: (request: NatsRequest, start: () => void) => void = (_request, start) => start();
+  /** Answers a `KeysRequest`, which arrives on the subject of a command. */
+  answerKeysRequest: (request: NatsRequest) => void = (request) =>
+    request.reject(new MetadError('NO_LEADER', 'this node does not accept commands'));
   /** The subscriptions without a queue, or with one that never changes. */
   private readonly subscriptions = new Map<string, Subscription>();
   private application: ApplicationEndpoints = { subscriptions: [], pending: () => 0 };
@@ -409,7 +412,10 @@ export class NatsServerStrategy extends HandlerRegistry {
     if (QUERY_PATTERNS.includes(pattern))
       return (request) => this.queryQueue.run(request, dispatch);
     if (pattern !== MESSAGE_PATTERNS.command) return dispatch;
-    return (request) => this.admitCommand(request, () => dispatch(request));
+    return (request) =>
+      request.asksForKeys
+        ? this.answerKeysRequest(request)
+        : this.admitCommand(request, () => dispatch(request));
   }
 
   private async unsubscribe(subject: string): Promise<void> {

@@ -26,7 +26,10 @@ const transact = (keysOf) => (client, call) =>
     keysOf(call).map((key) => ({ command: 'PlaceTenant', data: dataOf(key, call) })),
   );
 
-/** The changes of each key follow the order of the calls in clusters of the sizes in `orderedOn`. */
+/**
+ * The changes of each key follow the order of the calls. If the client or the nodes are those of 0.8,
+ * that holds only in clusters of the sizes in `orderedOn`.
+ */
 const BURSTS = {
   'to one key': { calls: 150, send: putAmong(1), orderedOn: [1, 3] },
   'to many keys': { calls: 150, send: putAmong(40), orderedOn: [1, 3] },
@@ -118,6 +121,7 @@ describeWith(missingHistory(commit) ?? missingNatsServer(), 'bursts', () => {
         const build = await buildOf(clientLabel);
         let result = await runBurst(build, burst);
         if (burst.quota) expect(result.retries).toContain('OVERLOADED');
+        if (nodeLabel !== name && clientLabel !== name) return expect(result.overtaken).toBe(0);
         if (!burst.orderedOn?.includes(size)) return;
         // A busy machine causes retries, and later commands may overtake one that is retried.
         for (let left = 3; left > 0 && result.overtaken > 0 && result.retries.size > 0; left -= 1)

@@ -13,15 +13,31 @@ export const PART_OF_RENEWAL = Symbol('part of a renewal');
 /** The internal option of a command that sets `SerializedRequest.isRepeatedClaim`. */
 export const REPEATED_CLAIM = Symbol('repeated claim');
 
+/** The internal option of a command that neither waits for the commands of its records nor holds them. */
+export const UNORDERED = Symbol('unordered');
+
 /** The internal option that sends a lookup to the subject `reveal`. Its value is the kind's name. */
 export const REVEALED_KIND = Symbol('revealed kind');
 
-/** A serialized command or query. Every attempt sends the same payload. */
+/** What the order of commands needs to know about one, besides its request. */
+export interface OrderedCommand {
+  readonly commandId: string;
+  /** True if the caller chose the id. An earlier process may then have given it an outcome already. */
+  readonly hasGivenId: boolean;
+  /** False if the command can be sent only after its predecessors have settled. */
+  readonly canFollow: boolean;
+  /** Is read only when the call begins, because the caller may change it afterwards. */
+  readonly data: unknown;
+}
+
+/** A serialized command or query. Every attempt sends the same payload, to which it may add `after`. */
 export interface SerializedRequest {
   readonly kind: 'command' | 'query';
   readonly namespace: string;
   readonly name: string;
   readonly payload: string;
+  /** Present if the command keeps its order with the other commands for its records. */
+  readonly ordered?: OrderedCommand | undefined;
   /** True if the request asks for a brief reply. */
   readonly isBrief?: boolean;
   /**

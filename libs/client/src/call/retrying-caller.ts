@@ -9,6 +9,8 @@ import { abortReason, rejectOnAbort, waitOrAbort } from './abort.js';
 import { retryBackoffMs, type BackoffOptions, retryAfterMsOf } from './backoff.js';
 import { errorAfterLastAttempt, noReplyError, type SerializedRequest } from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
+import { isOutOfTurn, type CommandOrder, type Place } from './command-order.js';
+import { sharesLane } from './record-lanes.js';
 import { isRefusalOfExcess, SendWindows, type SendWindow } from './send-windows.js';
 
 /** The dependencies of the class that sends calls and retries them. Created once per client. */
@@ -17,6 +19,7 @@ export interface RetryingCallerDependencies {
   readonly renewalRequester: NatsRequester;
   readonly connection: ConnectionStatusTracker;
   readonly routes: PartitionMapCache;
+  readonly order: CommandOrder;
   readonly subjects: NatsSubjectBuilders;
   readonly clock: Clock;
   readonly random: Random;
@@ -49,6 +52,10 @@ interface Progress {
   avoidsLeader: boolean;
   /** Null unless the current attempt has taken room in a send window. */
   entry: WindowEntry | null;
+  /** Null unless the call is a command that keeps its order. */
+  place: Place | null;
+  /** True if the current attempt was sent with the field `after`. */
+  follows: boolean;
 }
 
 type LeaderSubjects = Readonly<Record<SerializedRequest['kind'], string>>;
@@ -56,6 +63,11 @@ type LeaderSubjects = Readonly<Record<SerializedRequest['kind'], string>>;
 const DISCONNECTED: RequestOutcome = { kind: 'noResponders', reason: 'disconnected' };
 const CLOSED: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
 const FULL = { kind: 'noResponders', reason: 'full' } satisfies RequestOutcome;
+/** The attempt was not sent, because an earlier command for its record has failed while it waited. */
+const OUT_OF_TURN: RequestOutcome = { kind: 'noResponders', reason: 'full' };
+
+/** A held command is not sent in the last moments of its time, which would only make its outcome unknown. */
+const heldReserveMs = 50;
 
 /** A call that has waited in a send window is sent if it still has the time for this many usual attempts. */
 const reservedAttempts = 4;
@@ -72,10 +84,11 @@ const LEADER_UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
 
 /**
  * Retries a call until it succeeds, is definitely rejected or times out. All attempts carry the
- * same bytes, so the server sees one command however often it is sent.
+ * same id and content, so the server sees one command however often it is sent.
  *
  * The first attempts of a namespace's commands reach the requester in the order of the calls. They can
  * wait for a send window and then for the connection, and both queues pass them on synchronously.
+ * Before that, `CommandOrder` may hold an attempt behind the earlier commands for its records.
  */
 export class RetryingCaller {
   calls = 0;
@@ -94,10 +107,10 @@ export class RetryingCaller {
     this.windows = new SendWindows(parts.clock);
   }
 
-  /** The number of calls that wait for a reply, a connection or a window, apart from sent renewals. */
+  /** The number of calls that wait for a reply, a connection, a window or another command, apart from sent renewals. */
   get pending(): number {
-    const { requester, connection } = this.parts;
-    return requester.size + connection.waiting + this.windows.waitingCount;
+    const { requester, connection, order } = this.parts;
+    return requester.size + connection.waiting + order.heldCount + this.windows.waitingCount;
   }
 
   /** Sends the call with retries. Throws a MetadError, or the abort signal's reason. */
@@ -111,13 +124,17 @@ export class RetryingCaller {
       inDoubt: call.isInDoubt === true,
       avoidsLeader: false,
       entry: null,
+      place: call.ordered === undefined ? null : this.parts.order.enter(call, call.ordered),
+      follows: false,
     };
     this.calls += 1;
     try {
       const reply = await this.attemptAll(call, progress);
+      this.leaveOrder(progress);
       this.report(call, progress, 'ok');
       return reply;
     } catch (error) {
+      this.leaveOrder(progress);
       this.failed += 1;
       this.report(call, progress, error instanceof MetadError ? error.code : 'ABORTED');
       throw error;
@@ -128,14 +145,12 @@ export class RetryingCaller {
     const windowKey = windowKeyOf(call);
     for (;;) {
       if (call.signal?.aborted) throw abortReason(call.signal);
-      const window =
-        windowKey === null ? undefined : this.windows.find(windowKey, this.parts.requester.size);
+      progress.follows = false;
       let outcome: RequestOutcome | undefined;
       let reply: ParsedReplyBody | MetadError | undefined;
       try {
-        outcome = await (window === undefined
-          ? this.attempt(call, progress)
-          : this.attemptInWindow(window, call, progress));
+        outcome = await this.attemptInTurn(call, progress);
+        if (outcome === OUT_OF_TURN) continue;
         reply =
           outcome.kind === 'reply'
             ? readReply(outcome.message.data)
@@ -154,9 +169,13 @@ export class RetryingCaller {
         return isWhole ? reply : await this.fetchFullReply(call, progress, reply);
       }
       if (call.kind === 'command' && !reply.definite) progress.inDoubt = true;
-      const waitMs = this.waitBeforeRetry(call, reply, outcome, progress);
+      const isEarly = progress.follows && isOutOfTurn(reply);
+      const waitMs = isEarly ? 0 : this.waitBeforeRetry(call, reply, outcome, progress);
+      const { place } = progress;
+      if (place !== null && waitMs !== null) this.parts.order.failAttempt(place, reply);
       if (waitMs === null || this.parts.clock.monotonic() + waitMs >= progress.dueAt) {
-        throw errorAfterLastAttempt(reply, progress.inDoubt, progress.attempts);
+        const last = isEarly && place !== null ? this.parts.order.heldError(place) : reply;
+        throw errorAfterLastAttempt(last, progress.inDoubt, progress.attempts);
       }
       this.retries += 1;
       this.options.onRetry?.({
@@ -167,6 +186,64 @@ export class RetryingCaller {
       });
       await waitOrAbort(this.parts.clock, waitMs, call.signal);
     }
+  }
+
+  private leaveOrder(progress: Progress): void {
+    const { place } = progress;
+    progress.place = null;
+    if (place !== null) this.parts.order.leave(place);
+  }
+
+  /** Makes an attempt when the earlier commands for the same records allow it. */
+  private attemptInTurn(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
+    const { order, requester } = this.parts;
+    const { place } = progress;
+    if (place === null) return this.attemptWhenRoom(call, progress);
+    if (order.beginAttempt(place) === null) return this.attemptAfterHold(place, progress);
+    // The held commands must not keep out those for which they wait.
+    const isFull = order.heldCount > 0 && requester.size + order.heldCount >= requester.pendingMax;
+    if (isFull && !sharesLane(place)) {
+      progress.partition = null;
+      return Promise.resolve(FULL);
+    }
+    const outcome = this.attemptWhenRoom(call, progress);
+    order.resumeFollowers(place);
+    return outcome;
+  }
+
+  private async attemptAfterHold(place: Place, progress: Progress): Promise<RequestOutcome> {
+    const { order, requester, connection, clock } = this.parts;
+    const { call } = place;
+    const isExcess = requester.size + connection.waiting + order.heldCount >= requester.pendingMax;
+    this.keepRoute(call, progress);
+    const waitMs = Math.max(0, progress.dueAt - clock.monotonic());
+    const reservedMs = Math.min(heldReserveMs, waitMs / 2);
+    const send = (): Promise<RequestOutcome> | null =>
+      progress.dueAt - clock.monotonic() <= reservedMs
+        ? null
+        : this.attemptWhenRoom(call, progress);
+    const outcome = await order.hold(place, send, waitMs);
+    if (outcome !== null) return outcome;
+    if (call.signal?.aborted) throw abortReason(call.signal);
+    const error = isExcess ? this.unanswered(call, FULL, progress) : order.heldError(place);
+    throw errorAfterLastAttempt(error, progress.inDoubt, progress.attempts);
+  }
+
+  /**
+   * Keeps a waiting command on the route through any node. If the partition map arrived during the wait,
+   * the rest of a burst would go straight to the leaders, and overtake what a node is still forwarding.
+   */
+  private keepRoute(call: SerializedRequest, progress: Progress): void {
+    if (call.kind === 'command' && this.partitionOf(call) === null) progress.avoidsLeader = true;
+  }
+
+  private attemptWhenRoom(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
+    const windowKey = windowKeyOf(call);
+    const window =
+      windowKey === null ? undefined : this.windows.find(windowKey, this.parts.requester.size);
+    return window === undefined
+      ? this.attempt(call, progress)
+      : this.attemptInWindow(window, call, progress);
   }
 
   /**
@@ -180,9 +257,7 @@ export class RetryingCaller {
   ): Promise<RequestOutcome> {
     const { clock } = this.parts;
     const { signal, parkedMsMax = 0 } = call;
-    // If the partition map arrived during the wait, the rest of a burst would go straight to the
-    // leaders, and overtake the commands that a node is still forwarding.
-    if (call.kind === 'command' && this.partitionOf(call) === null) progress.avoidsLeader = true;
+    this.keepRoute(call, progress);
     const waitMs = progress.dueAt - clock.monotonic();
     const reservedMsMax = Math.min(waitMs / 2, this.options.attemptTimeoutMs);
     const send = (): Promise<RequestOutcome> | null => {
@@ -190,6 +265,8 @@ export class RetryingCaller {
       // In a long queue, every call would otherwise be sent just as its time ends, and be in vain.
       const reservedMs = Math.min(reservedMsMax, reservedAttempts * window.durations.usualMs);
       if (progress.dueAt - now < reservedMs) return null;
+      if (progress.place !== null && this.parts.order.beginAttempt(progress.place) === null)
+        return Promise.resolve(OUT_OF_TURN);
       // A claim that the leader may park takes no room, which it would keep while it is parked.
       if (parkedMsMax === 0) {
         window.enter();
@@ -236,6 +313,7 @@ export class RetryingCaller {
     progress: Progress,
     cut: ParsedReplyBody,
   ): Promise<ParsedReplyBody> {
+    this.leaveOrder(progress);
     progress.avoidsLeader = true;
     const outcome = await this.attempt(call, progress);
     const full = outcome.kind === 'reply' ? readReply(outcome.message.data) : cut;
@@ -271,7 +349,13 @@ export class RetryingCaller {
   }
 
   private send(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
-    const { clock } = this.parts;
+    const { clock, order } = this.parts;
+    const after = progress.place === null ? undefined : order.beginAttempt(progress.place);
+    if (after === null) return Promise.resolve(OUT_OF_TURN);
+    progress.follows = after !== undefined && after.length > 0;
+    const payload = progress.follows
+      ? `${call.payload.slice(0, -1)},"after":${JSON.stringify(after)}}`
+      : call.payload;
     const requester = call.isRenewal === true ? this.parts.renewalRequester : this.parts.requester;
     const { parkedMsMax = 0 } = call;
     const mayBeParked = parkedMsMax > 0;
@@ -281,15 +365,15 @@ export class RetryingCaller {
     const leftMs = progress.dueAt - clock.monotonic();
     const timeoutMs = Math.max(1, Math.min(this.options.attemptTimeoutMs + parkedMsMax, leftMs));
     if (partition === null) {
-      const { subject, payload, namespace } = call;
+      const { subject, namespace } = call;
       const answer = requester.request(subject, payload, timeoutMs, namespace, mayBeParked);
       return rejectOnAbort(answer, call.signal);
     }
     const leader = this.leaderSubjectsOf(partition)[call.kind];
     const answer =
       call.isSentAlone === true
-        ? requester.askLeader(leader, Buffer.from(call.payload), timeoutMs, mayBeParked)
-        : requester.gather(leader, call.payload, timeoutMs, mayBeParked);
+        ? requester.askLeader(leader, Buffer.from(payload), timeoutMs, mayBeParked)
+        : requester.gather(leader, payload, timeoutMs, mayBeParked);
     return rejectOnAbort(answer, call.signal);
   }
 

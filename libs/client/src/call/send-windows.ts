@@ -15,10 +15,11 @@ const slowAttemptMs = 1_000;
 /** A window is removed once no call waits for it and none has been refused for this long. */
 const keptMs = 10_000;
 
-/** The limits against which sending less does not help: waits for locked keys and for locks, and a pause. */
+/** The limits against which sending less does not help: waits for locked keys, for locks and for earlier commands, and a pause. */
 const LIMITS_WITHOUT_EXCESS: ReadonlySet<unknown> = new Set([
   'transactionWait',
   'lockWaitersMax',
+  'after',
   'writesPaused',
 ]);
 

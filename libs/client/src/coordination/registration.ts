@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { waitOrAbort } from '../call/abort.js';
-import { PART_OF_RENEWAL } from '../call/call.js';
+import { PART_OF_RENEWAL, UNORDERED } from '../call/call.js';
 import { copyOptions } from '../copy.js';
 import {
   checkOptions,
@@ -163,10 +163,12 @@ class RenewedRegistration {
       if (events[0]?.data['renewed'] !== 0) return;
     }
     // The command is not cancelled by the signal, because the deregistration must not overtake it.
-    await client.command('RegisterInstance', this.data, {
+    const again = {
       expect: { absent: true },
       timeoutMs: Math.min(timeoutMs, releaseTimeoutMsMax),
-    });
+      [UNORDERED]: true,
+    };
+    await client.command('RegisterInstance', this.data, again);
   }
 
   private async deregister(): Promise<void> {

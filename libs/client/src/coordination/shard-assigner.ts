@@ -3,6 +3,7 @@
 import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
 import { waitOrAbort } from '../call/abort.js';
 import { retryBackoffMs } from '../call/backoff.js';
+import { UNORDERED } from '../call/call.js';
 import type { BatchEntry } from '../kinds/any-kind.js';
 import type { ShardMapRecord } from '../kinds/shard-map.js';
 import { assign, type ShardMove } from './assign.js';
@@ -38,7 +39,8 @@ export async function runAssigner(
       continue;
     }
     try {
-      const { version } = await context.client.batch(batchOf(map, moves, lease), { signal });
+      const options = { signal, [UNORDERED]: true };
+      const { version } = await context.client.batch(batchOf(map, moves, lease), options);
       failures = 0;
       await view.untilCaughtUp(() => (view.map?.version ?? version) >= version, signal);
     } catch (error) {

@@ -104,6 +104,7 @@ async function sendWithFallback(
   }
   return caller.run({
     ...call,
+    ordered: call.ordered && { ...call.ordered, data: request.data },
     isInDoubt,
     payload: core.requestSerializer.serialize(call.name, request),
     timeoutMs: call.timeoutMs - (clock.monotonic() - startedAt),

@@ -31,6 +31,10 @@ export class PartitionKeyHashResolver {
       this.byQuery.set(name, kind);
   }
 
+  kindNamed(name: string): KindDeclaration | undefined {
+    return this.byName.get(name);
+  }
+
   kindOfCommand(command: string): KindDeclaration | undefined {
     return this.byCommand.get(command);
   }

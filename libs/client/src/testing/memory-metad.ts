@@ -7,6 +7,7 @@ import {
   parseGatheredNamespaces,
   type Layout,
 } from '@metad/contract';
+import { isKeysRequest } from '@metad/contract/requests';
 import type { Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
@@ -16,7 +17,7 @@ import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { applyKind } from './double/apply-kind.js';
 import { MemoryClientClock } from './double/memory-client-clock.js';
-import { decideCommand } from './double/decide-command.js';
+import { answerKeysRequest, decideCommand } from './double/decide-command.js';
 import { eraseHistory, trimHistory } from './double/memory-retention.js';
 import { MemoryPartitions, type SavedLogs } from './double/memory-partitions.js';
 import { MemoryQueryHandler } from './double/memory-query-handler.js';
@@ -113,11 +114,17 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.partitions);
     const watches = new MemoryWatchHandler(this.partitions, this.service);
-    this.serve(subjects.commands, (names, data) =>
-      decideCommand(this.partitions, names, data, null, strictBatches),
-    );
+    const answerCommand = (
+      names: readonly string[],
+      data: Uint8Array,
+      provedBy: string | null,
+    ): object =>
+      isKeysRequest(data)
+        ? answerKeysRequest(this.partitions, names, data)
+        : decideCommand(this.partitions, names, data, provedBy, strictBatches);
+    this.serve(subjects.commands, (names, data) => answerCommand(names, data, null));
     this.serve(subjects.commandsBy, ([user = '', ...names], data) =>
-      decideCommand(this.partitions, names, data, formatIdentity('nats', user), strictBatches),
+      answerCommand(names, data, formatIdentity('nats', user)),
     );
     this.serve(subjects.queries, (names, data) =>
       this.partitions.afterOpenParts(() => queries.answer(names, data)),

@@ -1,5 +1,6 @@
 import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
 import { RESERVED_IDENTITY_PREFIX_MESSAGE, hasReservedIdentityPrefix } from '../identity.js';
+import { AFTER_IDS_MAX } from '../command-order.js';
 import { parseWithSchema } from '../schema-errors.js';
 import { LOCK_WAIT_MS_MAX, type CommandRequest } from '../envelope.js';
 import { isObject } from '@metad/foundation';
@@ -51,6 +52,11 @@ export const commandEnvelopeSchema = z.strictObject({
   knownFields: knownFieldsSchema.optional(),
   ifExists: ifExistsSchema.optional(),
   deadline: z.iso.datetime({ offset: true }).optional(),
+  after: z
+    .array(z.uuid())
+    .max(AFTER_IDS_MAX)
+    .describe('The ids of commands that must have an outcome in the same partition first.')
+    .optional(),
   meta: z
     .strictObject({
       actor: claimedActor.optional(),
@@ -114,7 +120,14 @@ function mayHoldZero(envelope: unknown): boolean {
  * `commands`, the `SetRecord` steps of a transaction.
  */
 export const setRecordSchema = commandEnvelopeSchema
-  .omit({ command: true, brief: true, listRemovedSecrets: true, knownFields: true, ifExists: true })
+  .omit({
+    command: true,
+    after: true,
+    brief: true,
+    listRemovedSecrets: true,
+    knownFields: true,
+    ifExists: true,
+  })
   .extend({
     namespace: z
       .string()
@@ -144,9 +157,12 @@ export const forwardedSetRecordSchema = z
 
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[1-8][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
+const isListOfOneId = (ids: unknown): boolean =>
+  Array.isArray(ids) && ids.length === 1 && typeof ids[0] === 'string' && UUID.test(ids[0]);
+
 /**
  * A fast check for the most common valid command request, which has only a command id, a data
- * object, a namespace, a command name, `brief` and `listRemovedSecrets`. The names were validated
+ * object, a namespace, a command name, `after`, `brief` and `listRemovedSecrets`. The names were validated
  * earlier. If this check returns false, the caller must validate the request with the zod schema,
  * which is ten times slower.
  */
@@ -157,6 +173,7 @@ function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolea
   for (const name in value) {
     if (name === 'commandId' || name === 'data') continue;
     if ((name === 'brief' || name === 'listRemovedSecrets') && value[name] === true) continue;
+    if (name === 'after' && isListOfOneId(value[name])) continue;
     if (name !== 'namespace' && name !== 'command') return false;
   }
   return true;

@@ -39,3 +39,4 @@ export {
   modelAnswerSchema,
   modelIdentitySchema,
 } from './read-model-requests.js';
+export { isKeysRequest, parseKeysRequest } from './keys-request.js';

@@ -183,3 +183,4 @@ export {
 } from './secrets/removed-secrets.js';
 export { isResealing, RESEALING_REASON, toResealingCommandId } from './secrets/resealing.js';
 export { sealRequest, writesSecrets } from './secrets/seal-request.js';
+export { keysOfCommands } from './command-keys.js';

@@ -27,6 +27,11 @@ export interface UncountedResult {
   readonly status: 'uncounted';
 }
 
+/** A command in the field `after` has no outcome in the partition. Nothing changed or is remembered. */
+export interface EarlyResult {
+  readonly status: 'early';
+}
+
 /** The entry opened a part, which keeps its keys locked until a `resolve` names it. */
 export interface PreparedResult {
   readonly status: 'prepared';
@@ -49,7 +54,7 @@ export const needsOtherPartitions = ({ claims, references }: ForeignEffects): bo
  * The result of a `command` entry. It is `prepared` if the command changes a unique value or needs
  * a probe in a spread namespace, which makes the command the home's part of a transaction.
  */
-export type CommandResult = PrepareResult | UncountedResult;
+export type CommandResult = PrepareResult | UncountedResult | EarlyResult;
 
 /**
  * The result of a `prepare` entry. An `ApplyResult` opens no part. At the home it is the final

@@ -1,9 +1,10 @@
-import { DEFAULT_API_LIMITS, MetadError, type CommandReply } from '@metad/contract';
+import { DEFAULT_API_LIMITS, MetadError, type CommandReply, type KeysReply } from '@metad/contract';
 import {
   requireSingleNamespaceForCommand,
   resolveRequestName,
   resolveRequestNamespace,
   parseCommandEnvelope,
+  parseKeysRequest,
   readRequestBody,
   omitCommandZeroValues,
   withRequestValue,
@@ -20,6 +21,7 @@ import {
 import {
   commandMayRemoveSecrets,
   hasSteps,
+  keysOfCommands,
   sealRequest,
   secretsRemovedIn,
   validateCommand,
@@ -28,6 +30,16 @@ import { asPartitionId } from '@metad/foundation';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 const RENEWALS = 'RenewInstances';
+
+export function answerKeysRequest(
+  { level, map, now }: MemoryPartitions,
+  [namespace = '']: readonly string[],
+  data: Uint8Array,
+): KeysReply {
+  const { value } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
+  const kinds = keysOfCommands(now.registry, parseKeysRequest(value).keysOf);
+  return { featureLevel: level, gathered: map.isGathered(namespace), kinds };
+}
 
 /** Executes a command as a leader would. Throws the MetadError that a leader would return. */
 export async function decideCommand(

@@ -1,4 +1,4 @@
-import { isRenewal } from '@metad/contract';
+import { earlyCommandError, invalidFieldError, isRenewal } from '@metad/contract';
 import { asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { hasSteps, isReadOnlyStep, type ValidatedPart } from '@metad/kinds/rules';
 import { encodeCommandLogEntry } from '../../command-codec.js';
@@ -19,6 +19,7 @@ import { dryRunOtherParts } from './dry-run-parts.js';
 import type { QueuedEntry } from './key-queue.js';
 import { LeaderCaller } from './leader-caller.js';
 import { PartLeader } from './part-leader.js';
+import { PredecessorWaits } from './predecessor-waits.js';
 import { ReferenceProber, type ProbeOrigin } from './reference-prober.js';
 import { RunningTransactions } from './running-transactions.js';
 import { TransactionCoordinator, type Interruption } from './transaction-coordinator.js';
@@ -45,6 +46,7 @@ export class TransactionDriver {
   private readonly coordinator: TransactionCoordinator;
   private readonly contentionGate: ContentionGate;
   private readonly sweeper: TransactionSweeper;
+  private readonly predecessorWaits: PredecessorWaits;
   private readonly running = new RunningTransactions();
 
   constructor(private readonly ports: TransactionPorts) {
@@ -52,6 +54,7 @@ export class TransactionDriver {
     this.hold = new DecisionHold(ports.clock);
     this.leaderCaller = new LeaderCaller(this.partLeader, ports);
     this.contentionGate = new ContentionGate(ports.clock);
+    this.predecessorWaits = new PredecessorWaits(ports.clock);
     this.referenceProber = new ReferenceProber(ports, this.leaderCaller);
     this.coordinator = new TransactionCoordinator(
       ports,
@@ -75,17 +78,29 @@ export class TransactionDriver {
     if (joined !== null) return joined;
     if (this.ports.machine(driven.partition).isPaused && !this.passesPause(driven))
       return this.answerDuringPause(driven);
+    const { commandId, after } = driven.request;
     if (driven.parts !== undefined) {
+      if (after !== undefined)
+        throw invalidFieldError('after', 'is not possible in a transaction across partitions');
       return this.running.track(driven, this.executeParts(driven, driven.parts));
     }
-    const queue = this.partLeader.queueOf(driven.partition);
-    const ticket = queue.takeTicket();
-    let result = queue.isIdle ? await propose(false) : null;
-    if (result === null || result.status === 'locked') {
-      result = await queue.run(this.queuedEntryOf(driven, propose), ticket, result?.by);
+    const wait = after === undefined ? null : this.waitForPredecessors(driven, after);
+    if (wait !== null && !(await wait)) throw earlyCommandError();
+    // The kinds and the usage of the quotas may have changed during the wait.
+    const proposeNow: ProposeCommand = wait === null ? propose : () => propose(true);
+    this.predecessorWaits.start(commandId);
+    try {
+      const queue = this.partLeader.queueOf(driven.partition);
+      const ticket = queue.takeTicket();
+      let result = queue.isIdle ? await proposeNow(false) : null;
+      if (result === null || result.status === 'locked') {
+        result = await queue.run(this.queuedEntryOf(driven, proposeNow), ticket, result?.by);
+      }
+      if (result.status === undefined) return result;
+      return await this.running.track(driven, this.executeWithClaims(driven, result, propose));
+    } finally {
+      this.predecessorWaits.end(commandId);
     }
-    if (result.status === undefined) return result;
-    return this.running.track(driven, this.executeWithClaims(driven, result, propose));
   }
 
   /** Evaluates a command, all its parts and its claims on current state, and logs nothing. */
@@ -127,6 +142,22 @@ export class TransactionDriver {
   /** Stops calling other leaders. The next leader's sweep finishes what remains open. */
   stop(): void {
     this.leaderCaller.stop();
+  }
+
+  /** Returns null if the command need not wait, and otherwise whether its predecessors have arrived. */
+  private waitForPredecessors(
+    driven: DrivenCommand,
+    after: readonly string[],
+  ): Promise<boolean> | null {
+    if (driven.awaitsPredecessors !== true) return null;
+    const { predecessorWaits } = this;
+    const machine = this.ports.machine(driven.partition);
+    const missing = after.filter(
+      (id) => !predecessorWaits.hasStarted(id) && machine.outcomeOf(driven.namespace, id) === null,
+    );
+    if (missing.length === 0 || this.isRemembered(driven)) return null;
+    driven.onWait?.();
+    return predecessorWaits.waitFor(missing);
   }
 
   /** Predicts the decision of the state machine, so that the retries of refused commands fill no log. */
@@ -200,6 +231,7 @@ export class TransactionDriver {
     if (home.status === undefined) return this.coordinator.answerRetry(driven, home);
     if (home.status === 'full') throw partitionFullError(driven.partition);
     if (home.status === 'paused') throw writesPausedError();
+    if (home.status === 'early') throw earlyCommandError();
     if (home.status === 'uncounted') throw referenceBusyError(driven.partition);
     return this.coordinator.drive(driven, home, deadline);
   }

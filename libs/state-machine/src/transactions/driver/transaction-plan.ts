@@ -25,6 +25,8 @@ export interface DrivenCommand extends NamespacedCommandRequest {
   /** `ValidatedCommand.parts`. */
   readonly parts?: readonly ValidatedPart[] | undefined;
   readonly provedBy?: string | null;
+  /** True if the commands in the field `after` may still be on their way through other nodes. */
+  readonly awaitsPredecessors?: boolean;
   /**
    * Called, possibly more than once, when the command begins to wait for a key or a partition.
    * `awaited` is `parts` if the command is making progress in other partitions.

@@ -1,0 +1,126 @@
+import {
+  ERROR_CODES,
+  KEYS_REQUEST_NAMES_MAX,
+  LEVEL_OF,
+  MetadError,
+  type KeysReply,
+  type KeysRequest,
+} from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import type { PartitionMapCache } from '../routing/partition-map-cache.js';
+import type { ConnectionStatusTracker } from '../wire/connection-status-tracker.js';
+import type { NatsRequester, RequestOutcome } from '../wire/nats-requester.js';
+import { readReply } from '../wire/reply.js';
+import { noReplyError, type SerializedRequest } from './call.js';
+import type { RecordKeys } from './record-keys.js';
+
+/** After this time, the client asks again, because the level may have risen or a kind may have been replaced. */
+const freshMs = 60_000;
+/** The time between two questions, if the first got no answer. */
+const pauseMs = 100;
+/** Beyond this number, the client forgets the oldest answer. */
+const namespacesMax = 4_096;
+
+interface Answer {
+  readonly featureLevel: number;
+  readonly isGathered: boolean;
+  checkedAt: number;
+}
+
+export interface OrderSupportDependencies {
+  readonly requester: NatsRequester;
+  readonly connection: ConnectionStatusTracker;
+  readonly routes: PartitionMapCache;
+  readonly keys: RecordKeys;
+  readonly clock: Clock;
+  /** Calls `listener` after every reconnect. Returns a function that removes the listener. */
+  readonly onRestored: (listener: () => void) => () => void;
+}
+
+type Address = Pick<SerializedRequest, 'namespace' | 'subject'>;
+
+/** Finds out whether the cluster can order commands, and what the keys of its kinds are. */
+export class OrderSupport {
+  private readonly answers = new Map<string, Answer>();
+  private mapCheckedAt: number;
+
+  constructor(private readonly parts: OrderSupportDependencies) {
+    this.mapCheckedAt = parts.clock.monotonic();
+  }
+
+  /** Returns undefined until the partition map or an answer has shown the feature level. */
+  isSupported(namespace: string): boolean | undefined {
+    const level = this.parts.routes.featureLevel ?? this.answers.get(namespace)?.featureLevel;
+    return level === undefined ? undefined : level >= LEVEL_OF.orderedCommands;
+  }
+
+  isGathered(namespace: string): boolean {
+    return (
+      this.parts.routes.isGathered(namespace) || this.answers.get(namespace)?.isGathered === true
+    );
+  }
+
+  /** Renews old knowledge in the background. A client with one call at a time has no use for it. */
+  refreshIfOld(address: Address): void {
+    const { requester, routes, keys, clock } = this.parts;
+    if (requester.size === 0) return;
+    const now = clock.monotonic();
+    if (now - this.mapCheckedAt >= freshMs) {
+      this.mapCheckedAt = now;
+      if (routes.featureLevel !== null && !this.isSupported(address.namespace))
+        void routes.refresh();
+    }
+    const answer = this.answers.get(address.namespace);
+    if (answer === undefined || now - answer.checkedAt < freshMs) return;
+    answer.checkedAt = now;
+    void this.ask(address, keys.learnedCommands.slice(0, KEYS_REQUEST_NAMES_MAX), freshMs);
+  }
+
+  /** Sends one `KeysRequest` to the subject of a command. Returns an error unless a node has answered. */
+  async ask(
+    { namespace, subject }: Address,
+    keysOf: KeysRequest['keysOf'],
+    timeoutMs: number,
+  ): Promise<MetadError | null> {
+    const { requester, connection, keys } = this.parts;
+    const payload = JSON.stringify({ keysOf } satisfies KeysRequest);
+    const outcome: RequestOutcome = connection.connected
+      ? await requester.request(subject, payload, timeoutMs, namespace)
+      : { kind: 'noResponders', reason: connection.closed ? 'closed' : 'disconnected' };
+    if (outcome.kind !== 'reply')
+      return noReplyError('query', subject, outcome, connection.failure);
+    const reply = readReply(outcome.message.data);
+    if (reply instanceof MetadError && isTemporary(reply)) return reply;
+    // Any other error comes from a node before release 0.9, or from a guard of its application.
+    const answer: Partial<KeysReply> = reply instanceof MetadError ? {} : reply;
+    const { featureLevel = 0, gathered = false, kinds = [] } = answer;
+    for (const kind of kinds) keys.learn(kind);
+    this.remember(namespace, featureLevel, gathered);
+    return null;
+  }
+
+  /** Resolves when a question that got no answer should be repeated. */
+  pause(): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancelTimer();
+        removeListener();
+        resolve();
+      };
+      const cancelTimer = this.parts.clock.after(pauseMs, end);
+      const removeListener = this.parts.onRestored(end);
+    });
+  }
+
+  private remember(namespace: string, featureLevel: number, isGathered: boolean): void {
+    const { answers } = this;
+    answers.delete(namespace);
+    answers.set(namespace, { featureLevel, isGathered, checkedAt: this.parts.clock.monotonic() });
+    const [oldest = namespace] = answers.keys();
+    if (answers.size > namespacesMax) answers.delete(oldest);
+  }
+}
+
+/** An application's guard may throw at a request without `data`, however often it is repeated. */
+const isTemporary = ({ code, message }: MetadError): boolean =>
+  ERROR_CODES[code].retryable && !message.startsWith('internal fault');

@@ -1,0 +1,37 @@
+import { Injectable } from '@nestjs/common';
+import type { KeysReply } from '@metad/contract';
+import { parseKeysRequest } from '@metad/contract/requests';
+import { keysOfCommands } from '@metad/kinds/rules';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import type { NatsRequest } from '../transport/nats/nats-request.js';
+
+/**
+ * Answers a `KeysRequest`. The request is no command, so it passes neither the admission nor an
+ * application's guards. The reply has only names that the errors of a command would show too.
+ */
+@Injectable()
+export class KeysResponder {
+  constructor(
+    private readonly kinds: KnownKinds,
+    private readonly kindsRefresher: KindsRefresher,
+    private readonly directory: PartitionDirectory,
+  ) {}
+
+  /** Never rejects. */
+  async answer(request: NatsRequest): Promise<void> {
+    try {
+      const { keysOf } = parseKeysRequest(request.read().value);
+      if (keysOf.some((name) => this.kinds.now.registry.command(name) === null))
+        await this.kindsRefresher.refresh();
+      request.reply({
+        featureLevel: this.directory.cluster().featureLevel,
+        gathered: this.directory.isGathered(request.names[0] ?? ''),
+        kinds: keysOfCommands(this.kinds.now.registry, keysOf),
+      } satisfies KeysReply);
+    } catch (error) {
+      request.reject(error);
+    }
+  }
+}
