@@ -79,7 +79,7 @@ describeWith(missingNatsServer(), 'the service role', () => {
     await admin.close();
     witness = await connectTo(server.url, login('node'));
     witness.subscribe('metad.v1.cmd.*.*', {
-      callback: (_, message) => requests.push(message.json()),
+      callback: (_, message) => void (message.json().keysOf ?? requests.push(message.json())),
     });
     await witness.flush();
   });

@@ -73,7 +73,7 @@ describeWith(missingNatsServer(), 'the commands of one record', () => {
       nodes: 3,
       broker: { url: server.url, prefix: 'metad.v1', cluster: 'metad', close: () => server.stop() },
       login: login('admin'),
-      env: { NATS_NKEY: seedFile('node'), METAD_INBOX_PREFIX: '_INBOX.{namespace}' },
+      env: { NATS_NKEY: seedFile('node') },
     });
     await cluster.admin('_any', 'kind.apply', { written: NOTE });
   });
