@@ -183,6 +183,9 @@ const readerStatus = z
     state: z.enum(['current', 'behind', 'missing']),
     behindMs: count,
     maxStaleMs: z.number().nullable(),
+    failure: text
+      .optional()
+      .describe("The reader's own text about a call of onChange that has failed"),
   })
   .meta({ title: 'Admin_Reader' });
 const bucketComparison = z

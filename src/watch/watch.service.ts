@@ -271,7 +271,7 @@ export class WatchService implements OnModuleInit {
     );
     const { watchId, filter, consistency, heartbeat, watchDefaults, reader, model } = request;
     if (isReplayWatch(filter, request.from)) await this.requireReplayLevel();
-    const isUnnamed = reader !== null && !(await this.readers.admit(namespace, reader));
+    const admission = reader && (await this.readers.admitCache(namespace, reader));
     if (model !== undefined) await this.models.admit(namespace, model);
     await this.prepare(filter, request.from, consistency);
     const from = request.orSnapshot ? await this.chooseStart(request) : request.from;
@@ -308,7 +308,7 @@ export class WatchService implements OnModuleInit {
       ...(from !== request.from && { snapshot: true }),
       ...(position !== null && { position }),
       ...(staleMs !== null && { staleMs }),
-      ...(isUnnamed && { unnamed: true }),
+      ...admission,
       ...(declaration && { declaration }),
       ...(applied && { kindGeneration: applied.generation }),
       ...(watcher.defaultsHash !== null && { defaultsHash: watcher.defaultsHash }),

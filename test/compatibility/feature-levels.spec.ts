@@ -43,6 +43,10 @@ const GOLDEN_FILE_OF = {
   replayWatches: 'replay-watches',
   registeredModels: 'registered-models',
   orderedCommands: 'ordered-commands',
+  readersPerName: 'reader-rules',
+  closedReaders: 'reader-rules',
+  keptReaders: 'reader-rules',
+  readerFailures: 'reader-rules',
 };
 
 const featuresUpTo = (last: number) =>

@@ -630,8 +630,24 @@ function readRows(): Row[] {
     ],
     [
       '[Named readers](reference/readers.md)',
-      `${count(READER_LIMITS.perNamespaceMax)} per namespace, ${count(READER_LIMITS.perPartitionMax)} per partition`,
-      error('QUOTA_EXCEEDED', 'readers'),
+      `${count(READER_LIMITS.perNameMax)} per name, ${count(READER_LIMITS.perNamespaceMax)} per namespace, ${count(READER_LIMITS.perPartitionMax)} per partition`,
+      'The cache [waits for room](reference/readers.md#registrations)',
+    ],
+    [
+      'Closed readers that a partition remembers',
+      count(READER_LIMITS.closedMax),
+      'The oldest is forgotten',
+    ],
+    ["Text of a reader's failure", bytes(READER_LIMITS.failureBytesMax), 'It is shortened'],
+    [
+      'Readers in the `failed` of a wait',
+      count(READER_LIMITS.failuresMax),
+      'The others are omitted',
+    ],
+    [
+      'Records with a failure in one reader',
+      count(sourceConstant('libs/client/src/watch/change-calls.ts', 'failedRecordsMax')),
+      'The failure lasts as long as the cache',
     ],
     [
       'Concurrent waits for the readers of a namespace',

@@ -106,6 +106,7 @@ export const OPTION_NAMES = {
     position: true,
     expect: true,
     assumeBoundMs: true,
+    requireSuccess: true,
     timeoutMs: true,
     signal: true,
     onProgress: true,

@@ -141,4 +141,12 @@ export const LEVEL_OF = {
   registeredModels: 9,
   /** A command with `after` is executed only once the commands that it names have an outcome. */
   orderedCommands: 9,
+  /** The registrations of one name leave room for those of other names. */
+  readersPerName: 9,
+  /** A partition remembers the readers that have closed, and does not register them again. */
+  closedReaders: 9,
+  /** The marker of a restore may keep the named readers. */
+  keptReaders: 9,
+  /** Every node passes on the failures that readers report, so a wait may have `requireSuccess`. */
+  readerFailures: 9,
 } as const;

@@ -7,9 +7,17 @@ export const formatReaderInstance = ({ instance, id }: ReaderIdentity): string =
   `${instance}/${id.slice(0, 8)}`;
 
 export const READER_LIMITS = {
-  /** The two limits on registrations are rules of the log, so they change only with a feature level. */
-  perNamespaceMax: 4_096,
-  perPartitionMax: 16_384,
+  /** The limits on registrations and closed readers are rules of the log, so they change only with a feature level. */
+  perNameMax: 4_096,
+  perNamespaceMax: 16_384,
+  perPartitionMax: 32_768,
+  atLevel8: { perNamespaceMax: 4_096, perPartitionMax: 16_384 },
+  /** A partition remembers this many closed readers, and forgets the oldest. */
+  closedMax: 16_384,
+  /** A node shortens the text of a reader's failure to this many bytes. */
+  failureBytesMax: 200,
+  /** Maximum number of readers in the `failed` of a wait, and of texts of failures in a node's survey. */
+  failuresMax: 100,
   /** Maximum number of names in the `expect` of a wait. */
   expectedMax: 256,
   /** Maximum number of readers or names in one list of a reply. */

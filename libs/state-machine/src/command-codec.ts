@@ -160,6 +160,8 @@ export interface RestoreOrRecoveryEntryPayload {
    * keep their fences.
    */
   readonly keepsFences?: boolean;
+  /** From feature level 9, true if the named readers stay registered. */
+  readonly keepsReaders?: boolean;
 }
 
 /** A piece of the JSON text of a large `DynamicKindsDiff`. See `kinds-fragments.ts`. */

@@ -254,6 +254,6 @@ export type {
   RecordScope,
 } from './readers/reader-ports.js';
 export type { ReadersEntryPayload, ReaderTable } from './readers/reader-table.js';
-export { isModel, MODEL_KIND, type Reader } from './readers/registration.js';
+export { isModel, MODEL_KIND, type Reader, type Registration } from './readers/registration.js';
 export { RegisteredModels } from './readers/models/registered-models.js';
 export type { ModelWatch } from './readers/models/model-watches.js';

@@ -23,8 +23,9 @@ export function beginPartitionIncarnation(
   const { clock, index, term, level, records, kinds } = state;
   // The restore has resolved every part, and the logs will reuse the indexes that were lost.
   state.transactions = new TransactionTable();
-  // The restored readers may have ended long ago. Those that still run register again.
-  state.readers = new ReaderTable();
+  // Unless they are kept, the restored readers may have ended long ago. Those that still run register again.
+  const keepsReaders = payload.keepsReaders === true && level >= LEVEL_OF.keptReaders;
+  state.readers = keepsReaders ? state.readers.copyNamedReaders() : new ReaderTable();
   state.isPaused = false;
   // Partition 0 may have been restored to an earlier revision of the retention policy.
   if (state.retention !== null) state.retention = { ...state.retention, revision: 0 };

@@ -535,8 +535,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   private applyReaders(payload: ReadersEntryPayload): string[] {
-    const { readers, index, clock } = this.state;
-    const registered = readers.apply(payload, index, clock.age);
+    const { readers, index, clock, level } = this.state;
+    const registered = readers.apply(payload, index, clock.age, level);
     this.dispatch(NOTHING_DONE);
     return registered;
   }

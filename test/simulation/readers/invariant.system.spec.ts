@@ -1,7 +1,7 @@
 // @covers libs/state-machine/src/readers src/watch libs/client/src/watch
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { delay, seededRandom } from '@metad/foundation';
-import { NamedReader } from '../../../libs/client/src/watch/named-reader.js';
+import { ChangeCalls } from '../../../libs/client/src/watch/change-calls.js';
 import { RequiredPosition } from '../../../libs/client/src/watch/required-position.js';
 import { ReaderMonitor } from '../../../libs/state-machine/src/readers/reader-monitor.js';
 import { ReaderProgress } from '../../../libs/state-machine/src/readers/reader-progress.js';
@@ -22,6 +22,7 @@ async function simulate(seed, partitions) {
   const pick = (items) => items[random.below(items.length)];
   const cluster = new ReaderCluster(partitions, random);
   const { clock } = cluster;
+  cluster.level = seed % 2 === 0 ? 8 : 9;
   if (seed % 3 === 0)
     for (const node of cluster.nodes)
       Object.assign(node, { lags: true, registrationDelayMs: 2_000 });
@@ -165,7 +166,7 @@ describe('a planted bug', () => {
           progressOf(namespace, { ...one, id: `${one.name}/${one.instance}` }),
         ),
       'a reader answers before it has applied a change': () =>
-        replace(NamedReader, 'trackCall', () => undefined),
+        replace(ChangeCalls, 'track', () => undefined),
       'a reader reloads from a lagging node': () =>
         jest.spyOn(RequiredPosition.prototype, 'isReached', 'get').mockReturnValue(true),
       'a silent node is taken for one without readers': () =>

@@ -100,7 +100,7 @@ describe('registration', () => {
       kind: '@model',
       id: String(at),
     }));
-    cluster.table.apply({ namespace: 'prod', register }, 1, 0);
+    cluster.table.apply({ namespace: 'prod', register }, 1, 0, cluster.level);
     const { client, error } = await run();
     expect(error).toMatchObject({ code: 'QUOTA_EXCEEDED', details: { limit: 'readModels' } });
     await finish(client.cache('tenant', { reader: 'gateway' }).ready());

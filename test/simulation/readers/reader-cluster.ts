@@ -26,6 +26,8 @@ class SimulatedNode {
   lags = false;
   /** A cut-off node serves its clients, but reaches no other node. */
   isCutOff = false;
+  /** The requests of clients that wait for this node while it is frozen. Otherwise null. */
+  backlog: (() => void)[] | null = null;
   /** The delay of this node's registrations. */
   registrationDelayMs = 1;
   readonly readers: NamedReaders;
@@ -87,6 +89,22 @@ class SimulatedNode {
     }
   }
 
+  /** Stops the node's sweeps and requests. It also misses the closing of its watches. */
+  freeze() {
+    this.isCutOff = true;
+    this.backlog = [];
+    this.connection.cut();
+    void this.sweeps.stop();
+  }
+
+  thaw() {
+    const { backlog } = this;
+    Object.assign(this, { isCutOff: false, backlog: null });
+    this.connection.restore();
+    this.sweeps.start();
+    for (const resume of backlog) resume();
+  }
+
   kill() {
     this.isCutOff = true;
     this.connection.cut();
@@ -124,7 +142,8 @@ class SimulatedNode {
       partitionOf: () => 1,
       ledTables: () => new Map(cluster.leader === this ? [[1, cluster.table]] : []),
       readTable: () => asLeader(() => cluster.table),
-      commit: (payload) => asLeader(() => cluster.table.apply(payload, cluster.append(1), 0)),
+      commit: (payload) =>
+        asLeader(() => cluster.table.apply(payload, cluster.append(1), 0, cluster.level)),
       registeringMs: () => cluster.clock.monotonic() - cluster.registeringSince,
       readPosition: async () => formatMultiPartitionPosition('aa', await this.barrier()),
       countWatches: ({ namespace, kind }) => sessions.countOfKind(namespace, kind),
@@ -225,6 +244,7 @@ export class ReaderCluster {
   private async serve({ data, reply }) {
     const { node: name, ping } = JSON.parse(Buffer.from(data).toString());
     const node = this.nodes.find((one) => one.name === name) ?? this.nodes[this.random.below(3)];
+    if (node.backlog) await new Promise((resolve) => node.backlog.push(resolve));
     // A node would delay its reply to a ping by an unseeded time.
     const body = ping
       ? { node: node.name }

@@ -1,37 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { READER_LIMITS } from '@metad/contract';
-import { seededRandom } from '@metad/foundation';
-import { ReaderCluster } from './reader-cluster.js';
-
-async function start() {
-  const cluster = new ReaderCluster([1, 2], seededRandom(1));
-  const { clock } = cluster;
-  const { client } = await cluster.connect();
-  const warnings = [];
-  /** Advances the time until a promise has settled. */
-  const finish = async (promise) => {
-    let isSettled = false;
-    const settle = () => (isSettled = true);
-    promise.then(settle, settle);
-    while (!isSettled) await clock.advance(50);
-    return promise;
-  };
-  const open = async (options) => {
-    const process = await cluster.connect({ onWarning: ({ code }) => warnings.push(code) });
-    const cache = process.client.cache('tenant', options);
-    await finish(cache.ready());
-    return { ...process, cache, kill: () => process.connection.cut() };
-  };
-  const wait = (options = {}) => {
-    cluster.write();
-    return finish(client.waitForReaders('tenant', { timeoutMs: 5_000, ...options }));
-  };
-  const { readers } = cluster.nodes[1];
-  const list = async () => (await finish(readers.list({}))).items;
-  const forget = (reader, instance) =>
-    finish(readers.forget({ namespace: 'prod', reader, instance }));
-  return { cluster, clock, client, warnings, finish, open, wait, list, forget };
-}
+import { start } from './start-readers.js';
 
 it('says whom a wait has covered, and writes no entry for idle readers', async () => {
   const { cluster, clock, open, wait, list } = await start();
@@ -147,17 +115,6 @@ it('works unnamed below level 8, and gives readers time to register after the ra
   Object.assign(cluster, { level: 8, registeringSince: clock.monotonic() });
   await expect(wait()).rejects.toThrow('s to register');
   expect((await wait({ assumeBoundMs: 3_000 })).covered).toMatchObject([{ answered: 1 }]);
-});
-
-it('rejects a reader beyond the limit, and names the remedy', async () => {
-  const { cluster, open } = await start();
-  const register = Array.from({ length: READER_LIMITS.perNamespaceMax }, (_, id) => ({
-    kind: 'cell',
-    id,
-  }));
-  cluster.table.apply({ namespace: 'prod', register }, 1, 0);
-  await expect(open({ reader: 'billing' })).rejects.toThrow('metactl reader forget');
-  expect(cluster.table.list('prod')).toHaveLength(register.length);
 });
 
 it('rejects invalid readers and waits', async () => {

@@ -82,7 +82,10 @@ describeWith(missingChromium() ?? missingNatsServer(), 'named readers', () => {
   });
 
   it('are awaited with the role of a service', async () => {
-    await billing.cache('tenant', { reader: 'billing', maxStaleMs: 60_000 }).ready();
+    const onChange = () => Promise.reject(new Error('<b>no reload</b>'));
+    await billing
+      .cache('tenant', { reader: 'billing', maxStaleMs: 60_000, onChange, onError() {} })
+      .ready();
     await gateway.cache('tenant', { reader: 'gateway', instance: 'pod-7', onError() {} }).ready();
     await billing.cache('tenant').ready();
     const { position } = await place('eu-1');
@@ -137,6 +140,7 @@ describeWith(missingChromium() ?? missingNatsServer(), 'named readers', () => {
     expect(await page.content()).not.toContain('gateway');
     await problem.locator('a').click();
     await page.getByText(role === 'reader' ? 'requires an operator’s token' : 'gateway').waitFor();
+    if (role === 'operator') await page.getByText('a: <b>no reload</b>').waitFor();
     expect(await accessibilityFaults(page)).toEqual([]);
     await page.setViewportSize({ width: 360, height: 760 });
     expect(await page.locator('.rail').evaluate((rail) => rail.scrollWidth)).toBe(360);

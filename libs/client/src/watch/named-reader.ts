@@ -10,11 +10,14 @@ import {
   type ReaderIdentity,
 } from '@metad/contract';
 import type { ClientCore } from '../client-core.js';
+import { ChangeCalls } from './change-calls.js';
 import { repeatWatchRequest } from './repeat-watch-request.js';
 import { rejectsField } from './watch-wire.js';
 
 /** A closing cache tries for this long to remove its registration. */
 const unregisterMsMax = 3_000;
+/** The broker may pass a request to a frozen node, so an unanswered one is sent again after this time. */
+const unregisterResendMs = 200;
 
 export interface ReaderOptions {
   /**
@@ -33,8 +36,9 @@ export interface ReaderOptions {
 export class NamedReader {
   /** The cache must never again use a copy that is older than this position. */
   reported: string | undefined;
-  /** The promises of `onChange` that have not settled. */
-  private readonly calls = new Set<Promise<unknown>>();
+  readonly calls = new ChangeCalls();
+  /** False while the watch is open on a node before 0.9, which would reject a report with a failure. */
+  private mayReportFailure = false;
   private isReporting = false;
   private unregistered: Promise<void> | null = null;
 
@@ -73,33 +77,31 @@ export class NamedReader {
     return new NamedReader(identity, core, namespace, kind);
   }
 
-  /** Makes later reports wait for the result of a call of `onChange`. */
-  trackCall(result: unknown): void {
-    if (result === undefined) return;
-    const call = Promise.resolve(result);
-    const end = (): void => void this.calls.delete(call);
-    this.calls.add(call);
-    call.then(end, end);
-  }
-
   /** Sends the position of the readable copy, once the earlier calls of `onChange` have ended. */
-  async report(position: string, send: (position: string) => void): Promise<void> {
+  async report(
+    position: string,
+    send: (position: string, failure?: string) => void,
+  ): Promise<void> {
     this.reported = position;
     if (this.isReporting) return;
     this.isReporting = true;
     for (let sent: string | null = null; sent !== this.reported;) {
       sent = this.reported;
-      await Promise.allSettled(this.calls);
-      send(sent);
+      await this.calls.ended();
+      send(sent, this.mayReportFailure ? this.calls.failure : undefined);
     }
     this.isReporting = false;
   }
 
-  warnOfNoRegistration(): void {
-    this.warn(
-      'READER_NOT_REGISTERED',
-      'works without its name until the cluster has feature level 8',
-    );
+  /** Takes the reply that has opened the watch, or null if the node has rejected the field `reader`. */
+  recordOpened(reply: Readonly<Record<string, unknown>> | null): void {
+    const { acceptsFailures, unnamed, noRoom } = reply ?? { unnamed: true };
+    this.mayReportFailure = acceptsFailures === true;
+    const effect = unnamed === true ? 'works without its name' : 'cannot be read';
+    if (typeof noRoom === 'string')
+      this.warn('READER_NOT_REGISTERED', `${effect} until there is room to register it: ${noRoom}`);
+    else if (unnamed === true)
+      this.warn('READER_NOT_REGISTERED', `${effect} until the cluster has feature level 8`);
   }
 
   /** Call this method only when the cache no longer returns records. */
@@ -107,6 +109,7 @@ export class NamedReader {
     const { core, namespace, kind, identity } = this;
     return (this.unregistered ??= repeatWatchRequest(core, namespace, kind, {
       timeoutMs: unregisterMsMax,
+      resendMs: unregisterResendMs,
       build: () => ({ unregister: identity.id }),
       isDone: () => true,
     })

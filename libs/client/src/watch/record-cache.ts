@@ -79,6 +79,7 @@ export interface CacheOptions<R extends RecordBody>
   /**
    * Called after each change to a ready cache. After the cache has reloaded all records, the
    * function is called for every record that was added, changed or removed in the meantime.
+   * If it throws or rejects, a named cache reports a failure until a later call for that record succeeds.
    */
   readonly onChange?: (record: R | null, before: R | null) => OnChangeResult;
   /**
@@ -395,7 +396,8 @@ export class RecordCache<R extends RecordBody> {
     stalenessBound?.requestIfReopened();
     // During a reload, the changes up to the position are in a copy that reads do not use yet.
     if (this.coming !== null) return;
-    if (report) void this.context?.reader?.report(position, (one) => this.watch.report(one));
+    if (report)
+      void this.context?.reader?.report(position, (...fields) => this.watch.report(...fields));
     if (stalenessBound === null || confirmed === undefined) return;
     stalenessBound.recordConfirmation(confirmed);
     if (stalenessBound.isMet) this.becomeReady();
@@ -490,11 +492,16 @@ export class RecordCache<R extends RecordBody> {
   }
 
   private notify(record: R | null, before: R | null): void {
+    const { options, context } = this;
+    if (options.onChange === undefined) return;
+    const track = (result: unknown): void =>
+      context?.reader?.calls.track(fullIdOf((record ?? before) as R), result);
     try {
-      const result: unknown = this.options.onChange?.(record, before);
-      this.context?.reader?.trackCall(result);
+      const result: unknown = options.onChange(record, before);
+      track(result);
       if (result instanceof Promise) result.catch((error: unknown) => this.report(error));
     } catch (error) {
+      if (context?.reader) track(Promise.reject(toError(error)));
       this.report(error);
     }
   }

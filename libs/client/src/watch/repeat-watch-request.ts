@@ -9,6 +9,8 @@ const pauseMs = 100;
 
 interface Repetition {
   readonly timeoutMs: number;
+  /** Sends a request again at this interval while it is unanswered. The first outcome counts. */
+  readonly resendMs?: number;
   readonly signal?: AbortSignal | undefined;
   /** Returns the next request, without its filter. */
   build(): object;
@@ -24,19 +26,28 @@ export function repeatWatchRequest(
   kind: string,
   repetition: Repetition,
 ): Promise<void> {
-  const { timeoutMs, signal } = repetition;
+  const { timeoutMs, resendMs, signal } = repetition;
   const transport = createWatchTransport(core, namespace, { kind });
   let lastError = new MetadError(
     'DEADLINE_EXCEEDED',
     `no node has answered within ${timeoutMs} ms`,
   );
   let hasEnded = false;
+  let cancelResend = (): void => undefined;
+
+  const send = (): Promise<object> =>
+    new Promise<object>((resolve, reject) => {
+      const sendOnce = (): void => {
+        if (resendMs !== undefined) cancelResend = core.clock.after(resendMs, sendOnce);
+        transport.open({ ...repetition.build(), filter: { kind } }).then(resolve, reject);
+      };
+      sendOnce();
+    }).finally(() => cancelResend());
 
   const repeat = async (): Promise<void> => {
     for (let failures = 0; !hasEnded;) {
       try {
-        const reply = await transport.open({ ...repetition.build(), filter: { kind } });
-        if (repetition.isDone(reply)) return;
+        if (repetition.isDone(await send())) return;
         if (!hasEnded) await delay(core.clock, pauseMs);
       } catch (error) {
         if (!(error instanceof MetadError) || !mayRetry(error)) throw error;
@@ -59,6 +70,7 @@ export function repeatWatchRequest(
     repeat().then(resolve, reject);
   }).finally(() => {
     hasEnded = true;
+    cancelResend();
     for (const cleanup of cleanups) cleanup();
   });
 }

@@ -16,6 +16,11 @@ export interface WaitForReadersOptions {
    * gives readers this long to register. Default: 60,000.
    */
   readonly assumeBoundMs?: number | undefined;
+  /**
+   * Keeps waiting while a reader reports that its `onChange` has failed. By default, the result only lists
+   * such readers in `failed`. Needs feature level 9.
+   */
+  readonly requireSuccess?: boolean | undefined;
   /** Default: 30,000. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -43,6 +48,7 @@ export async function waitForReaders(
       position: state?.position ?? position,
       expect,
       assumeBoundMs,
+      requireSuccess: options.requireSuccess || undefined,
       waitedMs: Math.floor(core.clock.monotonic() - startedAt),
     }),
     isDone: (reply) => {
@@ -56,9 +62,13 @@ export async function waitForReaders(
       return new MetadError('DEADLINE_EXCEEDED', message, { ...state });
     },
   }).catch((error: unknown) => {
-    if (!(error instanceof MetadError) || !rejectsField(error, 'wait')) throw error;
-    const message =
-      'waiting for readers needs metad 0.8; upgrade every node, and raise the feature level';
+    if (!(error instanceof MetadError)) throw error;
+    const lacksOption = options.requireSuccess === true && rejectsField(error, 'requireSuccess');
+    if (!lacksOption && !rejectsField(error, 'wait')) throw error;
+    const need = lacksOption
+      ? 'requireSuccess needs metad 0.9'
+      : 'waiting for readers needs metad 0.8';
+    const message = `${need}; upgrade every node, and raise the feature level`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'feature-level' });
   });
   return state as ReaderWaitReply;

@@ -257,8 +257,8 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
   }
 
   /** Answers a `progress` message with `report`. A lost answer does no harm, because the node asks again. */
-  report(position: string): void {
-    this.sendToNode('report', { position })?.catch(() => undefined);
+  report(position: string, failure?: string): void {
+    this.sendToNode('report', { position, failure })?.catch(() => undefined);
   }
 
   /** Answers a `progress` message with `ask`. The node reports a lost answer to the administrator. */
@@ -510,8 +510,7 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
         this.leaveSilentNode(node),
       );
     }
-    if (newer['reader'] === undefined || reply['unnamed'] === true)
-      this.options[NAMED_READER]?.warnOfNoRegistration();
+    this.options[NAMED_READER]?.recordOpened(newer['reader'] === undefined ? null : reply);
     this.node = reply['node'];
     this.stalenessTracker.opened(reply['node']);
     this.stalenessTracker.recordReport(reply['staleMs']);

@@ -22,6 +22,8 @@ export interface ReaderStatus {
   /** The time since the reader was last found current. It restarts when a leader changes. */
   readonly behindMs: number;
   readonly maxStaleMs: number | null;
+  /** Present while the reader's latest call of `onChange` for some record has failed. The reader writes the text. */
+  readonly failure?: string | undefined;
 }
 
 export interface ReaderListRequest {
@@ -64,7 +66,9 @@ export interface ReaderWaitReply {
   }[];
   /** The first of the readers that may still serve older data. */
   readonly pending: readonly ReaderStatus[];
-  /** The number of open watches without a name, which the wait does not cover. */
+  /** The first of the readers that have a `failure`. Nodes before 0.9 omit this field. */
+  readonly failed?: readonly ReaderStatus[] | undefined;
+  /** The number of open watches without a name or a registration, which the wait does not cover. */
   readonly unnamedWatches: number;
   /** The nodes that did not answer, and whose unnamed watches are therefore not counted. */
   readonly silentNodes: readonly string[];

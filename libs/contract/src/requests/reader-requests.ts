@@ -26,6 +26,7 @@ export const readerReportSchema = z.strictObject({
   // The transport passes the request only to this node.
   node: z.string(),
   position: z.string(),
+  failure: z.string().min(1).optional(),
 });
 
 export const unregisterReaderSchema = z.strictObject({ unregister: id, filter });
@@ -38,4 +39,6 @@ export const readerWaitSchema = z.strictObject({
   /** The time since the first request of this wait was sent. */
   waitedMs: z.number().min(0).default(0),
   assumeBoundMs: z.number().min(0).default(READER_LIMITS.assumeBoundMs),
+  // It has no default, because a leader of release 0.8 rejects the field.
+  requireSuccess: z.boolean().optional(),
 });

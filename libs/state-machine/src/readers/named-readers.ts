@@ -15,7 +15,7 @@ import {
 } from '@metad/contract';
 import { featureLevelError } from '../feature-level.js';
 import { gatherLed } from './gather-led.js';
-import { NamedWatch, type ReportingWatch } from './named-watch.js';
+import { groupReports, NamedWatch, type ReportingWatch } from './named-watch.js';
 import { ReaderMonitor } from './reader-monitor.js';
 import type {
   ReaderCallHandlers,
@@ -26,6 +26,7 @@ import type {
 } from './reader-ports.js';
 import { ReaderRegistrar } from './reader-registrar.js';
 import { limitStatuses, nullIfUnavailable } from './reader-rules.js';
+import { readerLimitsAt } from './reader-table.js';
 import { isModel, readerKeyOf, type Reader, type ReaderAddress } from './registration.js';
 import { ReaderWaits } from './reader-waits.js';
 import { RegistrationBatcher } from './registration-batcher.js';
@@ -34,6 +35,16 @@ import { RegistrationBatcher } from './registration-batcher.js';
 export const READER_SWEEP_MS = 5_000;
 /** A watch opens after this time even if its reader could not be registered yet. */
 const admissionMsMax = 1_000;
+
+/** The fields that a node adds to its reply when it opens the watch of a named reader. */
+export interface ReaderAdmission {
+  /** The reader's reports may have `failure`, which nodes before 0.9 reject. */
+  readonly acceptsFailures: true;
+  /** The reader serves without a registration. */
+  readonly unnamed?: true;
+  /** Names the limit that keeps the reader from being registered. */
+  readonly noRoom?: string;
+}
 
 /**
  * One node's part in named readers. A registration is replicated, because the dangerous reader is one that
@@ -52,6 +63,8 @@ export class NamedReaders {
   /** Answers the calls of other nodes. */
   readonly handlers: ReaderCallHandlers;
   private readonly watches = new Set<NamedWatch>();
+  /** The removals that have not reached their leader. Their clients may have exited, so sweeps repeat them. */
+  private readonly removals = new Map<string, readonly [namespace: string, ReaderAddress]>();
   private readonly monitor: ReaderMonitor;
   private readonly batcher: RegistrationBatcher;
 
@@ -77,10 +90,11 @@ export class NamedReaders {
    * level has no named readers. Throws QUOTA_EXCEEDED, or NOT_FOUND if the reader has closed.
    */
   async register(namespace: string, reader: Reader): Promise<boolean> {
-    if (!(await this.isEnabled())) return false;
+    const level = await this.ports.readLevel();
+    if (level < LEVEL_OF.namedReaders) return false;
     const { withoutRoom, closed } = await this.batcher.register(namespace, reader);
     if (withoutRoom.includes(readerKeyOf(reader)))
-      throw (isModel(reader) ? tooManyModelsError : tooManyReadersError)(namespace);
+      throw isModel(reader) ? tooManyModelsError(namespace) : tooManyReadersError(namespace, level);
     if (closed.includes(readerKeyOf(reader)))
       throw new MetadError('NOT_FOUND', 'a reader with this id has been closed');
     return true;
@@ -99,22 +113,50 @@ export class NamedReaders {
     });
   }
 
+  /**
+   * Like `admit`, but lets the watch open at a limit too. Sweeps and confirmations then try again, and by
+   * rule 1 a reader with a bound serves nothing until they succeed.
+   */
+  async admitCache(namespace: string, reader: Reader): Promise<ReaderAdmission> {
+    const acceptsFailures = true;
+    try {
+      return { acceptsFailures, ...(!(await this.admit(namespace, reader)) && { unnamed: true }) };
+    } catch (error) {
+      if (!(error instanceof MetadError) || error.code !== 'QUOTA_EXCEEDED') throw error;
+      const serves = reader.maxStaleMs === undefined;
+      return { acceptsFailures, noRoom: error.message, ...(serves && { unnamed: true }) };
+    }
+  }
+
   attach(namespace: string, reader: Reader, watch: ReportingWatch): NamedWatch {
     const named = new NamedWatch(namespace, reader, watch, this.ports.clock);
     this.watches.add(named);
     return named;
   }
 
-  /** Removes a registration at once, so the reads of its cache must already fail. */
+  /** Removes the registration of a cache for good, so its reads must already fail. If this throws, sweeps try again. */
+  async close(namespace: string, address: ReaderAddress): Promise<void> {
+    requireSingleNamespace(namespace);
+    const key = `${namespace}/${readerKeyOf(address)}`;
+    if (this.removals.size < READER_LIMITS.closedMax) this.removals.set(key, [namespace, address]);
+    await this.unregister(namespace, address);
+    this.removals.delete(key);
+  }
+
+  /** Makes one attempt to remove a registration. */
   async unregister(namespace: string, { kind, id }: ReaderAddress): Promise<void> {
     requireSingleNamespace(namespace);
-    if (await this.isEnabled()) await this.batcher.unregister(namespace, { kind, id });
+    if ((await this.ports.readLevel()) >= LEVEL_OF.namedReaders)
+      await this.batcher.unregister(namespace, { kind, id });
   }
 
   async checkWait(request: WaitRequest): Promise<ReaderWaitReply> {
     requireSingleNamespace(request.namespace);
+    const { requireSuccess, ...plain } = request;
     await this.requireLevel();
-    return this.ports.askLeader('check', request, this.handlers.check);
+    if (requireSuccess)
+      await this.requireLevel('a wait with requireSuccess', LEVEL_OF.readerFailures);
+    return this.ports.askLeader('check', requireSuccess ? request : plain, this.handlers.check);
   }
 
   async forget(request: ReaderForgetRequest): Promise<ReaderForgetReply> {
@@ -137,12 +179,15 @@ export class NamedReaders {
     return this.monitor.describe();
   }
 
-  /** Registers the connected readers that lack a registration, and surveys those of the led partitions. */
+  /** Repeats removals, registers the connected readers that lack a registration, and surveys those of the led partitions. */
   async sweep(): Promise<void> {
+    const removals = [...this.removals.values()].map((removal) =>
+      this.close(...removal).catch(nullIfUnavailable),
+    );
     const registrations = this.openWatches().map(({ namespace, reader }) =>
       this.register(namespace, reader).catch(nullIfUnavailable),
     );
-    await Promise.all([...registrations, this.monitor.sweep()]);
+    await Promise.all([...removals, ...registrations, this.monitor.sweep()]);
   }
 
   private async surveyWatches(request: SurveyRequest): Promise<SurveyReply> {
@@ -156,10 +201,8 @@ export class NamedReaders {
       await Promise.all(select().map((named) => named.awaitReport(target)));
     }
     const watches = select();
-    const reports = new Map(watches.map(({ reported }) => [reported, [] as string[]]));
-    for (const { reported, reader } of watches) reports.get(reported)?.push(reader.id);
     return {
-      reports: [...reports],
+      reports: groupReports(watches),
       unnamedWatches: this.ports.countWatches(request) - watches.length,
     };
   }
@@ -169,14 +212,12 @@ export class NamedReaders {
     return [...this.watches];
   }
 
-  private async isEnabled(): Promise<boolean> {
-    return (await this.ports.readLevel()) >= LEVEL_OF.namedReaders;
-  }
-
-  private async requireLevel(): Promise<void> {
-    const level = await this.ports.readLevel();
-    if (level < LEVEL_OF.namedReaders)
-      throw featureLevelError('a named reader', LEVEL_OF.namedReaders, level);
+  private async requireLevel(
+    feature = 'a named reader',
+    needed: number = LEVEL_OF.namedReaders,
+  ): Promise<void> {
+    const level = await this.ports.readLevel(needed);
+    if (level < needed) throw featureLevelError(feature, needed, level);
   }
 }
 
@@ -191,8 +232,13 @@ function tooManyModelsError(namespace: string): MetadError {
   return new MetadError('QUOTA_EXCEEDED', message, { limit: 'readModels', max, namespace });
 }
 
-function tooManyReadersError(namespace: string): MetadError {
-  const { perNamespaceMax: max, perPartitionMax } = READER_LIMITS;
-  const message = `a namespace can have ${max} named readers, and a partition ${perPartitionMax}; remove missing ones with metactl reader forget, and give caches maxStaleMs or instance, so that their registrations end`;
+function tooManyReadersError(namespace: string, level: number): MetadError {
+  const { perNameMax, perNamespaceMax, perPartitionMax } = readerLimitsAt(level);
+  const max = perNameMax ?? perNamespaceMax;
+  const ofName =
+    perNameMax === undefined
+      ? ''
+      : `; one name can have ${perNameMax}, and at most half of the room that other names leave`;
+  const message = `a namespace can have ${perNamespaceMax} named readers, and a partition ${perPartitionMax}${ofName}; remove missing ones with metactl reader forget, and give caches maxStaleMs or instance, so that their registrations end`;
   return new MetadError('QUOTA_EXCEEDED', message, { limit: 'readers', max, namespace });
 }

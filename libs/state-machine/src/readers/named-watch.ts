@@ -1,5 +1,6 @@
-import { parseLogPosition, type ClusterLogPosition } from '@metad/contract';
-import type { Clock } from '@metad/foundation';
+import { parseLogPosition, READER_LIMITS, type ClusterLogPosition } from '@metad/contract';
+import { escapeControlCharacters, type Clock } from '@metad/foundation';
+import type { SurveyReply } from './reader-ports.js';
 import { reaches } from './reader-rules.js';
 import type { Reader } from './registration.js';
 
@@ -13,9 +14,10 @@ export interface ReportingWatch {
   requestReport(target: ClusterLogPosition): boolean;
 }
 
-/** A reader's open watch on this node, with the position that the reader has last reported on it. */
+/** A reader's open watch on this node, with what the reader has last reported on it. */
 export class NamedWatch {
   reported: string | null = null;
+  failure: string | undefined;
   private parsedReport: ClusterLogPosition | null = null;
   private readonly listeners = new Set<() => void>();
 
@@ -27,9 +29,10 @@ export class NamedWatch {
   ) {}
 
   /** Throws INVALID_ARGUMENT. */
-  recordReport(position: string): void {
+  recordReport(position: string, failure?: string): void {
     this.parsedReport = parseLogPosition(position);
     this.reported = position;
+    this.failure = failure === undefined ? undefined : limitFailure(failure);
     for (const listener of [...this.listeners]) listener();
   }
 
@@ -55,4 +58,26 @@ export class NamedWatch {
       this.listeners.add(end);
     });
   }
+}
+
+/** Makes a client's text safe to print on one line, and cuts it at the end of a character. */
+function limitFailure(text: string): string {
+  const bytes = new Uint8Array(READER_LIMITS.failureBytesMax);
+  const escaped = escapeControlCharacters(text.slice(0, bytes.length));
+  const { written } = new TextEncoder().encodeInto(escaped, bytes);
+  return new TextDecoder().decode(bytes.subarray(0, written));
+}
+
+/** Groups watches by their reports. Failures beyond the limit share one text, so that the reply fits into a message. */
+export function groupReports(watches: readonly NamedWatch[]): SurveyReply['reports'] {
+  const groups = new Map<string, [position: string | null, ids: string[], failure?: string]>();
+  let failures = 0;
+  for (const { reported, reader, failure: own } of watches) {
+    const isOmitted = own !== undefined && (failures += 1) > READER_LIMITS.failuresMax;
+    const failure = isOmitted ? 'onChange has failed' : own;
+    const key = `${reported} ${failure ?? ''}`;
+    if (!groups.has(key)) groups.set(key, failure ? [reported, [], failure] : [reported, []]);
+    groups.get(key)?.[1].push(reader.id);
+  }
+  return [...groups.values()];
 }

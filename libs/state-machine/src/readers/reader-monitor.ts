@@ -1,13 +1,11 @@
-import {
-  parseLogPosition,
-  type ClusterLogPosition,
-  type ReaderListRequest,
-  type ReaderStatus,
-} from '@metad/contract';
+import { parseLogPosition, type ReaderListRequest, type ReaderStatus } from '@metad/contract';
 import type { KindScope, Led, ReaderCallHandlers, ReaderPorts } from './reader-ports.js';
-import { ReaderProgress } from './reader-progress.js';
+import { ReaderProgress, type WatchReport } from './reader-progress.js';
 import { limitStatuses, mapConcurrently, nullIfUnavailable } from './reader-rules.js';
 import { readerKeyOf, type Registration } from './registration.js';
+
+/** One entry lapses at most this many registrations, and removes as many. The next survey finds the rest. */
+const retiredMax = 2_048;
 
 /** The registered readers of one kind in one namespace. */
 export interface ReaderGroup extends KindScope {
@@ -41,16 +39,19 @@ export class ReaderMonitor {
     const request = { namespace, kind, position };
     const replies = await this.ports.askMembers('survey', request, this.surveyLocally);
     const answered = [...replies.values()].filter((reply) => reply !== null);
-    const reportsById = new Map<string, (ClusterLogPosition | null)[]>();
-    for (const [text, ids] of answered.flatMap(({ reports }) => reports)) {
-      const report = text === null ? null : parseLogPosition(text);
+    const reportsById = new Map<string, WatchReport[]>();
+    for (const [text, ids, failure] of answered.flatMap(({ reports }) => reports)) {
+      const report = { position: text === null ? null : parseLogPosition(text), failure };
       for (const id of ids) reportsById.set(id, [...(reportsById.get(id) ?? []), report]);
     }
     const now = this.ports.clock.monotonic();
-    for (const one of registrations)
-      this.progressOf(namespace, one).recordSurvey(reportsById.get(one.id) ?? [], now);
+    for (const one of registrations) {
+      this.progressOf(namespace, one).recordReports(reportsById.get(one.id) ?? [], now);
+      reportsById.delete(one.id);
+    }
+    const unregistered = reportsById.size;
     return {
-      unnamedWatches: answered.reduce((sum, { unnamedWatches }) => sum + unnamedWatches, 0),
+      unnamedWatches: answered.reduce((sum, reply) => sum + reply.unnamedWatches, unregistered),
       silentNodes: [...replies.keys()].filter((node) => replies.get(node) === null),
     };
   }
@@ -101,7 +102,10 @@ export class ReaderMonitor {
     const lapsed = registrations.filter((one) => progressOf(one).isLapseDue(one, now));
     if (removed.size + lapsed.length === 0) return registrations;
     const targetOf = ({ kind, id, version }: Registration) => ({ kind, id, version });
-    const [lapse, remove] = [lapsed.map(targetOf), [...removed].map(targetOf)];
+    const [lapse, remove] = [
+      lapsed.slice(0, retiredMax).map(targetOf),
+      [...removed].slice(0, retiredMax).map(targetOf),
+    ];
     await this.ports.commit({ namespace, lapse, remove });
     const table = await this.ports.readTable(namespace);
     return registrations.filter((one) => table.find(namespace, one) !== null);

@@ -40,6 +40,7 @@ export interface WaitRequest extends KindScope {
   readonly expect: readonly string[];
   readonly waitedMs: number;
   readonly assumeBoundMs: number;
+  readonly requireSuccess?: boolean | undefined;
 }
 
 export interface SurveyRequest extends KindScope {
@@ -48,8 +49,12 @@ export interface SurveyRequest extends KindScope {
 }
 
 export interface SurveyReply {
-  /** The ids of a node's named watches, grouped by the position that they have last reported. */
-  readonly reports: readonly (readonly [position: string | null, ids: readonly string[]])[];
+  /** The ids of a node's named watches, grouped by what they have last reported. */
+  readonly reports: readonly (readonly [
+    position: string | null,
+    ids: readonly string[],
+    failure?: string,
+  ])[];
   readonly unnamedWatches: number;
 }
 

@@ -13,12 +13,20 @@ export interface TimedPosition {
   readonly at: number;
 }
 
+/** What a reader has last reported on one of its watches. */
+export interface WatchReport {
+  readonly position: ClusterLogPosition | null;
+  readonly failure: string | undefined;
+}
+
 /** What a leader has learned about one registered reader. A new leader starts without it. */
 export class ReaderProgress {
   /** Null until the first survey. */
   isConnected: boolean | null = null;
   /** True if the latest comparison has found the reader at the newest position. */
   isCurrent = false;
+  /** The failure in the reader's newest report. */
+  failure: string | undefined;
   private report: ClusterLogPosition | null = null;
   private connectedAt: number;
   private currentAt: number;
@@ -42,6 +50,16 @@ export class ReaderProgress {
     if (this.isConnected) this.connectedAt = now;
     for (const report of reports)
       if (report !== null && !this.hasReached(report)) this.report = report;
+  }
+
+  /** Like `recordSurvey`, and also takes the failure of the newest report. */
+  recordReports(reports: readonly WatchReport[], now: number): void {
+    this.recordSurvey(
+      reports.map(({ position }) => position),
+      now,
+    );
+    for (const { position, failure } of reports)
+      if (this.report !== null && reaches(position, this.report)) this.failure = failure;
   }
 
   /** Compares the reader with the newest position of its kind, which is null if it could not be read. */
@@ -81,6 +99,15 @@ export class ReaderProgress {
     const state = this.isConnected ? connectedState : 'missing';
     const behindMs = this.behindMs(now, isCurrent);
     const instance = formatReaderInstance(registration);
-    return { namespace, kind, reader: name, instance, state, behindMs, maxStaleMs };
+    const status = {
+      namespace,
+      kind,
+      reader: name,
+      instance,
+      state,
+      behindMs,
+      maxStaleMs,
+    } as const;
+    return this.failure === undefined ? status : { ...status, failure: this.failure };
   }
 }

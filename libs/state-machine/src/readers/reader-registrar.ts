@@ -1,47 +1,59 @@
 import {
   formatReaderInstance,
+  LEVEL_OF,
   MetadError,
   type ReaderForgetReply,
   type ReaderForgetRequest,
 } from '@metad/contract';
+import { ClosedReaders } from './closed-readers.js';
 import type { ReaderPorts, RegistrationReply, RegistrationRequest } from './reader-ports.js';
-import { isModel, readerKeyOf, type Reader, type Registration } from './registration.js';
-
-/** The leader remembers this many closed readers, and forgets the oldest. */
-const closedMax = 16_384;
+import type { ReadersEntryPayload } from './reader-table.js';
+import {
+  isModel,
+  readerKeyOf,
+  type Reader,
+  type ReaderAddress,
+  type Registration,
+} from './registration.js';
 
 /** Adds and removes registrations on request. It runs on the leader of the namespace's partition. */
 export class ReaderRegistrar {
-  /** A node may still have the watch of a closed reader, and would otherwise register it again. */
-  private readonly closed = new Set<string>();
+  /** The readers that have closed at a feature level at which the table does not remember them. */
+  private readonly closedAtLevel8 = new ClosedReaders();
 
-  constructor(private readonly ports: Pick<ReaderPorts, 'readTable' | 'commit'>) {}
+  constructor(private readonly ports: Pick<ReaderPorts, 'readLevel' | 'readTable' | 'commit'>) {}
 
-  /** Writes no entry if it only finds that readers are registered. */
+  /** Writes no entry if it only finds that readers are registered, or have closed. */
   async update({
     namespace,
     register,
     unregister,
   }: RegistrationRequest): Promise<RegistrationReply> {
+    const level = await this.ports.readLevel();
     const table = await this.ports.readTable(namespace);
-    // A dropped read model may run again.
-    for (const address of unregister.filter((one) => !isModel(one)))
-      this.rememberClosed(`${namespace}/${readerKeyOf(address)}`);
+    // An absent reader is removed too, because its registration may be in flight.
+    const removal = this.planRemoval(
+      namespace,
+      unregister.filter((one) => !table.hasClosed(namespace, one)),
+      level,
+    );
     const isClosed = (reader: Reader): boolean =>
-      this.closed.has(`${namespace}/${readerKeyOf(reader)}`);
-    const closed = register.filter(isClosed).map(readerKeyOf);
+      table.hasClosed(namespace, reader) || this.closedAtLevel8.has(namespace, reader);
     const lacking = register.filter((reader) => {
       const found = table.find(namespace, reader);
       return (found === null || found.isLapsed) && !isClosed(reader);
     });
-    const fitting = lacking.filter((reader) => table.hasRoomFor(namespace, reader));
-    // An absent reader is removed too, because its registration may be in flight.
+    const fitting = lacking.filter((reader) => table.hasRoomFor(namespace, reader, level));
     const registered = new Set(
-      fitting.length + unregister.length === 0
+      fitting.length === 0 && removal === null
         ? []
-        : await this.ports.commit({ namespace, register: fitting, remove: unregister }),
+        : await this.ports.commit({ namespace, register: fitting, ...removal }),
     );
-    return { closed, withoutRoom: lacking.map(readerKeyOf).filter((key) => !registered.has(key)) };
+    const refused = lacking.filter((one) => !registered.has(readerKeyOf(one)) && !isClosed(one));
+    return {
+      closed: register.filter(isClosed).map(readerKeyOf),
+      withoutRoom: refused.map(readerKeyOf),
+    };
   }
 
   /** A reader with a bound only lapses, because it may serve until that bound has passed. */
@@ -63,8 +75,17 @@ export class ReaderRegistrar {
     return { removed: remove.length, lapsed: lapse.length };
   }
 
-  private rememberClosed(key: string): void {
-    const [oldest] = this.closed.add(key);
-    if (this.closed.size > closedMax) this.closed.delete(oldest as string);
+  /** Returns the fields of an entry that removes the readers, or null if there are none. */
+  private planRemoval(
+    namespace: string,
+    addresses: readonly ReaderAddress[],
+    level: number,
+  ): Pick<ReadersEntryPayload, 'remove' | 'close'> | null {
+    if (addresses.length === 0) return null;
+    // A dropped read model may run again.
+    const close = addresses.filter((one) => !isModel(one));
+    if (level >= LEVEL_OF.closedReaders) return { remove: addresses.filter(isModel), close };
+    for (const address of close) this.closedAtLevel8.add(namespace, address);
+    return { remove: addresses };
   }
 }

@@ -54,17 +54,22 @@ export class ReaderRequests {
   ) {}
 
   report(scope: string, request: object): object {
-    const { report: watchId, inbox, position } = parseWithSchema(readerReportSchema, request);
+    const {
+      report: watchId,
+      inbox,
+      position,
+      failure,
+    } = parseWithSchema(readerReportSchema, request);
     const named = this.watches.find(scope, watchId, inbox)?.named;
     if (!named)
       throw new MetadError('NOT_FOUND', 'this node has no named watch with that id and inbox');
-    named.recordReport(position);
+    named.recordReport(position, failure);
     return { watchId };
   }
 
   async unregister(namespace: string, request: object): Promise<object> {
     const { unregister: id, filter } = parseWithSchema(unregisterReaderSchema, request);
-    await this.readers.unregister(namespace, { kind: filter.kind, id });
+    await this.readers.close(namespace, { kind: filter.kind, id });
     return { unregistered: id };
   }
 

@@ -13,14 +13,20 @@ export const reaches = (report: ClusterLogPosition | null, target: ClusterLogPos
   report?.incarnation === target.incarnation &&
   [...report.indexes].every(([partition, index]) => index >= (target.indexes.get(partition) ?? 0));
 
-/** Keeps the readers that fit into a reply, beginning with those that are furthest behind. */
+/** Keeps the readers that fit into a reply, beginning with those that are furthest behind, and then those with a failure. */
 export function limitStatuses(all: readonly ReaderStatus[]): {
   items: ReaderStatus[];
   left: number;
 } {
   const nameOf = (one: ReaderStatus): string => `${one.namespace} ${one.reader} ${one.instance}`;
+  const failuresOf = (one: ReaderStatus): number => Number(one.failure !== undefined);
   const items = all
-    .toSorted((a, b) => b.behindMs - a.behindMs || (nameOf(a) < nameOf(b) ? -1 : 1))
+    .toSorted(
+      (a, b) =>
+        b.behindMs - a.behindMs ||
+        failuresOf(b) - failuresOf(a) ||
+        (nameOf(a) < nameOf(b) ? -1 : 1),
+    )
     .slice(0, READER_LIMITS.listedMax);
   return { items, left: all.length - items.length };
 }

@@ -1,5 +1,10 @@
-import { READ_MODEL_LIMITS, READER_LIMITS } from '@metad/contract';
-import { RegistrationSet, type RegistrationsSnapshot } from './registration-set.js';
+import { LEVEL_OF, READ_MODEL_LIMITS, READER_LIMITS } from '@metad/contract';
+import { ClosedReaders } from './closed-readers.js';
+import {
+  RegistrationSet,
+  type RegistrationLimits,
+  type RegistrationsSnapshot,
+} from './registration-set.js';
 import {
   isModel,
   readerKeyOf,
@@ -16,6 +21,8 @@ export interface ReadersEntryPayload {
   readonly register?: readonly Reader[];
   readonly lapse?: readonly Target[];
   readonly remove?: readonly Target[];
+  /** Removes readers for good. Never present below feature level 9. */
+  readonly close?: readonly ReaderAddress[];
 }
 
 export interface ReaderTableSnapshot {
@@ -23,17 +30,28 @@ export interface ReaderTableSnapshot {
   readonly namespaces: RegistrationsSnapshot;
   /** Never present below feature level 9. */
   readonly models?: RegistrationsSnapshot;
+  /** Never present below feature level 9. */
+  readonly closed?: readonly string[];
 }
+
+export const readerLimitsAt = (level: number): RegistrationLimits =>
+  level >= LEVEL_OF.readersPerName ? READER_LIMITS : READER_LIMITS.atLevel8;
 
 /**
  * The replicated registrations of named readers and read models. They are not records and cause no events, so
- * watches, lists, exports, quotas and the history never see them. A new incarnation starts without any.
+ * watches, lists, exports, quotas and the history never see them.
  */
 export class ReaderTable {
-  /** The partition's age at its first `readers` entry, or null before that entry. */
+  /** The partition's age at its first `readers` entry of the incarnation, or null before that entry. */
   sinceAge: number | null = null;
-  readonly models = new RegistrationSet(READ_MODEL_LIMITS);
-  private readonly readers = new RegistrationSet(READER_LIMITS);
+  readonly models = new RegistrationSet();
+  private readonly readers = new RegistrationSet();
+  private closed = new ClosedReaders();
+
+  /** True if a snapshot needs nothing of this table. */
+  get isUnused(): boolean {
+    return this.sinceAge === null && this.namespaces().length === 0;
+  }
 
   /** Returns the namespaces that have named readers. */
   namespaces(): string[] {
@@ -49,38 +67,56 @@ export class ReaderTable {
     return this.setOf(address).find(namespace, address);
   }
 
-  hasRoomFor(namespace: string, address: ReaderAddress): boolean {
-    return this.setOf(address).hasRoomFor(namespace, address);
+  hasRoomFor(namespace: string, reader: Reader, level: number): boolean {
+    const limits = isModel(reader) ? READ_MODEL_LIMITS : readerLimitsAt(level);
+    return this.setOf(reader).hasRoomFor(namespace, reader, limits);
+  }
+
+  hasClosed(namespace: string, address: ReaderAddress): boolean {
+    return this.closed.has(namespace, address);
   }
 
   /** Applies the entry `index`, and returns the keys of the readers that it has registered. */
-  apply(payload: ReadersEntryPayload, index: number, age: number): string[] {
+  apply(payload: ReadersEntryPayload, index: number, age: number, level: number): string[] {
     const { namespace, register = [], lapse = [], remove = [] } = payload;
+    const close = level >= LEVEL_OF.closedReaders ? (payload.close ?? []) : [];
     this.sinceAge ??= age;
     const matching = (target: Target): Registration[] => {
       const found = this.find(namespace, target);
       return found !== null && found.version === (target.version ?? found.version) ? [found] : [];
     };
-    for (const found of remove.flatMap(matching)) this.setOf(found).remove(namespace, found);
+    for (const address of close) this.closed.add(namespace, address);
+    for (const found of [...remove, ...close].flatMap(matching))
+      this.setOf(found).remove(namespace, found);
     for (const found of lapse.flatMap(matching))
       if (!found.isLapsed) this.put(namespace, { ...found, version: index, isLapsed: true });
     return register.flatMap((reader) => {
-      if (!this.hasRoomFor(namespace, reader)) return [];
+      if (this.hasClosed(namespace, reader) || !this.hasRoomFor(namespace, reader, level))
+        return [];
       this.put(namespace, { ...reader, version: index });
       return [readerKeyOf(reader)];
     });
   }
 
+  /** Returns the table of a new incarnation that keeps the named readers. Read models register again. */
+  copyNamedReaders(): ReaderTable {
+    const table = new ReaderTable();
+    table.restore({ sinceAge: null, namespaces: this.readers.capture() });
+    return table;
+  }
+
   capture(): ReaderTableSnapshot {
-    const models = this.models.capture();
+    const [models, closed] = [this.models.capture(), this.closed.capture()];
     return {
       sinceAge: this.sinceAge,
       namespaces: this.readers.capture(),
       ...(models.length > 0 && { models }),
+      ...(closed.length > 0 && { closed }),
     };
   }
 
-  restore({ sinceAge, namespaces, models = [] }: ReaderTableSnapshot): void {
+  restore({ sinceAge, namespaces, models = [], closed }: ReaderTableSnapshot): void {
+    this.closed = new ClosedReaders(closed);
     this.sinceAge = sinceAge;
     for (const [namespace, registrations] of [...namespaces, ...models])
       for (const registration of registrations) this.put(namespace, registration);

@@ -14,7 +14,9 @@ import type { Registration } from './registration.js';
 /** The reason of a wait names at most this many readers. */
 const namedMax = 10;
 
-type Coverage = Pick<ReaderWaitReply, 'covered' | 'pending'>;
+interface Coverage extends Pick<ReaderWaitReply, 'covered' | 'pending'> {
+  readonly failed: readonly ReaderStatus[];
+}
 
 /**
  * Answers the requests of waits, on the leader of the namespace's partition. A client repeats its
@@ -47,7 +49,7 @@ export class ReaderWaits {
 
   private async evaluate(request: WaitRequest): Promise<ReaderWaitReply> {
     const { ports, monitor } = this;
-    const { namespace, kind, expect, assumeBoundMs } = request;
+    const { namespace, kind, expect, assumeBoundMs, requireSuccess } = request;
     const position = completePosition(request.position, await ports.readPosition(request));
     const table = await ports.readTable(namespace);
     const incompleteMs = withClockMargin(assumeBoundMs) - ports.registeringMs(namespace);
@@ -55,16 +57,17 @@ export class ReaderWaits {
     const group = { namespace, kind, registrations: listed };
     const survey = await monitor.survey(group, position);
     const registrations = await monitor.retire(group);
-    const { covered, pending } = this.classify(registrations, position, request);
+    const { covered, pending, failed } = this.classify(registrations, position, request);
     const absent = expect.filter(
       (name) => !registrations.some((one) => one.name === name && !one.isLapsed),
     );
-    const reason = describeObstacles(pending, absent, incompleteMs);
+    const reason = describeObstacles(pending, requireSuccess ? failed : [], absent, incompleteMs);
     return {
       done: reason === '',
       position,
       covered: covered.slice(0, READER_LIMITS.listedMax),
       pending: limitStatuses(pending).items,
+      failed: failed.slice(0, READER_LIMITS.failuresMax),
       ...survey,
       buckets: ports.bucketsOf(request),
       ...(reason !== '' && { reason }),
@@ -79,9 +82,12 @@ export class ReaderWaits {
     const [target, now] = [parseLogPosition(position), this.ports.clock.monotonic()];
     const covered = new Map<string, { reader: string; answered: number; expired: number }>();
     const pending: ReaderStatus[] = [];
+    const failed: ReaderStatus[] = [];
     for (const one of registrations) {
       const progress = this.monitor.progressOf(namespace, one);
       const hasAnswered = progress.hasReached(target);
+      if (progress.failure !== undefined)
+        failed.push(progress.describe(namespace, one, now, hasAnswered));
       if (hasAnswered || waitedMs >= withClockMargin(one.maxStaleMs ?? Infinity)) {
         const counts = covered.get(one.name) ?? { reader: one.name, answered: 0, expired: 0 };
         counts[hasAnswered ? 'answered' : 'expired'] += 1;
@@ -91,6 +97,7 @@ export class ReaderWaits {
     return {
       covered: [...covered.values()].sort((a, b) => (a.reader < b.reader ? -1 : 1)),
       pending,
+      failed,
     };
   }
 }
@@ -108,6 +115,7 @@ function completePosition(given: string | undefined, newest: string): string {
 /** Returns an empty text if nothing keeps the wait from being done. */
 function describeObstacles(
   pending: readonly ReaderStatus[],
+  failed: readonly ReaderStatus[],
   absent: readonly string[],
   incompleteMs: number,
 ): string {
@@ -116,6 +124,9 @@ function describeObstacles(
     .map(({ reader, instance, state }) => `${reader} ${instance} is ${state}`);
   if (pending.length > namedMax)
     obstacles.push(`${pending.length} readers in all have not answered`);
+  for (const { reader, instance, failure } of failed.slice(0, namedMax))
+    obstacles.push(`${reader} ${instance} reports a failure (${failure})`);
+  if (failed.length > namedMax) obstacles.push(`${failed.length} readers in all report a failure`);
   if (absent.length > 0) obstacles.push(`no reader is registered as ${absent.join(' or ')}`);
   if (incompleteMs > 0) {
     obstacles.push(

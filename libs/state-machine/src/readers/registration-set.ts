@@ -1,18 +1,18 @@
-import { readerKeyOf, type ReaderAddress, type Registration } from './registration.js';
+import { readerKeyOf, type Reader, type ReaderAddress, type Registration } from './registration.js';
 
-interface Limits {
+export interface RegistrationLimits {
+  readonly perNameMax?: number;
   readonly perNamespaceMax: number;
   readonly perPartitionMax: number;
 }
 
 export type RegistrationsSnapshot = readonly (readonly [string, readonly Registration[]])[];
 
-/** The registrations of one partition that share a pair of limits. */
+/** The registrations of one partition that share their limits. */
 export class RegistrationSet {
   private readonly byNamespace = new Map<string, Map<string, Registration>>();
+  private readonly countsByName = new Map<string, number>();
   private size = 0;
-
-  constructor(private readonly limits: Limits) {}
 
   namespaces(): string[] {
     return [...this.byNamespace.keys()];
@@ -26,26 +26,45 @@ export class RegistrationSet {
     return this.byNamespace.get(namespace)?.get(readerKeyOf(address)) ?? null;
   }
 
-  hasRoomFor(namespace: string, address: ReaderAddress): boolean {
-    if (this.find(namespace, address) !== null) return true;
+  /**
+   * With `perNameMax`, a name must also have fewer registrations than there are free places. A name
+   * that leaks registrations thus takes at most half of the room that the others have left.
+   */
+  hasRoomFor(namespace: string, reader: Reader, limits: RegistrationLimits): boolean {
+    if (this.find(namespace, reader) !== null) return true;
+    const { perNameMax, perNamespaceMax, perPartitionMax } = limits;
     const count = this.byNamespace.get(namespace)?.size ?? 0;
-    return count < this.limits.perNamespaceMax && this.size < this.limits.perPartitionMax;
+    const free = Math.min(perNamespaceMax - count, perPartitionMax - this.size);
+    if (perNameMax === undefined) return free > 0;
+    return (this.countsByName.get(`${namespace}/${reader.name}`) ?? 0) < Math.min(perNameMax, free);
   }
 
   put(namespace: string, registration: Registration): void {
-    if (this.find(namespace, registration) === null) this.size += 1;
+    const replaced = this.find(namespace, registration);
+    if (replaced !== null) this.count(namespace, replaced, -1);
+    this.count(namespace, registration, 1);
     const registrations = this.byNamespace.get(namespace) ?? new Map<string, Registration>();
     this.byNamespace.set(namespace, registrations.set(readerKeyOf(registration), registration));
   }
 
   remove(namespace: string, address: ReaderAddress): void {
     const registrations = this.byNamespace.get(namespace);
-    if (registrations?.delete(readerKeyOf(address))) this.size -= 1;
+    const removed = this.find(namespace, address);
+    if (removed !== null) this.count(namespace, removed, -1);
+    registrations?.delete(readerKeyOf(address));
     if (registrations?.size === 0) this.byNamespace.delete(namespace);
   }
 
   /** The order is that of insertion, which all replicas share. */
   capture(): RegistrationsSnapshot {
     return this.namespaces().map((name) => [name, this.list(name)] as const);
+  }
+
+  private count(namespace: string, { name }: Reader, change: 1 | -1): void {
+    const key = `${namespace}/${name}`;
+    const count = (this.countsByName.get(key) ?? 0) + change;
+    if (count === 0) this.countsByName.delete(key);
+    else this.countsByName.set(key, count);
+    this.size += change;
   }
 }

@@ -129,7 +129,7 @@ const headerOf = ({
   ...(retention !== null && { retention: { ...retention } }),
   ...(!transactions.isEmpty && { transactions: transactions.header() }),
   ...(partialKindsDiff !== null && { partialKindsDiff }),
-  ...(readers.sinceAge !== null && { readers: readers.capture() }),
+  ...(!readers.isUnused && { readers: readers.capture() }),
   ...(isPaused && { isPaused }),
   ...(transcript && { transcript: { kindsWithoutHistory: [...transcript.kindsWithoutHistory] } }),
 });

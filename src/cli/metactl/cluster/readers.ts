@@ -14,9 +14,14 @@ import {
   subcommandWithRequestTimeout,
   timeoutFlag,
 } from '../action.js';
-import { stringFlag, timeSpanFlag } from '../flags.js';
+import { booleanFlag, stringFlag, timeSpanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { fieldColumn, fieldColumns, type OutputTableColumn } from '../output/table.js';
+import {
+  fieldColumn,
+  fieldColumns,
+  markColumnToTruncateFirst,
+  type OutputTableColumn,
+} from '../output/table.js';
 import { validateSubjectToken } from '../session/metactl-session.js';
 
 const defaultWaitMs = 30_000;
@@ -39,9 +44,12 @@ const COLUMNS: readonly OutputTableColumn[] = [
   durationColumn('bound', 'maxStaleMs'),
 ];
 
+const FAILURE_COLUMN = markColumnToTruncateFirst(fieldColumn('failure'));
+
 function printReaders(printer: Printer, readers: readonly ReaderStatus[], columns = COLUMNS): void {
   const rows = readers.map((reader) => ({ ...reader }));
-  printer.rows(rows, columns);
+  const hasFailure = readers.some(({ failure }) => failure !== undefined);
+  printer.rows(rows, hasFailure ? [...columns, FAILURE_COLUMN] : columns);
 }
 
 export const listReaders = subcommandWithRequestTimeout(
@@ -78,16 +86,24 @@ const WAIT_FLAGS = {
     0,
     86_400_000,
   ),
+  requireSuccess: booleanFlag('keep waiting while a reader reports that its onChange has failed'),
   timeout: timeoutFlag(`how long to wait (default: ${defaultWaitMs})`),
 };
 
 /** Sends no administrative request, so that the broker role of a service suffices. */
 export const waitForReaders = subcommandWithClusterConnection(
   WAIT_FLAGS,
-  async (session, { position, expect, assumeBound, timeout = defaultWaitMs }, kind) => {
+  async (session, flags, kind) => {
+    const { position, expect, assumeBound, requireSuccess, timeout = defaultWaitMs } = flags;
     const { printer, namespace } = session;
     const client = await session.client();
-    const options = { position, expect, assumeBoundMs: assumeBound, timeoutMs: timeout };
+    const options = {
+      position,
+      expect,
+      assumeBoundMs: assumeBound,
+      requireSuccess,
+      timeoutMs: timeout,
+    };
     const state = await client
       .waitForReaders(validateSubjectToken('kind', kind), options)
       .catch(stateAtTimeout);
@@ -108,14 +124,19 @@ function stateAtTimeout(error: unknown): ReaderWaitReply {
 }
 
 function printWait(printer: Printer, scope: string, state: ReaderWaitReply): void {
-  const { done, covered, pending, unnamedWatches, silentNodes, buckets } = state;
+  const { done, covered, pending, failed = [], unnamedWatches, silentNodes, buckets } = state;
   const warn = (text: string): void => printer.note(`warning: ${text}`);
   for (const { reader, answered, expired } of covered) {
     const silent = expired > 0 ? `, ${expired} silent for longer than the bound` : '';
     printer.text(`${reader}: ${answered} answered${silent}`);
   }
   if (pending.length > 0) printReaders(printer, pending);
-  if (done && covered.length > 0) printer.text(`No named reader of ${scope} serves older data.`);
+  for (const { reader, instance, failure } of failed)
+    warn(`${reader} ${instance} reports a failure of onChange: ${failure}`);
+  if (done && failed.length > 0)
+    warn(`what these readers derive from ${scope} may be older; see --require-success`);
+  else if (done && covered.length > 0)
+    printer.text(`No named reader of ${scope} serves older data.`);
   else if (done) warn(`${scope} has no named readers, so the wait covered none; see --expect`);
   if (unnamedWatches > 0) warn(`open watches without a name are not covered: ${unnamedWatches}`);
   if (silentNodes.length > 0)

@@ -50,7 +50,9 @@ function ReaderList() {
   }
   if (answer === undefined) return <LoadingIndicator what="the readers" />;
   const { items, left, unavailablePartitions } = answer;
-  const rows = items.filter((one) => `${keyOf(one)} ${one.state}`.toLowerCase().includes(filter));
+  const rows = items.filter((one) =>
+    `${keyOf(one)} ${one.state} ${one.failure ?? ''}`.toLowerCase().includes(filter),
+  );
   return (
     <div class="block">
       {unavailablePartitions.length > 0 && (
@@ -80,6 +82,11 @@ const STATE_LABELS: Record<ReaderStatus['state'], StatusLabel> = {
   missing: ['bad', 'Missing', 'No answering node has its watch, but the reader may still serve.'],
 };
 
+const labelOf = ({ state, failure }: ReaderStatus): StatusLabel =>
+  state === 'current' && failure !== undefined
+    ? ['warn', 'Current', 'The cache has the latest write, but a call of onChange has failed.']
+    : STATE_LABELS[state];
+
 const formatSpan = (ms: number): string =>
   ms < 10_000 && ms % 1_000 !== 0 ? `${formatCount(ms)} ms` : formatDuration(ms);
 
@@ -88,7 +95,8 @@ const ReaderTable = createTableComponent<ReaderStatus>('Readers', keyOf, [
   ['Instance', ({ instance }) => <TruncatedText text={instance} />, 'wide'],
   ['Namespace', ({ namespace }) => <TruncatedText text={namespace} />],
   ['Kind', ({ kind }) => <TruncatedText text={kind} />],
-  ['State', ({ state }) => <StatusBadge is={STATE_LABELS[state]} />],
+  ['State', (reader) => <StatusBadge is={labelOf(reader)} />],
   ['Behind', ({ behindMs }) => behindMs > 0 && formatSpan(behindMs), 'r'],
   ['Bound', ({ maxStaleMs }) => (maxStaleMs === null ? 'None' : formatSpan(maxStaleMs)), 'r'],
+  ['Failure', ({ failure }) => failure !== undefined && <TruncatedText text={failure} />],
 ]);

@@ -92,9 +92,10 @@ export class MemoryWatchHandler {
     if (value['close'] !== undefined) return this.close(value['close'] as string);
     const request = this.parseOpenRequest(namespace, value);
     if (request.reader === null) return this.start(request);
-    return this.readers
-      .admit(namespace, request.reader)
-      .then(() => this.partitions.afterOpenParts(() => this.start(request)));
+    return this.readers.admitCache(namespace, request.reader).then(async (admission) => ({
+      ...(await this.partitions.afterOpenParts(() => this.start(request))),
+      ...admission,
+    }));
   }
 
   private parseOpenRequest(
@@ -170,16 +171,17 @@ export class MemoryWatchHandler {
     return { closed: watchId };
   }
 
-  /**
-   * Confirms at once, because a watch here is sent each change when it is applied, and a reader stays
-   * registered while its watch is open.
-   */
+  /** Needs no barrier, because a watch here is sent each change when it is applied. */
   private confirm(watchId: string, token: unknown): object {
     const open = this.open.get(watchId);
     if (open === undefined || open.watch.hasEnded)
       throw new MetadError('NOT_FOUND', 'there is no open watch with that id');
-    open.watch.sendProgress({ confirmed: String(token) });
-    return { watchId };
+    const send = (): object => {
+      open.watch.sendProgress({ confirmed: String(token) });
+      return { watchId };
+    };
+    const { named } = open;
+    return named ? this.readers.register(named.namespace, named.reader).then(send) : send();
   }
 
   private countWatches({ namespace, kind }: KindScope): number {

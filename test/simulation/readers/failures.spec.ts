@@ -1,0 +1,93 @@
+import { expect, it, jest } from '@jest/globals';
+import { READER_LIMITS } from '@metad/contract';
+import { ChangeCalls } from '../../../libs/client/src/watch/change-calls.js';
+import { groupReports } from '../../../libs/state-machine/src/readers/named-watch.js';
+import { start } from './start-readers.js';
+
+const fail = (message) => {
+  throw new Error(message);
+};
+
+it.each([
+  ['rejects', async () => fail('reload failed')],
+  ['throws', () => fail('reload failed')],
+])('shows an onChange that %s until a call for that record succeeds', async (_, failing) => {
+  const { cluster, client, finish, open, wait, list } = await start(9);
+  const onChange = jest.fn().mockImplementationOnce(failing);
+  await open({ reader: 'proxy', onChange, onError() {} });
+  const status = { reader: 'proxy', state: 'current', failure: 't2: reload failed' };
+  cluster.write(2);
+  expect(await wait()).toMatchObject({ done: true, covered: [{ answered: 1 }], failed: [status] });
+  cluster.leader = cluster.nodes[2];
+  expect(await list()).toMatchObject([status]);
+  await expect(wait({ requireSuccess: true })).rejects.toMatchObject({
+    code: 'DEADLINE_EXCEEDED',
+    message: expect.stringContaining('reports a failure (t2: reload failed)'),
+    details: { failed: [status] },
+  });
+  cluster.write(2);
+  const result = await finish(client.waitForReaders('tenant', { requireSuccess: true }));
+  expect(result.failed).toEqual([]);
+  expect((await list())[0]).not.toHaveProperty('failure');
+});
+
+it('shortens the text of a failure, and escapes its control characters', async () => {
+  const { open, wait } = await start(9);
+  await open({ reader: 'proxy', onChange: () => fail(`\n${'€'.repeat(5_000)}`), onError() {} });
+  expect((await wait()).failed[0].failure).toBe(`t1: \\n${'€'.repeat(64)}`);
+});
+
+it('sends no failure to a node of release 0.8, and has no requireSuccess at level 8', async () => {
+  const { cluster, open, wait } = await start(8);
+  for (const { readers } of cluster.nodes)
+    jest
+      .spyOn(readers, 'admitCache')
+      .mockImplementation(
+        async (namespace, reader) => void (await readers.admit(namespace, reader)),
+      );
+  await open({ reader: 'proxy', onChange: () => fail('no'), onError() {} });
+  expect(await wait({ requireSuccess: false })).toMatchObject({
+    covered: [{ answered: 1 }],
+    failed: [],
+  });
+  await expect(wait({ requireSuccess: true })).rejects.toMatchObject({
+    details: { rule: 'feature-level' },
+  });
+});
+
+it('keeps every failed reader in a survey, but only a limited number of texts', () => {
+  const watches = Array.from({ length: 500 }, (_, id) => ({
+    reported: 'p',
+    reader: { id },
+    failure: `${id}`,
+  }));
+  const groups = groupReports(watches);
+  expect(groups).toHaveLength(READER_LIMITS.failuresMax + 1);
+  expect(groups.filter(([, , failure]) => failure).flatMap(([, ids]) => ids)).toHaveLength(500);
+});
+
+it('lets the latest call for a record decide, in whatever order the calls end', async () => {
+  const calls = new ChangeCalls();
+  const late = (outcome) => new Promise((resolve) => setImmediate(resolve)).then(outcome);
+  calls.track(
+    'a',
+    late(() => fail('earlier')),
+  );
+  calls.track('a', undefined);
+  calls.track(
+    'b',
+    late(() => undefined),
+  );
+  calls.track('b', Promise.reject({ status: 502 }));
+  await calls.ended();
+  expect(calls.failure).toBe('b: { status: 502 }');
+});
+
+it('keeps a failure for good if too many records have one', async () => {
+  const calls = new ChangeCalls();
+  const ids = Array.from({ length: 10_001 }, (_, id) => `${id}`);
+  for (const id of ids) calls.track(id, Promise.reject('no'));
+  await calls.ended();
+  for (const id of ids) calls.track(id, undefined);
+  expect(calls.failure).toBe('onChange has failed for over 10000 records');
+});
