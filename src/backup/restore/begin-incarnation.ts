@@ -83,15 +83,17 @@ export class RestoreMarkerEntryEncoder {
   }
 
   /** Encodes the marker of a user partition. If nothing was lost, versions and fences continue. */
-  ofUsers(isLossless = false): Uint8Array {
+  ofUsers(isLossless = false, keepsReaders = false): Uint8Array {
+    const readers = keepsReaders && { keepsReaders };
     if (isLossless) {
-      const payload = { versionsSkipped: 0, keepsFences: true };
+      const payload = { versionsSkipped: 0, keepsFences: true, ...readers };
       return encodeJsonLogEntry('incarnation', this.stamp, payload);
     }
     const lostMs = Math.max(0, this.now - this.lostSince) + CLOCK_ERROR_MS_MAX;
     return encodeJsonLogEntry('incarnation', this.stamp, {
       versionsSkipped: lostMs * versionsPerMsMax,
       versionFloor: this.startedAt * versionsPerMsMax,
+      ...readers,
     });
   }
 

@@ -43,6 +43,7 @@ import {
 } from './replayed-partition.js';
 import { RestoredKindsResolver } from './restored-kinds-resolver.js';
 import { RestoredLog } from './restored-log.js';
+import { RestoredReaders } from './restored-readers.js';
 import { describeUncheckedReferences } from './restored-references.js';
 import {
   describeEmptyNamespaces,
@@ -122,6 +123,7 @@ export class ClusterRestorer {
   private readonly erasureIndexes = [0];
   private readonly restored: FormerPartition[] = [];
   private readonly namespaces = new Set<string>();
+  private readonly readers = new RestoredReaders();
   private readonly startedAt: number;
   private readonly first: RestoreMarkerEntryEncoder;
   private readonly histories: ReadonlyMap<PartitionId, BackedUpLogRange>;
@@ -167,6 +169,7 @@ export class ClusterRestorer {
     this.notes.push(...resolver.notes);
     if (options.keepsPartialTransactions) this.notes.push(...describeUncheckedReferences(kinds));
     if (layout) await this.changeLayout(layout, state, kinds);
+    this.notes.push(...this.readers.describe());
     const clusterId = options.cluster ?? manifest.clusterId;
     const incarnation = createIncarnationId(manifest, state, clusterId, this.startedAt);
     const after = { incarnation, clusterId, disks, expected, kinds, rules: program.fingerprint };
@@ -210,6 +213,7 @@ export class ClusterRestorer {
     const { program, layoutChange = {}, onTranscribed, onWarning } = this.options;
     for (const warning of describeEmptyNamespaces(layoutChange, this.namespaces))
       onWarning?.(warning);
+    const map = PartitionMap.fromLayout(layout);
     const logs = await transcribe(
       {
         registry: program.registry,
@@ -219,16 +223,17 @@ export class ClusterRestorer {
         partitions,
         stores: stores.users,
       },
-      { map: PartitionMap.fromLayout(layout), stores: stores.to, disks, stamp: first.stamp },
+      { map, stores: stores.to, disks, stamp: first.stamp },
       {
         keepsHistory: layoutChange.keepsHistory === true,
         scratch: await stores.openScratchArchive(),
         onProgress: onTranscribed,
       },
     );
+    this.readers.moveTo(logs, map, first.stamp);
     this.begun.clear();
     for (const log of logs)
-      this.begun.set(log.partition, await log.finish(first.ofUsers(true), disks, stores.to));
+      this.begun.set(log.partition, await log.finish(first.ofUsers(true, true), disks, stores.to));
   }
 
   private findCut(logs: readonly AvailableLog[]): Promise<ConsistentCut> {
@@ -297,7 +302,9 @@ export class ClusterRestorer {
 
   private async finishUser(log: UserLog, resolver: RestoredKindsResolver): Promise<void> {
     const { partition, machine } = log;
-    await this.begin(log, this.first.ofUsers(this.options.isLossless));
+    const keepsReaders = machine.isPaused && this.options.moment === null;
+    this.readers.add(machine.readers, keepsReaders);
+    await this.begin(log, this.first.ofUsers(this.options.isLossless, keepsReaders));
     this.restored.push({ partition, ...machine.progress() });
     for (const namespace of machine.records.shares.keys()) this.namespaces.add(namespace);
     this.erasureIndexes[partition] = machine.erasures().items.at(-1)?.index ?? 0;
