@@ -34,7 +34,8 @@ type CacheConfig[T any] struct {
 
 	// Reader is the name of the service, under which the cluster registers the cache. WaitForReaders then
 	// waits until the cache has a write and OnChange has returned for it, or else until MaxStale has passed.
-	// Below feature level 8, the cache works without its name, and reports that to OnError.
+	// Below feature level 8, the cache works without its name, and reports that to OnError. So does a
+	// cache without MaxStale at a limit on registrations. One with MaxStale is not ready until there is room.
 	//
 	// When Run ends, reads begin to fail with ErrStale, and Run tries for 3 s to remove the registration.
 	// Call Client.Close before the program closes its connection or exits.
@@ -71,7 +72,15 @@ type CacheConfig[T any] struct {
 	//
 	// The calls are made one at a time by Run, and may read the cache. While a call runs, the cache
 	// receives no changes. A version of a record that cannot be decoded goes to OnError instead.
+	//
+	// With MaxStale, the first calls wait for up to 10 s until the cache is confirmed, so that their reads
+	// succeed. A later call gets ErrStale whenever any other reader would.
 	OnChange func(Change[T])
+
+	// OnChangeWithError can be set in place of OnChange, and its errors go to OnError. A cache with a Reader
+	// name also reports a failure to the cluster, until a later call for the same record succeeds. So does
+	// one with either function for a record that it cannot decode. See [WaitResult].Failed.
+	OnChangeWithError func(Change[T]) error
 
 	// SkipChanges lets a cache with OnChange reload when it resumes far behind, which is faster than
 	// receiving every change that it has missed. A cache without OnChange always allows that.
@@ -144,6 +153,7 @@ type Cache[T any] struct {
 	// reported is the position of the cache at its latest report. A wait may have relied on that report,
 	// so the cache accepts no older snapshot. Only the goroutine of Run uses this field.
 	reported position
+	calls    changeCalls[T]
 	// file is nil if the cache saves nothing. fileErr is the problem that reading the file has shown.
 	file    *cacheFile
 	fileErr error
@@ -156,6 +166,8 @@ type Cache[T any] struct {
 	// Only the goroutine of Run changes content and source, so it reads them without the lock.
 	content content[T]
 	source  recordSource
+	// holdsCalls is true until a cache with a bound has made its first calls of OnChange. Only Run changes it too.
+	holdsCalls bool
 	// revision counts the changes of content.entries.
 	revision uint64
 	// notifiedRevision is the latest revision whose calls of OnChange have all returned.
@@ -183,6 +195,9 @@ func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache
 	if config.MaxStale != 0 && config.MaxStale < maxStaleMin {
 		return nil, fmt.Errorf("%w: MaxStale is %v, but must be at least %v", ErrInvalidArgument, config.MaxStale, maxStaleMin)
 	}
+	if config.OnChange != nil && config.OnChangeWithError != nil {
+		return nil, fmt.Errorf("%w: only one of OnChange and OnChangeWithError may be set", ErrInvalidArgument)
+	}
 	if _, hasKind := config.Filter["kind"]; hasKind {
 		return nil, fmt.Errorf("%w: the filter must not name a kind", ErrInvalidArgument)
 	}
@@ -205,6 +220,7 @@ func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache
 		config:     config,
 		reader:     reader,
 		now:        readClocks,
+		holdsCalls: config.MaxStale > 0 && config.hasOnChange(),
 		progressed: make(chan struct{}),
 	}
 	if config.File != "" {
@@ -243,6 +259,7 @@ func (c *Cache[T]) run(ctx context.Context) error {
 	if c.file != nil {
 		defer c.startSaving()()
 	}
+	defer c.releaseCalls(true)
 	defer c.setLive(0)
 	return newWatcher(c).run(ctx)
 }
@@ -251,8 +268,16 @@ func (c *Cache[T]) run(ctx context.Context) error {
 // confirmed. Ready fails if Run returns or ctx ends first. The error then also matches the reason
 // for the delay, such as [ErrPermissionDenied].
 //
-// Ready does not wait for the calls of OnChange; [Cache.WaitForOnChange] does.
-func (c *Cache[T]) Ready(ctx context.Context) error { return c.await(ctx, c.checkReadable) }
+// Ready need not wait for the calls of OnChange; [Cache.WaitForOnChange] does.
+func (c *Cache[T]) Ready(ctx context.Context) error {
+	return c.await(ctx, func() error {
+		// The first calls delay the next confirmation, so reads could fail again right after Ready.
+		if err := c.checkReadable(); err != nil || !c.holdsCalls {
+			return err
+		}
+		return errCallsPending
+	})
+}
 
 // WaitForOnChange waits as [Cache.Ready] does, and then until OnChange has returned for everything that
 // the cache contains at that moment. Later changes do not prolong the wait. A callback of the cache must

@@ -105,9 +105,11 @@ func (c *Cache[T]) apply(changes []entryChange[T], reached position) {
 	c.markNotified()
 }
 
-// markNotified records that OnChange has returned for all changes of the content.
+// markNotified records that OnChange has returned for all changes of the content, unless calls are held.
 func (c *Cache[T]) markNotified() {
-	c.update(func() { c.notifiedRevision = c.revision })
+	if len(c.calls.held) == 0 {
+		c.update(func() { c.notifiedRevision = c.revision })
+	}
 }
 
 // advance records that no change up to a position is missing.
@@ -144,10 +146,13 @@ func (c *Cache[T]) notify(change entryChange[T]) error {
 	before := change.before.notified()
 	if change.after != nil && change.after.err != nil {
 		change.after.lastDecoded = before
+		c.schedule(changeCall[T]{Change[T]{ID: change.id}, change.after.err})
 		return change.after.err
 	}
-	if after := change.after.notified(); c.config.OnChange != nil && (before != nil || after != nil) {
-		c.config.OnChange(Change[T]{change.id, before, after})
+	if after := change.after.notified(); before != nil || after != nil {
+		c.schedule(changeCall[T]{change: Change[T]{change.id, before, after}})
+	} else if change.before != nil {
+		c.schedule(changeCall[T]{change: Change[T]{ID: change.id}})
 	}
 	return nil
 }

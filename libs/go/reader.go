@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"sync"
 	"time"
 )
 
@@ -16,6 +17,8 @@ const (
 	readerNameMax = 64
 	// unregisterTimeout limits the time for which a cache that stops tries to remove its registration.
 	unregisterTimeout = 3 * time.Second
+	// The broker may pass a request to a frozen node, so an unanswered one is sent again at this interval.
+	unregisterInterval = 200 * time.Millisecond
 )
 
 var (
@@ -67,17 +70,33 @@ func hostInstance() string {
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // recordRegistration reports once that nodes accept the watches of a named cache without registering it.
-func (w *watcher[T]) recordRegistration(isUnnamed bool) {
-	if w.cache.reader != nil && isUnnamed && !w.isUnnamed {
-		w.cache.report(errNotRegistered)
+func (w *watcher[T]) recordRegistration(isUnnamed bool, noRoom string) {
+	var err error
+	switch {
+	case w.cache.reader == nil || !isUnnamed && noRoom == "":
+		w.registrationProblem = ""
+		return
+	case noRoom == "":
+		err = errNotRegistered
+	case isUnnamed:
+		err = fmt.Errorf("the cache works without its Reader name until there is room to register it: %s", noRoom)
+	default:
+		err = fmt.Errorf("the cache cannot be read until there is room to register it: %s", noRoom)
 	}
-	w.isUnnamed = isUnnamed
+	if err.Error() != w.registrationProblem {
+		w.registrationProblem = err.Error()
+		w.cache.report(err)
+	}
 }
 
 // sendReport tells the node that reads and OnChange have reached a position. It awaits no reply,
 // because the node asks again if the report is lost.
 func (w *watcher[T]) sendReport(open *openWatch, reached position) error {
-	data, err := json.Marshal(Fields{"report": watchID, "inbox": open.inbox, "node": open.node, "position": reached})
+	request := Fields{"report": watchID, "inbox": open.inbox, "node": open.node, "position": reached}
+	if failure := w.cache.calls.describeFailure(); failure != "" && open.acceptsFailures {
+		request["failure"] = failure
+	}
+	data, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
@@ -96,12 +115,39 @@ func (w *watcher[T]) unregister() {
 	defer cancel()
 	request := Fields{"unregister": reader.ID, "filter": Fields{"kind": c.kind}}
 	_, err := retry(ctx, sleep, func(ctx context.Context) error {
-		// The short timeout leaves time for another node if the first is frozen.
-		return w.request(ctx, request, unregisterTimeout/3, &struct{}{})
+		return resendUntilAnswered(ctx, unregisterInterval, func(ctx context.Context) error {
+			return w.request(ctx, request, unregisterTimeout, &struct{}{})
+		})
 	})
 	// A registration with a bound ends by itself, and a node before 0.8 has none.
 	if err != nil && reader.MaxStaleMs == 0 && !rejectsField(err, "unregister") {
 		c.report(fmt.Errorf("the reader may stay registered (%w); run metactl reader forget -n %s %s %s/%.8s",
 			err, c.client.namespace, reader.Name, reader.Instance, reader.ID))
+	}
+}
+
+// resendUntilAnswered starts another attempt at each interval, and returns the first outcome.
+func resendUntilAnswered(ctx context.Context, interval time.Duration, attempt func(context.Context) error) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	first := make(chan error, 1)
+	for {
+		running.Add(1)
+		go func() {
+			defer running.Done()
+			select {
+			case first <- attempt(ctx):
+			default:
+			}
+		}()
+		select {
+		case err := <-first:
+			return err
+		case <-ticker.C:
+		}
 	}
 }

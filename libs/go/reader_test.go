@@ -2,6 +2,7 @@ package metad
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -114,4 +115,43 @@ func TestWaitKeepsItsPositionAndNamesThePendingReaders(t *testing.T) {
 
 	_, err = b.client().WaitForReaders(testContext(t), "site", config)
 	mentions(t, err, "needs the option WatchKinds")
+}
+
+func TestRemovalIsSentAgainWhileNodesAreFrozen(t *testing.T) {
+	answered, attempts := errors.New("answered"), atomic.Int32{}
+	is(t, resendUntilAnswered(testContext(t), time.Millisecond, func(ctx context.Context) error {
+		if attempts.Add(1) == 5 {
+			return answered
+		}
+		<-ctx.Done()
+		return ctx.Err()
+	}), answered)
+}
+
+func TestLimitOnRegistrationsIsReportedOnce(t *testing.T) {
+	c := newTestCache(t, CacheConfig[site]{Reader: "job"})
+	w := newWatcher(c.Cache)
+	for _, isUnnamed := range []bool{true, true, false} {
+		w.recordRegistration(isUnnamed, "one name can have 4096")
+	}
+	w.recordRegistration(false, "")
+	equal(t, len(c.reports), 2)
+	mentions(t, c.reports[0], "works without its Reader name until there is room to register it: one name")
+	mentions(t, c.reports[1], "cannot be read until there is room")
+}
+
+func TestWaitListsFailuresAndExplainsAnOldNode(t *testing.T) {
+	b := startBroker(t, routerRole)
+	b.serve("watch.prod.site", func(request Fields) string {
+		if request["requireSuccess"] != nil {
+			return rejection("requireSuccess")
+		}
+		return `{"done":true,"failed":[{"reader":"gateway","instance":"pod/1","failure":"a: no"}]}`
+	})
+	client := b.client(WatchKinds())
+	result, err := client.WaitForReaders(testContext(t), "site", WaitConfig{})
+	must(t, err)
+	equal(t, result.Failed, []FailedReader{{"gateway", "pod/1", "a: no"}})
+	_, err = client.WaitForReaders(testContext(t), "site", WaitConfig{RequireSuccess: true})
+	mentions(t, err, "RequireSuccess needs metad 0.9")
 }

@@ -39,8 +39,12 @@ type openReply struct {
 	StaleMs     *float64 `json:"staleMs"`
 	// Snapshot is true if the node sends a snapshot in place of the changes after the requested position.
 	Snapshot bool `json:"snapshot"`
-	// Unnamed is true if the feature level does not let the node register the reader.
+	// Unnamed is true if the reader serves without a registration.
 	Unnamed bool `json:"unnamed"`
+	// NoRoom names the limit that keeps the reader from being registered, or is "".
+	NoRoom string `json:"noRoom"`
+	// AcceptsFailures is false for a node before 0.9, which would reject a report with a failure.
+	AcceptsFailures bool `json:"acceptsFailures"`
 }
 
 // resetError means that the node has ended the watch.
@@ -126,6 +130,7 @@ func (s *stream[T]) accept(data []byte) error {
 		return err
 	}
 	s.cache.setLive(s.liveFor())
+	s.cache.releaseCalls(false)
 	return nil
 }
 
@@ -243,7 +248,7 @@ func (s *stream[T]) recordProgress(m *message) error {
 	s.cache.advance(m.Position)
 	s.recordStaleness(m.StaleMs)
 	s.isCurrent = !s.isStale && !m.Behind
-	if m.Report {
+	if m.Report && len(s.cache.calls.held) == 0 {
 		// OnChange has returned for all earlier changes, because this goroutine calls it.
 		s.toReport, s.cache.reported = m.Position, s.cache.content.position.clone()
 	}

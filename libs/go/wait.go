@@ -23,6 +23,8 @@ type WaitConfig struct {
 	// AssumeBound is the largest MaxStale of any reader. After a restore or the raise to feature level 8,
 	// the wait gives readers this long to register. The default is a minute.
 	AssumeBound time.Duration
+	// RequireSuccess keeps the wait going while a reader reports a failure. It needs feature level 9.
+	RequireSuccess bool
 }
 
 // WaitResult says which readers a wait has covered.
@@ -30,12 +32,22 @@ type WaitResult struct {
 	Covered []CoveredReader `json:"covered"`
 	// Pending lists up to 1,000 instances that may still serve older data.
 	Pending []PendingReader `json:"pending"`
-	// UnnamedWatches counts the open watches without a name, which the wait does not cover.
+	// UnnamedWatches counts the open watches without a name or a registration, which the wait does not cover.
 	UnnamedWatches int `json:"unnamedWatches"`
 	// SilentNodes did not answer, so their unnamed watches are not counted.
 	SilentNodes []string `json:"silentNodes"`
 	// Buckets are the KV buckets of the kind, whose readers the wait does not cover.
 	Buckets []string `json:"buckets"`
+	// Failed lists up to 100 instances whose latest call of OnChange for some record has failed.
+	Failed []FailedReader `json:"failed"`
+}
+
+// FailedReader is a named cache that reports a failure; see [CacheConfig].OnChangeWithError.
+type FailedReader struct {
+	Reader   string `json:"reader"`
+	Instance string `json:"instance"`
+	// Failure is the reader's own text, of at most 200 bytes.
+	Failure string `json:"failure"`
 }
 
 // CoveredReader counts the instances of one name that no longer serve older data.
@@ -57,12 +69,13 @@ type PendingReader struct {
 }
 
 type waitRequest struct {
-	Wait          bool     `json:"wait"`
-	Filter        Fields   `json:"filter"`
-	Position      string   `json:"position,omitempty"`
-	Expect        []string `json:"expect,omitempty"`
-	AssumeBoundMs float64  `json:"assumeBoundMs,omitempty"`
-	WaitedMs      int64    `json:"waitedMs"`
+	Wait           bool     `json:"wait"`
+	Filter         Fields   `json:"filter"`
+	Position       string   `json:"position,omitempty"`
+	Expect         []string `json:"expect,omitempty"`
+	AssumeBoundMs  float64  `json:"assumeBoundMs,omitempty"`
+	WaitedMs       int64    `json:"waitedMs"`
+	RequireSuccess bool     `json:"requireSuccess,omitempty"`
 }
 
 type waitReply struct {
@@ -85,7 +98,10 @@ func (c *Client) WaitForReaders(ctx context.Context, kind string, config WaitCon
 	}
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
-	request := waitRequest{Wait: true, Filter: Fields{"kind": kind}, Expect: config.Expect, AssumeBoundMs: milliseconds(config.AssumeBound)}
+	request := waitRequest{
+		Wait: true, Filter: Fields{"kind": kind}, Expect: config.Expect,
+		AssumeBoundMs: milliseconds(config.AssumeBound), RequireSuccess: config.RequireSuccess,
+	}
 	latest, startedAt := waitReply{Position: config.Position}, time.Now()
 	attempt := func(ctx context.Context) error {
 		// Only the monotonic clock counts here, because a step of the wall clock would end the wait early.
@@ -117,13 +133,19 @@ func (c *Client) explainWaitError(err error, kind, reason string) error {
 	switch {
 	case err == nil:
 		return nil
+	case rejectsField(err, "requireSuccess"):
+		return featureLevelError("RequireSuccess needs metad 0.9")
 	case rejectsField(err, "wait"):
-		return &Error{
-			Code: "RULE_VIOLATED", Status: 422, Definite: true, Details: json.RawMessage(`{"rule":"feature-level"}`),
-			Message: "waiting for readers needs metad 0.8; upgrade every node, and raise the feature level",
-		}
+		return featureLevelError("waiting for readers needs metad 0.8")
 	case reason != "":
 		return fmt.Errorf("readers of %s may still serve older data (%s): %w", kind, reason, err)
 	}
 	return fmt.Errorf("%w%s", err, c.watchSubjectHint(err))
+}
+
+func featureLevelError(need string) error {
+	return &Error{
+		Code: "RULE_VIOLATED", Status: 422, Definite: true, Details: json.RawMessage(`{"rule":"feature-level"}`),
+		Message: need + "; upgrade every node, and raise the feature level",
+	}
 }

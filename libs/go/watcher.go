@@ -51,8 +51,8 @@ type watcher[T any] struct {
 	needsSnapshot bool
 	// mayBeRegistered is true once a request to open a watch may have reached a node.
 	mayBeRegistered bool
-	// isUnnamed is true if the latest watch was opened without a registration.
-	isUnnamed bool
+	// registrationProblem says why the latest watch was opened without a registration, or is "".
+	registrationProblem string
 	// choosesNode is true once a node has been silent or stale. The broker may keep passing requests
 	// to that node, so each later watch is opened on a node that has answered a ping.
 	choosesNode bool
@@ -75,10 +75,12 @@ type watcher[T any] struct {
 
 // openWatch is a watch that a node has accepted.
 type openWatch struct {
-	inbox    string
-	node     string
-	messages chan *nats.Msg
-	denied   <-chan error
+	inbox string
+	node  string
+	// acceptsFailures is true if the reports on this watch may have a failure.
+	acceptsFailures bool
+	messages        chan *nats.Msg
+	denied          <-chan error
 	// ackPrefix is the beginning of the subjects to which the watch's acknowledgements are sent.
 	ackPrefix  atomic.Pointer[string]
 	firstAckAt time.Time
@@ -113,6 +115,7 @@ func (w *watcher[T]) run(ctx context.Context) error {
 		if !mayRetry {
 			return err
 		}
+		w.cache.releaseCalls(false)
 		if w.failures++; !sleep(ctx, retryDelay(w.failures, err)) {
 			return ctx.Err()
 		}
@@ -205,7 +208,7 @@ func (w *watcher[T]) watch(ctx context.Context) error {
 	}
 	// If this request is lost, the node ends the watch when it finds the inbox unsubscribed.
 	defer conn.Publish(w.subject, fmt.Appendf(nil, `{"close":%q,"inbox":%q}`, watchID, open.inbox))
-	open.node = reply.Node
+	open.node, open.acceptsFailures = reply.Node, reply.AcceptsFailures
 	w.silentWatches++
 	stream, err := newStream(w.cache, reply, w.needsSnapshot || reply.Snapshot)
 	if err != nil {
@@ -241,14 +244,14 @@ func (w *watcher[T]) open(ctx context.Context, inbox, from string) (reply openRe
 	if w.cache.reader != nil {
 		request["reader"] = w.cache.reader
 	}
-	if config := w.cache.config; !w.needsSnapshot && (config.OnChange == nil || config.SkipChanges) {
+	if config := w.cache.config; !w.needsSnapshot && (!config.hasOnChange() || config.SkipChanges) {
 		request["orSnapshot"] = true
 	}
 	for {
 		err = w.request(ctx, request, openTimeout, &reply)
 		w.mayBeRegistered = w.mayBeRegistered || !errors.As(err, &unsentError{})
 		if err == nil {
-			w.recordRegistration(reply.Unnamed || request["reader"] == nil)
+			w.recordRegistration(reply.Unnamed || request["reader"] == nil, reply.NoRoom)
 		}
 		rejected := findRejectedFields(request, err)
 		if len(rejected) == 0 {

@@ -124,6 +124,14 @@ describeWith(missingGo() ?? missingNatsServer(), 'named Go caches', () => {
     expect(await listInstances()).toEqual([]);
   });
 
+  it('can be read in the first call of OnChange, with a bound', async () => {
+    await startGo();
+    expect((await go.says(/bounded: error of the first read in OnChange: (.*)\n/))[1]).toBe(
+      '<nil>',
+    );
+    await go.read('prod/close');
+  });
+
   it('delay a wait after a kill, until the bound has passed or a successor has started', async () => {
     await startGo();
     await wait({ expect: ['plain', 'bounded'] });

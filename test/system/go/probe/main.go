@@ -115,10 +115,21 @@ func serve(client *metad.Client, namespace string) {
 }
 
 func serveCache(client *metad.Client, name string, config metad.CacheConfig[data]) {
+	var cache *metad.Cache[data]
 	if *instance != "" {
 		config.Reader, config.Instance = filepath.Base(name), *instance
 	}
 	check(json.Unmarshal([]byte(*filter), &config.Filter))
+	if *instance != "" && config.OnChange == nil {
+		var first sync.Once
+		config.SkipChanges = true
+		config.OnChange = func(change metad.Change[data]) {
+			first.Do(func() {
+				_, err := cache.Get(change.ID)
+				log.Printf("%s: error of the first read in OnChange: %v", name, err)
+			})
+		}
+	}
 	config.OnOpen = func(node, from string) { log.Printf("%s: watching on %s from %s", name, node, from) }
 	config.OnError = func(err error) { log.Printf("%s: %v", name, err) }
 	cache, err := metad.NewCache(client, "placement", config)
