@@ -78,15 +78,15 @@ it('lets the latest call for a record decide, in whatever order the calls end', 
     'b',
     late(() => undefined),
   );
-  calls.track('b', Promise.reject({ status: 502 }));
+  calls.track('b', Promise.reject(new Error('later')));
   await calls.ended();
-  expect(calls.failure).toBe('b: { status: 502 }');
+  expect(calls.failure).toBe('b: later');
 });
 
 it('keeps a failure for good if too many records have one', async () => {
   const calls = new ChangeCalls();
   const ids = Array.from({ length: 10_001 }, (_, id) => `${id}`);
-  for (const id of ids) calls.track(id, Promise.reject('no'));
+  for (const id of ids) calls.track(id, Promise.reject(new Error('no')));
   await calls.ended();
   for (const id of ids) calls.track(id, undefined);
   expect(calls.failure).toBe('onChange has failed for over 10000 records');
