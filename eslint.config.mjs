@@ -68,8 +68,9 @@ export default defineConfig(
     ignores: [
       ...TESTS,
       'libs/state-machine/src/{cascade,kind-change,lock-queue,transactions/driver}/**',
-      // Of named readers, only the table is replicated.
-      'libs/state-machine/src/readers/!(reader-table).ts',
+      // Of named readers and read models, only the table and its parts are replicated.
+      'libs/state-machine/src/readers/!(reader-table|registration|registration-set|closed-readers).ts',
+      'libs/state-machine/src/readers/models/**',
     ],
     rules: {
       'no-restricted-globals': [
