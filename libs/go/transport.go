@@ -36,6 +36,8 @@ type transport struct {
 	inboxPrefix string
 	// replyInbox is the subject below which each request has a reply subject of its own.
 	replyInbox string
+	// watchInbox begins the inboxes of all watches, so that a node can limit them together.
+	watchInbox string
 
 	mu sync.Mutex
 	// replies is nil before the first request, and after the broker has denied the subscription.
@@ -55,7 +57,8 @@ func newTransport(conn *nats.Conn, namespace string) *transport {
 	if t.inboxPrefix == "" {
 		t.inboxPrefix = nats.InboxPrefix + namespace
 	}
-	t.replyInbox = t.newInbox()
+	t.replyInbox = t.inboxPrefix + "." + newToken()
+	t.watchInbox = t.inboxPrefix + "." + newToken()
 	previous := conn.ErrorHandler()
 	conn.SetErrorHandler(func(conn *nats.Conn, sub *nats.Subscription, err error) {
 		if match := denialPattern.FindStringSubmatch(err.Error()); match != nil {
@@ -78,8 +81,12 @@ func (t *transport) close() {
 	}
 }
 
-func (t *transport) newInbox() string {
-	return t.inboxPrefix + "." + strings.TrimPrefix(nats.NewInbox(), nats.InboxPrefix)
+func (t *transport) newWatchInbox() string {
+	return t.watchInbox + "~" + newToken()
+}
+
+func newToken() string {
+	return strings.TrimPrefix(nats.NewInbox(), nats.InboxPrefix)
 }
 
 // request makes one attempt, and decodes the reply. It returns an error reply as an *Error.

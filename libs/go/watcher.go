@@ -185,7 +185,7 @@ func (w *watcher[T]) watch(ctx context.Context) error {
 	w.staysLive = false
 	conn := w.transport.conn
 	open := &openWatch{
-		inbox:      w.transport.newInbox(),
+		inbox:      w.transport.newWatchInbox(),
 		messages:   make(chan *nats.Msg, bufferMax),
 		reconnects: conn.Stats().Reconnects,
 	}

@@ -217,7 +217,16 @@ describe('the connection of a request', () => {
     [`_R_.${token}.7`, null],
     ['', null],
   ])('with the reply subject %p is %p', (subject, expected) => {
-    expect(connectionTokenOf(subject, namespace)).toBe(expected);
+    expect(connectionTokenOf(subject, '_INBOX.prod.w1', namespace)).toBe(expected);
+  });
+
+  it.each([
+    [`_INBOX.prod.${token}~w1`, token],
+    ['_INBOX.prod.short~w1', null],
+    [`_INBOX.${token}~w1.more`, null],
+    [7, null],
+  ])('from another account, with the inbox %p, is %p', (inbox, expected) => {
+    expect(connectionTokenOf('_R_.a.b', inbox, namespace)).toBe(expected);
   });
 
   it('has one window until its last watch has ended', () => {

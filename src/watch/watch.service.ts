@@ -138,7 +138,7 @@ export class WatchService implements OnModuleInit {
     if (request['wait'] !== undefined) return this.readerRequests.checkWait(namespace, request);
     const closing = parseCloseWatchRequest(request);
     if (closing === null) {
-      const connection = connectionTokenOf(incoming.replySubject, namespace);
+      const connection = connectionTokenOf(incoming.replySubject, request['inbox'], namespace);
       return this.kinds.withRefresh(() => this.openInbox(namespace, scope, request, connection));
     }
     this.inboxDelivery.close(scope, closing.close, closing.inbox);

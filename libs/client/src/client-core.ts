@@ -70,6 +70,8 @@ export class ClientCore {
   private readonly restoredListeners = new Set<() => void>();
   private readonly denialListeners = new Set<(subject: string) => void>();
   private readonly closers = new Set<() => void>();
+  /** All inboxes of watches begin with this token, so that a node can limit them together. */
+  private readonly watchInboxToken = this.newInboxToken();
   private readonly reportedWarnings = new Set<string>();
   private readonly examinedOptions = new Set<string>();
   private disconnects = 0;
@@ -135,10 +137,10 @@ export class ClientCore {
     return this.kinds.findLast(({ kind }) => kind === name);
   }
 
-  /** Returns a new NATS inbox subject for a watch in the namespace. */
+  /** Returns a new NATS inbox subject for a watch in the namespace. See `watchInboxToken`. */
   newInbox(namespace: string): string {
     const { inboxPrefix = INBOX_PREFIX } = this.options;
-    return `${replyInboxPrefixForNamespace(inboxPrefix, namespace)}.${this.newInboxToken()}`;
+    return `${replyInboxPrefixForNamespace(inboxPrefix, namespace)}.${this.watchInboxToken}~${this.newInboxToken()}`;
   }
 
   /** Returns a random subject token that no other NATS client will guess or use. */

@@ -20,6 +20,16 @@ const SITE_KIND = {
 /** These records fill the window of each of the 200 watches, which would add up to 50 MiB. */
 const records = 64;
 
+const ACCOUNTS = `no_auth_user: node
+accounts {
+  METAD { users: [ { user: node, password: node } ]
+    exports: [ { service: "metad.v1.watch.>" } ]
+    imports: [ { service: { account: APPS, subject: "_INBOX_service.>" } } ] }
+  APPS { users: [ { user: app, password: app } ]
+    exports: [ { service: "_INBOX_service.>" } ]
+    imports: [ { service: { account: METAD, subject: "metad.v1.watch.>" } } ] }
+}`;
+
 let folder: string;
 let monitorPort: number;
 let cluster: TestCluster;
@@ -32,7 +42,7 @@ async function readBytesToService(): Promise<number> {
   return connections.find(({ name }) => name === 'many-caches').out_bytes;
 }
 
-describeWith(missingNatsServer(), 'a frozen service with 200 caches on one connection', () => {
+const testService = (user: string) => () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'metad-frozen-service-'));
     monitorPort = await testPort();
@@ -41,7 +51,7 @@ describeWith(missingNatsServer(), 'a frozen service with 200 caches on one conne
       directory: folder,
       clientPort: await testPort(),
       // The broker's default, and the debug log, in which the broker reports stalls.
-      settings: 'max_pending: 64MB',
+      settings: `max_pending: 64MB\n${ACCOUNTS}`,
       flags: ['-D', '-m', String(monitorPort)],
     });
     cluster = await TestCluster.start({
@@ -49,7 +59,7 @@ describeWith(missingNatsServer(), 'a frozen service with 200 caches on one conne
     });
     await cluster.admin('_any', 'kind.apply', { written: SITE_KIND });
     const program = join(import.meta.dirname, 'many-caches.mjs');
-    service = new ProcessUnderTest(program, [], { NATS_URL: broker.url });
+    service = new ProcessUnderTest(program, [], { NATS_URL: broker.url, NATS_USER: user });
     await service.says(/all caches have 0 records/);
   });
 
@@ -75,4 +85,8 @@ describeWith(missingNatsServer(), 'a frozen service with 200 caches on one conne
     expect(log).toContain('[DBG]');
     expect(log).not.toMatch(/producer stall|slow consumer/i);
   });
-});
+};
+
+const title = 'a frozen service with 200 caches on one connection';
+describeWith(missingNatsServer(), title, testService('node'));
+describeWith(missingNatsServer(), `${title} in another account`, testService('app'));

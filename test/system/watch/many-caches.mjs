@@ -2,8 +2,12 @@
 import { connect } from '@nats-io/transport-node';
 import { MetadClient } from '../../../dist/libs/client/src/index.js';
 
-const connection = await connect({ servers: process.env.NATS_URL, name: 'many-caches' });
-const client = await MetadClient.over(connection, { namespace: 'prod' });
+const { NATS_URL: servers, NATS_USER: user } = process.env;
+const connection = await connect({ servers, user, pass: user, name: 'many-caches' });
+const client = await MetadClient.over(connection, {
+  namespace: 'prod',
+  inboxPrefix: '_INBOX_service',
+});
 const caches = Array.from({ length: 200 }, () => client.cache('site'));
 await Promise.all(caches.map((cache) => cache.ready()));
 let printed = null;
