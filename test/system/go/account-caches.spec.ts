@@ -167,15 +167,25 @@ describeWith(missingGo() ?? missingNatsServer(), 'Go and Node caches in another 
     expect([countWarnings(), go.text.includes('SLOW_CONSUMER')]).toEqual([[1, 2], false]);
 
     // Each of these changes is a message, so they fill one window and a part of the next.
-    for (let at = 0; at < 300; at += 1) await placements.put({ name: `b${at}`, cell: 'x' });
-    await untilLive(false);
+    let written = 0;
+    const write = async (count: number) => {
+      for (const end = written + count; written < end; written += 1)
+        await placements.put({ name: `b${written}`, cell: 'x' });
+    };
+    await write(300);
+    // A reset of a watch during a slow burst divides it between two windows, and neither becomes full.
+    await eventually('no cache is live', async () => {
+      const isStalled = (await readLive()).every((live) => !live);
+      if (!isStalled) await write(3);
+      return isStalled;
+    });
     await eventually('the bounds have expired', async () => {
       expect(() => cache.size).toThrow('maxStaleMs');
       return (await go.read('small/bounded')).error === 'ErrStale';
     });
     await untilLive(true);
     await expectToFollow('third');
-    expect([cache.size, countWarnings()]).toEqual([310, [1, 2]]);
+    expect([cache.size, countWarnings()]).toEqual([10 + written, [1, 2]]);
   });
 
   it('report the cause if their inboxes are imported as a stream, or not at all', async () => {
