@@ -166,18 +166,14 @@ describeWith(missingGo() ?? missingNatsServer(), 'Go and Node caches in another 
     await expectToFollow('second');
     expect([countWarnings(), go.text.includes('SLOW_CONSUMER')]).toEqual([[1, 2], false]);
 
-    // Each of these changes is a message, so they fill one window and a part of the next.
-    let written = 0;
-    const write = async (count: number) => {
-      for (const end = written + count; written < end; written += 1)
-        await placements.put({ name: `b${written}`, cell: 'x' });
-    };
-    await write(300);
-    // A reset of a watch during a slow burst divides it between two windows, and neither becomes full.
+    // These changes fill one window and a part of the next. They are sent at once, because a slow machine
+    // would not send a window's worth of single changes between two resets of the watch.
+    let [written, polls] = [0, 0];
+    const put = () => placements.put({ name: `b${(written += 1)}`, cell: 'x'.repeat(250) });
     await eventually('no cache is live', async () => {
-      const isStalled = (await readLive()).every((live) => !live);
-      if (!isStalled) await write(3);
-      return isStalled;
+      // A reset can still divide a burst between two windows, so the burst is repeated.
+      if (polls++ % 300 === 0) await Promise.all(Array.from({ length: 700 }, put));
+      return (await readLive()).every((live) => !live);
     });
     await eventually('the bounds have expired', async () => {
       expect(() => cache.size).toThrow('maxStaleMs');
