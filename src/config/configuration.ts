@@ -84,6 +84,7 @@ export const environmentSchema = z.object({
   NATS_TLS_CERT: optional,
   NATS_TLS_KEY: optional,
   NATS_TLS_HANDSHAKE_FIRST: onOrOff.default('off'),
+  NATS_TLS_STRICT_HOST: onOrOff.default('off'),
   METAD_BUCKET_NATS_URL: brokerUrls.optional(),
   METAD_BUCKET_NATS_CREDS: optional,
   METAD_BUCKET_DOMAIN: token.optional(),
@@ -427,6 +428,7 @@ function natsSettings(env: Environment) {
       cert: env.NATS_TLS_CERT ?? null,
       key: env.NATS_TLS_KEY ?? null,
       handshakeFirst: env.NATS_TLS_HANDSHAKE_FIRST === 'on',
+      strictHost: env.NATS_TLS_STRICT_HOST === 'on',
     },
   };
 }

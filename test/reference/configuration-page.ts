@@ -83,6 +83,9 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   NATS_TLS_HANDSHAKE_FIRST: {
     meaning: '`on` starts TLS before the greeting, for a broker with `handshake_first`.',
   },
+  NATS_TLS_STRICT_HOST: {
+    meaning: '`on` refuses a [certificate for another host](broker.md#tls), such as `localhost`.',
+  },
   METAD_BUCKET_NATS_URL: {
     meaning:
       'URL of the broker that holds the [KV buckets](buckets.md#connection-and-permissions). With it, the buckets do not use `NATS_CREDS` or `NATS_NKEY`.',

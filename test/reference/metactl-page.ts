@@ -33,6 +33,10 @@ const ENVIRONMENT = [
     '`on` if the broker has `handshake_first`. The field `tls_first` of a context has the same effect.',
   ],
   [
+    '`NATS_TLS_STRICT_HOST`',
+    '`on` refuses a [certificate for another host](broker.md#tls). The field `tls_strict_host` of a context has the same effect.',
+  ],
+  [
     '`NATS_INBOX_PREFIX`',
     "Prefix of reply inboxes. The default is `_INBOX.{namespace}`, which is `_INBOX._all` for administration. It must begin with `_INBOX` or equal the nodes' `METAD_INBOX_PREFIX`.",
   ],
