@@ -68,6 +68,10 @@ export class CheckFailedError extends CliError {
 export const isTransientError = (error: unknown): boolean =>
   error instanceof MetadError ? error.toBody().error.retryable : error instanceof CliTimeoutError;
 
+/** True if the broker, a node or the store of a backup cannot be used at the moment. */
+export const isUnavailable = (error: unknown): boolean =>
+  error instanceof CannotConnect || error instanceof NoRespondersError || isTransientError(error);
+
 /**
  * True if the error is a permanent rejection of this request, so a retry would fail in the same
  * way.

@@ -200,6 +200,11 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     [
       ['list', 'list the nodes of the cluster', from(cluster, 'listNodes')],
       [
+        'wait [node...]',
+        'wait until the nodes, or all members, serve, have caught up and have their tables; exits with code 7 after the timeout',
+        from(() => import('./cluster/node-wait.js'), 'waitForNodes'),
+      ],
+      [
         'drain <node>',
         'prepare a node for shutdown: transfer its leadership and reject new requests',
       ],
