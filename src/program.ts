@@ -22,6 +22,7 @@ import { createToken, TOKEN_COMMAND_USAGE, TokenUsageError } from './auth/tokens
 const USAGE = `metad — run one node of a metad cluster
 
   metad init <folder> --nodes … (see metad init --help)
+  metad setup add-node|rotate|update|… (see metad setup --help)
   metad serve [--node n1] [--members n1,n2,n3] [--nats-url nats://…] …
   metad restore <backup> <target> [--at <time>] [--keep-partial-transactions]
                 [--partitions <n>] [--gather <namespaces>|none]
@@ -45,7 +46,7 @@ const lingerMsMax = 200;
 export async function main(args: readonly string[], options: ServeOptions): Promise<number> {
   if (args[0] === '--version') return printResult(readPackageVersion());
   const [command = 'serve', ...flags] = args[0]?.startsWith('--') ? ['serve', ...args] : args;
-  if (command === 'init') return writeSetup(flags);
+  if (command === 'init' || command === 'setup') return writeSetup(command, flags);
   if (command === 'help' || args.includes('--help') || args.includes('-h')) {
     return printResult(command === 'token' ? TOKEN_COMMAND_USAGE : USAGE);
   }
@@ -139,10 +140,12 @@ async function restoreNode(args: readonly string[], options: ServeOptions): Prom
   return isDone ? printResult(text) : printError(text);
 }
 
-/** Runs `metad init`, which writes the files of a new cluster. */
-async function writeSetup(args: readonly string[]): Promise<number> {
-  const { runInit } = await import('./cli/init/init.js');
-  const { isDone, text, warnings } = runInit(args);
+/** Runs `metad init`, which writes the files of a new cluster, or `metad setup`, which changes them. */
+async function writeSetup(command: 'init' | 'setup', args: readonly string[]): Promise<number> {
+  const { isDone, text, warnings } =
+    command === 'init'
+      ? (await import('./cli/init/init.js')).runInit(args)
+      : (await import('./cli/init/setup-command.js')).runSetup(args);
   for (const warning of warnings) printError(`warning: ${warning}`);
   return isDone ? printResult(text) : printError(text);
 }

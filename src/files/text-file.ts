@@ -12,6 +12,7 @@ export const FILE_BYTES_MAX = {
   keyMap: 1024 * 1024,
   certificates: 4 * 1024 * 1024,
   tokens: 4 * 1024 * 1024,
+  setup: 64 * 1024 * 1024,
   commandData: 4 * 1024 * 1024,
   schemas: 8 * 1024 * 1024,
   recoveryPlan: 8 * 1024 * 1024,

@@ -7,15 +7,16 @@ import { FILE_BYTES_MAX, readTextFile } from '../files/text-file.js';
  */
 export const FIELD_KEYS_MAX = 8;
 
+export const readKeyFile = (path: string): FieldKey[] =>
+  parseKeyFile(readTextFile(path, FILE_BYTES_MAX.secret), path);
+
 /**
- * Reads a file with one key in base64 per line. Empty lines and lines that begin with `#` are skipped.
+ * Parses a file with one key in base64 per line. Empty lines and lines that begin with `#` are skipped.
  * Errors never quote the file's contents.
  */
-export function readKeyFile(path: string): FieldKey[] {
+export function parseKeyFile(contents: string, path: string): FieldKey[] {
   const keys = new Map<string, FieldKey>();
-  for (const [at, text] of readTextFile(path, FILE_BYTES_MAX.secret)
-    .split(/\r\n?|\n/)
-    .entries()) {
+  for (const [at, text] of contents.split(/\r\n?|\n/).entries()) {
     const line = text.trim();
     if (line === '' || line.startsWith('#')) continue;
     const material = Buffer.from(line, 'base64');

@@ -1,34 +1,69 @@
-/** The logins of the administrator and of the application. */
+/** The logins of the administrator, the applications and the readers of buckets. */
 import { join } from 'node:path';
 import { requiresTls } from '@metad/foundation';
-import { renderEnvironmentFile } from './environment-file.js';
-import { publicFile, secretFile, type Setup, type SetupFile } from './setup.js';
+import { renderEnvironmentFile, type Settings } from './environment-file.js';
+import { loginsOf, type LoginName } from './secrets.js';
+import { publicFile, secretFile, type SetupFile } from './setup-file.js';
+import { authorityOf, type Setup } from './setup.js';
 
-export function renderClientFiles({
-  folder,
-  namespace,
-  brokerUrls,
-  ca,
-  secrets,
-}: Setup): SetupFile[] {
-  const { applicationPassword: password, nkeys, tokens } = secrets;
-  const brokerCa = ca !== null && requiresTls(brokerUrls) ? publicFile('admin/ca.pem', ca) : null;
+type Application = Setup['applications'][number];
+
+export const renderClientFiles = (setup: Setup): SetupFile[] => [
+  ...renderAdminFiles(setup),
+  ...setup.applications.map((application) => {
+    const settings = { ...deriveApplicationSettings(setup, application), ...application.settings };
+    return secretFile(
+      applicationPathOf(setup, application),
+      renderEnvironmentFile("The login of the application's services.", settings),
+    );
+  }),
+  ...setup.buckets.map((bucket) =>
+    secretFile(
+      `buckets/${bucket}.env`,
+      renderEnvironmentFile(
+        `The login of the readers of the bucket ${bucket}. Their inbox prefix must be _INBOX_${bucket}.`,
+        { NATS_URL: renderBrokerUrl(setup, `bucket:${bucket}`) },
+      ),
+    ),
+  ),
+];
+
+export const applicationPathOf = ({ applicationUser }: Setup, { name }: Application): string =>
+  name === applicationUser ? 'application.env' : `applications/${name}.env`;
+
+export const deriveApplicationSettings = (setup: Setup, application: Application): Settings => ({
+  NATS_URL: renderBrokerUrl(setup, `application:${application.name}`),
+  METAD_NAMESPACE: application.namespace,
+  NATS_TLS_STRICT_HOST: isStrict(setup) ? 'on' : null,
+});
+
+const isStrict = (setup: Setup): boolean => setup.strictBrokerHost && requiresTls(setup.broker);
+
+function renderBrokerUrl(setup: Setup, name: LoginName): string {
+  const [{ user, password }] = loginsOf(setup, name);
+  const login = [user, password].map(encodeURIComponent).join(':');
+  return setup.broker.map((url) => url.replace('//', `//${login}@`)).join(',');
+}
+
+function renderAdminFiles(setup: Setup): SetupFile[] {
+  const { folder, namespace, broker, secrets } = setup;
+  const authority = requiresTls(broker) ? authorityOf(setup, 'broker') : null;
+  const brokerCa = authority && publicFile('admin/ca.pem', authority.pem);
   const context = (name: string, user: 'admin' | 'jobs'): SetupFile[] => {
-    const key = secretFile(`admin/${user}.nk`, `${nkeys[user].seed}\n`);
-    const tls = brokerCa && { ca: join(folder, brokerCa.path) };
-    const fields = { url: brokerUrls.join(','), ...tls, nkey: join(folder, key.path), namespace };
+    const key = secretFile(`admin/${user}.nk`, `${secrets[`${user}-key`][0]}\n`);
+    const fields = {
+      url: broker.join(','),
+      ...(brokerCa && { ca: join(folder, brokerCa.path) }),
+      nkey: join(folder, key.path),
+      namespace,
+      ...(isStrict(setup) && { tls_strict_host: true }),
+    };
     return [key, secretFile(`admin/${name}.json`, `${JSON.stringify(fields, null, 2)}\n`)];
   };
-  const urls = brokerUrls.map((url) => url.replace('//', `//app:${password}@`));
-  const application = { NATS_URL: urls.join(','), METAD_NAMESPACE: namespace };
   return [
     ...(brokerCa === null ? [] : [brokerCa]),
     ...context('metad', 'admin'),
     ...context('metad-jobs', 'jobs'),
-    secretFile('admin/dashboard-token', `${tokens.admin}\n`),
-    secretFile(
-      'application.env',
-      renderEnvironmentFile("The login of the application's services.", application),
-    ),
+    secretFile('admin/dashboard-token', `${secrets['admin-token'][0]}\n`),
   ];
 }

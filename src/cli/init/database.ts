@@ -1,8 +1,15 @@
-import { createHash, createHmac, pbkdf2Sync, randomBytes } from 'node:crypto';
+import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { parseConnectionTargets } from '@metad/projection';
 import pg from 'pg';
 import { UsageError } from '../errors.js';
-import type { Database, Setup } from './setup.js';
+
+export interface Database {
+  readonly role: string;
+  readonly name: string;
+  /** The hosts and the query parameters, as they are written in the URL. */
+  readonly hosts: string;
+  readonly parameters: readonly string[];
+}
 
 /** The class `URL` cannot parse a list of hosts. */
 const DATABASE_URL =
@@ -54,7 +61,11 @@ function decodeName(encoded: string): string {
 }
 
 /** Returns the nodes' URL, which requires a verified TLS connection unless the operator has chosen an `sslmode`. */
-export function renderDatabaseUrl({ database, secrets }: Setup, caPath: string | null): string {
+export function renderDatabaseUrl(
+  database: Database,
+  password: string,
+  caPath: string | null,
+): string {
   const parameters = [...database.parameters];
   if (!hasParameter(parameters, 'sslmode')) parameters.push('sslmode=verify-full');
   const verifies = parameters.some((parameter) => parameter.startsWith('sslmode=verify-'));
@@ -62,14 +73,18 @@ export function renderDatabaseUrl({ database, secrets }: Setup, caPath: string |
     parameters.push(`sslrootcert=${caPath}`);
   // The driver decodes the name of the database with `decodeURI`.
   const [role, name] = [encodeURIComponent(database.role), encodeURI(database.name)];
-  return `postgres://${role}:${secrets.databasePassword}@${database.hosts}/${name}?${parameters.join('&')}`;
+  return `postgres://${role}:${encodeURIComponent(password)}@${database.hosts}/${name}?${parameters.join('&')}`;
 }
 
-export function renderDatabaseScript({ database, secrets }: Setup): string {
+export function renderDatabaseScript(
+  database: Database,
+  password: string,
+  setupId: string,
+): string {
   const [role, name] = [database.role, database.name].map(pg.escapeIdentifier);
   return `-- Creates the nodes' role and database. Run it with psql, as a role with CREATEROLE and CREATEDB.
 \\set ON_ERROR_STOP on
-CREATE ROLE ${role} LOGIN PASSWORD '${scramVerifier(secrets.databasePassword)}';
+CREATE ROLE ${role} LOGIN PASSWORD '${scramVerifier(password, setupId)}';
 -- Only a superuser or a member of a role can give a database to that role.
 GRANT ${role} TO CURRENT_USER;
 CREATE DATABASE ${name} OWNER ${role} ENCODING 'UTF8' TEMPLATE template0;
@@ -77,8 +92,9 @@ CREATE DATABASE ${name} OWNER ${role} ENCODING 'UTF8' TEMPLATE template0;
 }
 
 /** Returns the form in which PostgreSQL stores a password, so that the password cannot reach the server's log. */
-function scramVerifier(password: string): string {
-  const salt = randomBytes(16);
+function scramVerifier(password: string, setupId: string): string {
+  // The salt is derived, so that the script changes only when the password does.
+  const salt = createHmac('sha256', password).update(setupId).digest().subarray(0, 16);
   const salted = pbkdf2Sync(password, salt, scramIterations, 32, 'sha256');
   const keyOf = (side: string): Buffer =>
     createHmac('sha256', salted).update(`${side} Key`).digest();

@@ -1,114 +1,119 @@
-/**
- * `metad init` writes everything that a new cluster needs into one folder. The options and fresh secrets
- * make a `Setup`, from which each renderer in this folder returns its files as data. Only this module
- * writes, and only after every file has been rendered.
- */
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { requiresTls } from '@metad/foundation';
+/** `metad init` writes everything that a new cluster needs into one folder. `metad setup` changes it later. */
+import { resolve } from 'node:path';
 import { UsageError } from '../errors.js';
-import { renderBrokerInclude } from './broker-file.js';
-import { renderClientFiles } from './client-files.js';
-import { renderDatabaseScript } from './database.js';
-import { renderKubernetesFiles } from './kubernetes-files.js';
-import { renderMonitoringFiles } from './monitoring-files.js';
-import { INIT_USAGE, parseSetupOptions } from './options.js';
-import { generateSecrets } from './secrets.js';
-import { publicFile, secretFile, type Setup, type SetupFile } from './setup.js';
-import { renderSystemdFiles } from './systemd-files.js';
+import { describeBrokerInclude } from './broker-file.js';
+import { checkSetup, findWarnings } from './checks.js';
+import { runCommand, type CommandResult } from './command-result.js';
+import { renderDerivedFiles } from './derived-files.js';
+import { SetupFolder } from './folder.js';
+import { podNameOf } from './kubernetes-files.js';
+import { createSetup } from './new-setup.js';
+import {
+  applySettingFlags,
+  parseFlags,
+  parseNode,
+  SETTING_FLAGS,
+  SETTING_FLAGS_USAGE,
+  TEXT_FLAG,
+} from './options.js';
+import { updateLogins } from './secrets.js';
+import type { SetupFile } from './setup-file.js';
+import type { Setup } from './setup.js';
 
-/** The entries at the top of the folder, in the order in which the operator uses them. */
-const CONTENTS = {
-  'database.sql': "the nodes' role and database; run it with psql",
-  'broker.conf': "users and permissions; include it in each broker's configuration",
-  'nodes/': 'a folder for each node; run its install.sh on that machine',
-  'kubernetes/': "the chart's values and the Secrets",
-  'admin/': 'contexts for metactl, and a token for the dashboard',
-  'monitoring/': 'the files for Prometheus and Grafana',
-  'application.env': "the login of the application's services",
-};
+const name = 'metad init';
+const usage = `${name} <folder> --nodes … --namespace … --broker … --database … --backup …
 
-export interface InitResult {
-  readonly isDone: boolean;
-  /** Neither this text nor a warning contains a secret. */
-  readonly text: string;
-  readonly warnings: readonly string[];
-}
+Writes the settings, secrets and supporting files of a new cluster into a new
+or empty folder. It contacts no server. See docs/operations/production.md.
 
-export function runInit(args: readonly string[]): InitResult {
-  if (args.includes('--help') || args.includes('-h'))
-    return { isDone: true, text: INIT_USAGE, warnings: [] };
-  try {
-    const setup = { ...parseSetupOptions(args), secrets: generateSecrets() };
-    const files = renderFiles(setup);
-    writeFiles(setup.folder, files);
-    return { isDone: true, text: describeFolder(setup, files), warnings: findWarnings(setup) };
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    return { isDone: false, text: `metad init: ${error.message}`, warnings: [] };
-  }
-}
+  --nodes <nodes>          name=host or name=host:port for each node, separated
+                           by commas, or a number of nodes for --kubernetes
+  --namespace <name>       the namespace of the application's records
+  --client-account <name>  put the application into this NATS account, apart
+                           from the nodes
+  --application-user <name>
+                           the application's user at the broker; app by default
+${SETTING_FLAGS_USAGE}
+  --kubernetes             write the chart's values and the Secrets instead of
+                           the files for systemd
+  --root <directory>       a prefix for /etc, /opt and /var on the nodes
+`;
 
-function renderFiles(setup: Setup): SetupFile[] {
-  const { namespace, clientAccount } = setup;
-  const { nkeys, applicationPassword } = setup.secrets;
-  const broker = renderBrokerInclude({
-    namespace,
-    clientAccount,
-    nodeKey: nkeys.node.publicKey,
-    adminKey: nkeys.admin.publicKey,
-    jobsKey: nkeys.jobs.publicKey,
-    applicationPassword,
+const FLAGS = {
+  ...SETTING_FLAGS,
+  nodes: TEXT_FLAG,
+  namespace: TEXT_FLAG,
+  'client-account': TEXT_FLAG,
+  'application-user': TEXT_FLAG,
+  kubernetes: { type: 'boolean' },
+  root: TEXT_FLAG,
+} as const;
+const REQUIRED = ['nodes', 'namespace', 'broker', 'database', 'backup'] as const;
+
+export const runInit = (args: readonly string[]): CommandResult =>
+  runCommand({ name, usage }, args, () => {
+    const setup = parseSetup(args);
+    updateLogins(setup);
+    checkSetup(setup);
+    const files = renderDerivedFiles(setup);
+    SetupFolder.create(setup, files);
+    return { text: describeFolder(setup, files), warnings: findWarnings(setup) };
   });
-  return [
-    publicFile('.gitignore', '# This folder contains secrets.\n*\n'),
-    secretFile('database.sql', renderDatabaseScript(setup)),
-    secretFile('broker.conf', broker),
-    ...renderClientFiles(setup),
-    ...(setup.target === 'kubernetes'
-      ? renderKubernetesFiles(setup)
-      : [...renderSystemdFiles(setup), ...renderMonitoringFiles(setup)]),
-  ];
+
+function parseSetup(args: readonly string[]): Setup {
+  const { flags, positionals } = parseFlags(name, args, FLAGS);
+  const [folder = '', ...others] = positionals;
+  if (folder === '' || others.length > 0)
+    throw new UsageError(`name exactly one folder; see ${name} --help`);
+  const missing = REQUIRED.filter((flag) => !flags[flag]).map((flag) => `--${flag}`);
+  if (missing.length > 0)
+    throw new UsageError(`missing: ${missing.join(', ')}; see ${name} --help`);
+  const { nodes = '', namespace = '', kubernetes, root } = flags;
+  const isCount = /^\d{1,4}$/.test(nodes);
+  if (kubernetes && !isCount)
+    throw new UsageError(
+      'with --kubernetes, --nodes must be a number, because the chart names the nodes',
+    );
+  if (kubernetes && root !== undefined)
+    throw new UsageError('--root cannot be used with --kubernetes');
+  const entries = isCount
+    ? Array.from({ length: Number(nodes) }, (_, at) => (kubernetes ? podNameOf(at) : `n${at + 1}`))
+    : nodes.split(',');
+  const setup = createSetup({
+    folder: resolve(folder),
+    target: kubernetes ? 'kubernetes' : 'systemd',
+    root: root?.replace(/\/+$/, '') ?? '',
+    nodes: entries.map(parseNode),
+    namespace,
+    clientAccount: flags['client-account'] ?? null,
+    applicationUser: flags['application-user'] ?? 'app',
+  });
+  applySettingFlags(setup, flags);
+  return setup;
 }
 
-function writeFiles(folder: string, files: readonly SetupFile[]): void {
-  const privateFolder = { recursive: true, mode: 0o700 };
-  try {
-    mkdirSync(folder, privateFolder);
-    // Files of two runs must never mix, because each run has its own secrets.
-    if (readdirSync(folder).length > 0) throw new Error('the folder is not empty');
-    for (const { path, text, mode } of files) {
-      mkdirSync(dirname(join(folder, path)), privateFolder);
-      writeFileSync(join(folder, path), text, { mode, flag: 'wx' });
-    }
-  } catch (error) {
-    throw new UsageError(`cannot write into ${folder}: ${(error as Error).message}`);
-  }
-}
-
-function describeFolder({ folder, target }: Setup, files: readonly SetupFile[]): string {
-  const lines = Object.entries(CONTENTS)
+function describeFolder(
+  { folder, target, brokerForm }: Setup,
+  files: readonly SetupFile[],
+): string {
+  /** The entries at the top of the folder, in the order in which the operator uses them. */
+  const contents = {
+    'database.sql': "the nodes' role and database; run it with psql",
+    'broker.conf': `users and permissions; ${describeBrokerInclude(brokerForm)}`,
+    'nodes/': 'a folder for each node; run its install.sh on that machine',
+    'kubernetes/': "the chart's values and the Secrets",
+    'admin/': 'contexts for metactl, and a token for the dashboard',
+    'monitoring/': 'the files for Prometheus and Grafana',
+    'application.env': "the login of the application's services",
+  };
+  const lines = Object.entries(contents)
     .filter(([entry]) => files.some(({ path }) => path.startsWith(entry)))
     .map(([entry, purpose]) => `  ${entry.padEnd(16)} ${purpose}\n`);
   return `Wrote the set-up into ${folder}:
 
 ${lines.join('')}
-Keep a copy of this folder in a safe place, apart from the backups. It has all
-secrets, and a restore needs its field key. Continue with
+These files are derived from setup.yaml and secrets.yaml; change them with
+metad setup. Keep a copy of this folder in a safe place, apart from the backups.
+It has all secrets, and a restore needs its field key. Continue with
 docs/operations/${target === 'kubernetes' ? 'deploy' : 'production'}.md.`;
-}
-
-function findWarnings({ nodes, brokerUrls, target, https }: Setup): string[] {
-  const warnings: string[] = [];
-  if (nodes.length < 3)
-    warnings.push('a cluster of fewer than three nodes stops when one node fails');
-  if (!requiresTls(brokerUrls))
-    warnings.push('--broker has no tls:// URL, so records and passwords may travel unencrypted');
-  if (target === 'systemd' && https === null)
-    warnings.push(
-      "without --https-cert, only a node's own machine can reach its dashboard and metrics",
-    );
-  if (target === 'kubernetes' && https === null)
-    warnings.push('without --https-cert, HTTP tokens and records travel unencrypted between pods');
-  return warnings;
 }

@@ -1,16 +1,18 @@
 /** The values of the chart in `deploy/helm/metad`, and the Secrets that they name. */
 import { posix } from 'node:path';
-import { requiresTls } from '@metad/foundation';
+import { isObject, requiresTls } from '@metad/foundation';
 import { formatYaml } from '../../files/yaml-text.js';
 import { UsageError } from '../errors.js';
-import { renderDatabaseUrl } from './database.js';
+import { parseDatabaseUrl, renderDatabaseUrl } from './database.js';
 import { renderTokensFile } from './secrets.js';
-import { LAYOUT, publicFile, secretFile, type Setup, type SetupFile } from './setup.js';
+import { publicFile, secretFile, type SetupFile } from './setup-file.js';
+import { authorityOf, LAYOUT, SERVERS, type Setup } from './setup.js';
 
 /** The Service of the release `metad`. Prometheus verifies the nodes' certificate against this name. */
 export const HTTP_SERVICE = 'metad-http';
+export const podNameOf = (ordinal: number): string => `metad-${ordinal}`;
 /** The path at which the chart mounts `extraCa` in every pod. */
-const CA_PATH = '/etc/metad-extra-ca/ca.crt';
+export const CA_PATH = '/etc/metad-extra-ca/ca.crt';
 
 const VALUES_COMMENT = `# helm install metad <chart> --namespace metad --values values.yaml --set image.repository=…
 # Without the Prometheus operator, set monitors.enabled to false. For a backup to S3, add
@@ -18,9 +20,35 @@ const VALUES_COMMENT = `# helm install metad <chart> --namespace metad --values 
 const SECRETS_COMMENT = `# kubectl create --namespace metad --filename secrets.yaml
 # Do not use \`kubectl apply\`, which would replace the keys of an existing cluster.`;
 
+export const VALUES_PATH = 'kubernetes/values.yaml';
+export const SECRETS_PATH = 'kubernetes/secrets.yaml';
+
+type Values = Readonly<Record<string, unknown>>;
+
 /** Throws `UsageError` if the backup job could not use the backup's place. */
 export function renderKubernetesFiles(setup: Setup): SetupFile[] {
-  const { nodes, brokerUrls, secrets, ca, https } = setup;
+  const { values, documents } = deriveChartValues(setup);
+  const merged = formatYaml(mergeValues(values, setup.chartValues));
+  return [
+    publicFile(VALUES_PATH, `${VALUES_COMMENT}\n${merged}\n`),
+    secretFile(SECRETS_PATH, `${SECRETS_COMMENT}\n${documents.join('\n---\n')}\n`),
+  ];
+}
+
+/** Merges as Helm does, except that a null in `own` omits the value, which leaves the chart's default. */
+function mergeValues(values: Values, own: Values): Values {
+  const merged = Object.entries({ ...values, ...own }).flatMap(([name, value]) => {
+    const derived = values[name];
+    if (value === null) return [];
+    return [[name, isObject(derived) && isObject(value) ? mergeValues(derived, value) : value]];
+  });
+  return Object.fromEntries(merged) as Values;
+}
+
+/** Returns the values without the operator's own, and the YAML text of each Secret that they name. */
+export function deriveChartValues(setup: Setup): { values: Values; documents: string[] } {
+  const { nodes, broker, secrets } = setup;
+  const { https } = secrets;
   const documents: string[] = [];
   /** Adds a Secret, and returns its name. */
   const addSecret = (name: string, stringData: Record<string, string>): string => {
@@ -29,42 +57,53 @@ export function renderKubernetesFiles(setup: Setup): SetupFile[] {
     );
     return name;
   };
-  const brokerCa = ca !== null && requiresTls(brokerUrls) && { settings: { NATS_TLS_CA: CA_PATH } };
+  const ca = [...new Set(SERVERS.map((server) => authorityOf(setup, server)?.pem))].join('');
+  const brokerTls = requiresTls(broker) && {
+    ...(authorityOf(setup, 'broker') && { NATS_TLS_CA: CA_PATH }),
+    ...(setup.strictBrokerHost && { NATS_TLS_STRICT_HOST: 'on' }),
+  };
   const values = {
     replicas: nodes.length,
-    initialMembers: nodes.length,
+    initialMembers: setup.initialMembers.length,
     partitions: LAYOUT.partitions,
     gatheredNamespaces: [LAYOUT.gatheredNamespaces],
-    nats: { url: brokerUrls.join(','), login: 'nkey' },
+    nats: { url: broker.join(','), login: 'nkey' },
     secrets: {
       node: addSecret('metad', {
-        'node-secret': secrets.nodeSecret,
-        'database-url': renderDatabaseUrl(setup, ca && CA_PATH),
-        'nats.nk': secrets.nkeys.node.seed,
-        'tokens.yml': renderTokensFile(secrets),
+        'node-secret': secrets['node-secret'].join(','),
+        'database-url': renderDatabaseUrl(
+          parseDatabaseUrl(setup.database),
+          secrets['database-password'],
+          authorityOf(setup, 'database') && CA_PATH,
+        ),
+        'nats.nk': secrets['node-key'][0],
+        'tokens.yml': renderTokensFile(setup),
       }),
-      fieldKeys: addSecret('metad-field-keys', { 'field-keys': `${secrets.fieldKey}\n` }),
+      fieldKeys: addSecret('metad-field-keys', {
+        'field-keys': `${secrets['field-keys'].join('\n')}\n`,
+      }),
       tls: https ? addSecret('metad-tls', { 'tls.crt': https.cert, 'tls.key': https.key }) : '',
       tlsWithoutCa: true,
     },
-    ...(ca !== null && { extraCa: { secret: addSecret('metad-ca', { 'ca.crt': ca }) } }),
-    ...brokerCa,
+    ...(ca !== '' && { extraCa: { secret: addSecret('metad-ca', { 'ca.crt': ca }) } }),
+    settings: {
+      ...brokerTls,
+      ...(setup.backupMaxAge !== null && { METAD_BACKUP_MAX_AGE: setup.backupMaxAge }),
+      ...setup.settings,
+    },
     backup: {
       enabled: true,
-      place: checkBackupPlace(setup.backupPlace),
-      secret: addSecret('metad-operator', { 'operator.nk': secrets.nkeys.jobs.seed }),
-      ...brokerCa,
+      place: checkBackupPlace(setup.backup),
+      secret: addSecret('metad-operator', { 'operator.nk': secrets['jobs-key'][0] }),
+      settings: { ...brokerTls, ...setup.jobSettings },
     },
     verification: { enabled: true, fullSchedule: '45 4 * * 0' },
     monitors: {
       enabled: true,
-      tokenSecret: addSecret('metad-reader', { token: secrets.tokens.prometheus }),
+      tokenSecret: addSecret('metad-reader', { token: secrets['prometheus-token'][0] }),
     },
   };
-  return [
-    publicFile('kubernetes/values.yaml', `${VALUES_COMMENT}\n${formatYaml(values)}\n`),
-    secretFile('kubernetes/secrets.yaml', `${SECRETS_COMMENT}\n${documents.join('\n---\n')}\n`),
-  ];
+  return { values, documents };
 }
 
 function checkBackupPlace(place: string): string {

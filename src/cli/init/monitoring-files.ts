@@ -2,15 +2,18 @@
 import { isIPv6 } from 'node:net';
 import { formatYaml } from '../../files/yaml-text.js';
 import { readPackageFile } from '../version.js';
-import { probePortOffset } from './options.js';
-import { publicFile, secretFile, type NodeAddress, type Setup, type SetupFile } from './setup.js';
+import { renderGrafanaDashboard } from './grafana.js';
+import { publicFile, secretFile, type SetupFile } from './setup-file.js';
+import { authorityOf, probePortOffset, type Setup, type SetupNode } from './setup.js';
 
-export function renderMonitoringFiles({ nodes, ca, https, secrets }: Setup): SetupFile[] {
-  const targetOf = ({ host, httpPort }: NodeAddress): string => {
+export function renderMonitoringFiles(setup: Setup): SetupFile[] {
+  const { nodes, secrets } = setup;
+  const { https } = secrets;
+  const targetOf = ({ host, httpPort }: SetupNode): string => {
     const address = isIPv6(host) ? `[${host}]` : host;
     return `${https === null ? '127.0.0.1' : address}:${httpPort + probePortOffset}`;
   };
-  const httpsCa = https && ca;
+  const httpsCa = https && authorityOf(setup, 'https');
   // Prometheus resolves these paths from the folder of its configuration.
   const job = {
     job_name: 'metad',
@@ -24,8 +27,8 @@ export function renderMonitoringFiles({ nodes, ca, https, secrets }: Setup): Set
   return [
     publicFile('monitoring/prometheus.yml', `${formatYaml(configuration)}\n`),
     publicFile('monitoring/metad-alerts.yml', readPackageFile('deploy/prometheus/alerts.yml')),
-    publicFile('monitoring/grafana.json', readPackageFile('deploy/grafana/dashboards/metad.json')),
-    secretFile('monitoring/metad-token', secrets.tokens.prometheus),
-    ...(httpsCa === null ? [] : [publicFile('monitoring/metad-ca.pem', httpsCa)]),
+    publicFile('monitoring/grafana.json', renderGrafanaDashboard()),
+    secretFile('monitoring/metad-token', secrets['prometheus-token'][0]),
+    ...(httpsCa === null ? [] : [publicFile('monitoring/metad-ca.pem', httpsCa.pem)]),
   ];
 }

@@ -1,68 +1,138 @@
-/** The types that the parts of `metad init` share. */
+/**
+ * A set-up is a description and its secrets, which its folder keeps in `setup.yaml` and `secrets.yaml`.
+ * Every other file of the folder is derived from them. This module defines the format of both files.
+ */
+import { z } from 'zod';
+import { BROKER_FORMS } from './broker-file.js';
+import { ownBrokerEntriesSchema } from './broker-own-entries.js';
 
-export interface NodeAddress {
-  readonly name: string;
+export const nodesMax = 15;
+const loginsMax = 256;
+
+/** Variables that the operator adds to an environment file. Null removes a derived one. */
+const ownSettings = z
+  .record(
+    z.string().regex(/^[A-Za-z_]\w*$/, 'must be the name of a variable'),
+    z.union([z.string(), z.number(), z.boolean()]).transform(String).nullable(),
+  )
+  .default({});
+const ownObject = z.record(z.string(), z.unknown());
+
+const nodeSchema = z.strictObject({
+  name: z.string(),
   /** The name or IP address of the node's machine. An IPv6 address has no brackets. */
-  readonly host: string;
-  readonly httpPort: number;
-}
+  host: z.string(),
+  httpPort: z.int(),
+  settings: ownSettings,
+  jobSettings: ownSettings,
+});
 
-export interface Database {
-  readonly role: string;
-  readonly name: string;
-  /** The hosts and the query parameters, as they are written in the URL. */
-  readonly hosts: string;
-  readonly parameters: readonly string[];
-}
+const applicationSchema = z.strictObject({
+  name: z.string(),
+  namespace: z.string(),
+  /** The application's NATS account, or null for that of the nodes. */
+  account: z.string().nullable().default(null),
+  settings: ownSettings,
+});
 
-/** What the operator has asked for. */
-export interface SetupOptions {
-  /** The absolute path of the folder that receives the files. */
-  readonly folder: string;
-  readonly target: 'systemd' | 'kubernetes';
-  readonly nodes: readonly NodeAddress[];
-  readonly namespace: string;
-  /** Each URL has a scheme and no credentials. */
-  readonly brokerUrls: readonly string[];
-  readonly database: Database;
-  /** An absolute path, or a URL that begins with `s3://`. */
-  readonly backupPlace: string;
-  readonly clientAccount: string | null;
-  /** The PEM text of the authorities that have signed the certificates of the broker, the database and the nodes. */
-  readonly ca: string | null;
-  /** The PEM texts with which all nodes serve HTTPS. */
-  readonly https: { readonly cert: string; readonly key: string } | null;
+/** PEM text, `public` for the public authorities, or null to use `ca`. */
+const authority = z.string().nullable().default(null);
+
+/** A field that a flag sets has that flag's name. */
+export const descriptionSchema = z.strictObject({
+  format: z.literal(1, 'must be 1; a later release of metad may have written this folder'),
+  /** The install scripts refuse to replace files that have another id. */
+  id: z.string().regex(/^[\da-f]{16}$/),
+  target: z.enum(['systemd', 'kubernetes']),
   /** The prefix of all paths on the nodes' machines, without a final slash. It is usually empty. */
-  readonly root: string;
+  root: z.string(),
+  nodes: z.array(nodeSchema).min(1).max(nodesMax),
+  /** The nodes that formed the cluster. METAD_MEMBERS must keep this value when nodes are added. */
+  initialMembers: z.array(z.string()).min(1).max(nodesMax),
+  /** The namespace of the contexts of `metactl`. */
+  namespace: z.string(),
+  /** Each URL has a scheme and no credentials. */
+  broker: z.array(z.string()).min(1),
+  brokerForm: z.enum(BROKER_FORMS),
+  strictBrokerHost: z.boolean(),
+  /** A URL without a password. */
+  database: z.string(),
+  /** An absolute path, or a URL that begins with `s3://`. */
+  backup: z.string(),
+  backupMaxAge: z.string().nullable(),
+  /** The account of an application that is added without one. */
+  clientAccount: z.string().nullable(),
+  /** The application whose login is in `application.env`. */
+  applicationUser: z.string(),
+  applications: z.array(applicationSchema).max(loginsMax),
+  buckets: z.array(z.string()).max(loginsMax),
+  settings: ownSettings,
+  jobSettings: ownSettings,
+  /** The operator's own entries of the nodes' tokens file. */
+  access: z
+    .strictObject({ tokens: z.array(ownObject), groups: z.array(ownObject) })
+    .partial()
+    .default({}),
+  brokerEntries: ownBrokerEntriesSchema.prefault({}),
+  chartValues: ownObject.default({}),
+  ca: z.string().nullable(),
+  brokerCa: authority,
+  databaseCa: authority,
+  httpsCa: authority,
+});
+
+/** The first value is in use. A second one is valid too, while the secret is rotated. */
+const inRotation = <Value extends z.ZodType>(value: Value) => z.tuple([value], value);
+const secret = z.string().regex(/^\P{Cc}+$/u, 'must be one line of text');
+const seed = z.string().regex(/^SU[A-Z2-7]{56}$/, 'must be the seed of a user NKey');
+const logins = z.record(z.string(), inRotation(z.strictObject({ user: secret, password: secret })));
+
+export const secretsSchema = z.strictObject({
+  'node-secret': inRotation(secret),
+  'node-key': inRotation(seed),
+  'admin-key': inRotation(seed),
+  'jobs-key': inRotation(seed),
+  'admin-token': inRotation(secret),
+  'prometheus-token': inRotation(secret),
+  'database-password': secret,
+  /** The oldest key comes first. */
+  'field-keys': z.array(secret).min(1),
+  /** The logins at the broker, by names such as `application:billing` and `bucket:sites`. */
+  logins,
+  /** The last step of each unfinished rotation. */
+  rotations: z.record(z.string(), z.int()),
+  /** The PEM texts with which all nodes serve HTTPS. */
+  https: z.strictObject({ cert: z.string(), key: z.string() }).nullable(),
+});
+
+export type Description = z.infer<typeof descriptionSchema>;
+export type SetupSecrets = z.infer<typeof secretsSchema>;
+export type SetupNode = Description['nodes'][number];
+export type OwnSettings = Description['settings'];
+
+export interface Setup extends Description {
+  /** The absolute path of the folder. */
+  folder: string;
+  secrets: SetupSecrets;
 }
 
-export interface Nkey {
-  readonly publicKey: string;
-  readonly seed: string;
-}
+export const SERVERS = ['broker', 'database', 'https'] as const;
+export const PUBLIC_AUTHORITIES = 'public';
 
-export interface SetupSecrets {
-  readonly nodeSecret: string;
-  readonly fieldKey: string;
-  readonly databasePassword: string;
-  readonly applicationPassword: string;
-  readonly nkeys: Readonly<Record<'node' | 'admin' | 'jobs', Nkey>>;
-  readonly tokens: Readonly<Record<'admin' | 'prometheus', string>>;
+/** Returns the private authorities of a server's certificate, with the name of their file on the nodes. */
+export function authorityOf(
+  description: Description,
+  server: (typeof SERVERS)[number],
+): { readonly file: string; readonly pem: string } | null {
+  const own = description[`${server}Ca`];
+  if (own === PUBLIC_AUTHORITIES) return null;
+  if (own !== null) return { file: `${server}-ca.pem`, pem: own };
+  return description.ca === null ? null : { file: 'ca.pem', pem: description.ca };
 }
-
-export interface Setup extends SetupOptions {
-  readonly secrets: SetupSecrets;
-}
-
-export interface SetupFile {
-  /** The path below the folder of the set-up. */
-  readonly path: string;
-  readonly text: string;
-  readonly mode: number;
-}
-
-export const publicFile = (path: string, text: string): SetupFile => ({ path, text, mode: 0o644 });
-export const secretFile = (path: string, text: string): SetupFile => ({ path, text, mode: 0o600 });
 
 /** The layout of a new cluster. It has several partitions for each node that the cluster may get. */
 export const LAYOUT = { partitions: 30, gatheredNamespaces: '*' } as const;
+
+/** A node serves its probes and metrics this far above its HTTP port. */
+export const probePortOffset = 1_000;
+export const defaultHttpPort = 8_080;

@@ -1,18 +1,14 @@
 /** The folder of each node that runs under systemd, and the samples of those files in `deploy/systemd`. */
 import { isIP } from 'node:net';
+import { isAbsolute } from 'node:path';
 import { requiresTls } from '@metad/foundation';
 import { isLoopback } from '../../config/loopback.js';
-import { renderDatabaseUrl } from './database.js';
-import { quoteValue, renderEnvironmentFile, type Settings } from './environment-file.js';
+import { parseDatabaseUrl, renderDatabaseUrl } from './database.js';
+import { renderEnvironmentFile, type Settings } from './environment-file.js';
+import { renderInstallScript } from './install-script.js';
 import { renderTokensFile } from './secrets.js';
-import {
-  LAYOUT,
-  publicFile,
-  secretFile,
-  type NodeAddress,
-  type Setup,
-  type SetupFile,
-} from './setup.js';
+import { publicFile, secretFile, type SetupFile } from './setup-file.js';
+import { authorityOf, LAYOUT, type Setup, type SetupNode } from './setup.js';
 import { renderJobUnits, renderNodeUnit } from './systemd-units.js';
 
 const REFERENCE = 'See docs/reference/configuration.md.';
@@ -21,13 +17,27 @@ const JOBS_COMMENT =
 
 /** Every node gets the files of the jobs too, so that any machine can take them over. */
 export const renderSystemdFiles = (setup: Setup): SetupFile[] =>
-  setup.nodes.flatMap((node) =>
-    inFolder(`nodes/${node.name}`, [
-      publicFile('install.sh', renderInstallScript(setup, node)),
-      ...inFolder('metad', renderSettingsFiles(setup, node)),
-      ...inFolder('systemd', renderUnits(setup.root)),
-    ]),
-  );
+  setup.nodes.flatMap((node) => {
+    const { id: setupId, root } = setup;
+    const derived = deriveNodeFiles(setup, node);
+    const settings = { ...derived.settings, ...setup.settings, ...node.settings };
+    const jobSettings = { ...derived.jobSettings, ...setup.jobSettings, ...node.jobSettings };
+    const backupDirectory = jobSettings['METAD_BACKUP_STAGING'] ?? jobSettings['METAD_BACKUP'];
+    const directories = [`${root}/var/lib/metad`, String(backupDirectory)].filter(isAbsolute);
+    const comment = `Settings of node ${node.name}. ${REFERENCE}`;
+    return inFolder(`nodes/${node.name}`, [
+      publicFile(
+        'install.sh',
+        renderInstallScript({ setupId, root, node: node.name, directories }),
+      ),
+      ...inFolder('metad', [
+        ...derived.files,
+        secretFile(`${node.name}.env`, renderEnvironmentFile(comment, settings)),
+        secretFile('jobs.conf', renderEnvironmentFile(JOBS_COMMENT, jobSettings)),
+      ]),
+      ...inFolder('systemd', renderUnits(root)),
+    ]);
+  });
 
 const inFolder = (folder: string, files: readonly SetupFile[]): SetupFile[] =>
   files.map((file) => ({ ...file, path: `${folder}/${file.path}` }));
@@ -46,94 +56,63 @@ const clusterSettings = (members: readonly string[], brokerUrls: readonly string
   NATS_URL: brokerUrls.join(','),
 });
 
-/** Returns the files of `/etc/metad`. */
-function renderSettingsFiles(setup: Setup, { name, host, httpPort }: NodeAddress): SetupFile[] {
-  const { root, secrets, ca, https, nodes, brokerUrls, backupPlace } = setup;
-  const files: SetupFile[] = [];
+interface NodeFiles {
+  /** The settings of the node and of the jobs, without the operator's own. */
+  readonly settings: Settings;
+  readonly jobSettings: Settings;
+  /** The files of `/etc/metad` that those settings name. */
+  readonly files: readonly SetupFile[];
+}
+
+export function deriveNodeFiles(setup: Setup, { name, host, httpPort }: SetupNode): NodeFiles {
+  const { root, secrets, broker, backup } = setup;
+  const { https } = secrets;
+  const files = new Map<string, SetupFile>();
   /** Adds a file, and returns the path at which it will be installed. */
   const add = (file: string, text: string): string => {
-    files.push(secretFile(file, `${text.trimEnd()}\n`));
+    files.set(file, secretFile(file, `${text.trimEnd()}\n`));
     return `${root}/etc/metad/${file}`;
   };
-  const caPath = ca && add('ca.pem', ca);
-  const brokerCaPath = requiresTls(brokerUrls) ? caPath : null;
+  const addAuthority = (server: 'broker' | 'database'): string | null => {
+    const authority = authorityOf(setup, server);
+    return authority && add(authority.file, authority.pem);
+  };
+  const brokerTls = requiresTls(broker) && {
+    NATS_TLS_CA: addAuthority('broker'),
+    NATS_TLS_STRICT_HOST: setup.strictBrokerHost ? 'on' : null,
+  };
+  const databaseUrl = renderDatabaseUrl(
+    parseDatabaseUrl(setup.database),
+    secrets['database-password'],
+    addAuthority('database'),
+  );
   // A machine often resolves its own name to a loopback address, so a node cannot listen on that name.
-  const publicAddress = isIP(host) === 0 ? '0.0.0.0' : host;
-  const nodeSettings = {
+  const publicAddress = isIP(host) === 0 ? '::' : host;
+  const settings = {
     METAD_NODE: name,
     METAD_DATA_DIR: `${root}/var/lib/metad/${name}`,
-    ...clusterSettings(
-      nodes.map((node) => node.name),
-      brokerUrls,
-    ),
-    NATS_NKEY: add('node.nk', secrets.nkeys.node.seed),
-    NATS_TLS_CA: brokerCaPath,
-    DATABASE_URL_FILE: add('database-url', renderDatabaseUrl(setup, caPath)),
-    METAD_NODE_SECRET_FILE: add('node-secret', secrets.nodeSecret),
-    METAD_FIELD_KEYS_FILE: add('field-keys', secrets.fieldKey),
+    ...clusterSettings(setup.initialMembers, broker),
+    NATS_NKEY: add('node.nk', secrets['node-key'][0]),
+    ...brokerTls,
+    DATABASE_URL_FILE: add('database-url', databaseUrl),
+    METAD_NODE_SECRET_FILE: add('node-secret', secrets['node-secret'].join(',')),
+    METAD_FIELD_KEYS_FILE: add('field-keys', secrets['field-keys'].join('\n')),
     METAD_HTTP_HOST: https === null ? '127.0.0.1' : publicAddress,
     METAD_HTTP_HOSTS: https === null || isLoopback(host) ? host : null,
     METAD_HTTP_PORT: httpPort,
-    METAD_HTTP_TOKENS_FILE: add('tokens.yml', renderTokensFile(secrets)),
+    METAD_HTTP_TOKENS_FILE: add('tokens.yml', renderTokensFile(setup)),
     METAD_HTTP_TLS_CERT: https && add('tls.crt', https.cert),
     METAD_HTTP_TLS_KEY: https && add('tls.key', https.key),
+    METAD_BACKUP_MAX_AGE: setup.backupMaxAge,
   };
   const jobSettings = {
-    NATS_URL: brokerUrls.join(','),
-    NATS_NKEY: add('jobs.nk', secrets.nkeys.jobs.seed),
-    NATS_TLS_CA: brokerCaPath,
-    METAD_BACKUP: backupPlace,
-    METAD_BACKUP_STAGING: stagingDirectoryOf(setup),
+    NATS_URL: broker.join(','),
+    NATS_NKEY: add('jobs.nk', secrets['jobs-key'][0]),
+    ...brokerTls,
+    METAD_BACKUP: backup,
+    METAD_BACKUP_STAGING: backup.startsWith('s3://') ? `${root}/var/cache/metad` : null,
   };
-  add(`${name}.env`, renderEnvironmentFile(`Settings of node ${name}. ${REFERENCE}`, nodeSettings));
-  add('jobs.conf', renderEnvironmentFile(JOBS_COMMENT, jobSettings));
-  return files;
-}
-
-const stagingDirectoryOf = ({ backupPlace, root }: Setup): string | null =>
-  backupPlace.startsWith('s3://') ? `${root}/var/cache/metad` : null;
-
-function renderInstallScript(setup: Setup, { name }: NodeAddress): string {
-  const { root } = setup;
-  const backupDirectory = quoteValue(stagingDirectoryOf(setup) ?? setup.backupPlace);
-  return `#!/bin/sh
-# Installs the settings and units of node ${name}. Run it as root on that node's machine.
-# It starts nothing, and can be repeated.
-set -eu
-cd "$(dirname "$0")"
-umask 022
-settings=${root}/etc/metad
-units=${root}/etc/systemd/system
-
-# The files of another set-up may hold the only copy of a key.
-refuse_to_replace() {
-  for file in "$1"/*; do
-    installed="$2/\${file##*/}"
-    if [ -e "$installed" ] && ! cmp -s "$file" "$installed"; then
-      echo "$installed exists and differs, so nothing was installed" >&2
-      exit 1
-    fi
-  done
-}
-refuse_to_replace metad "$settings"
-refuse_to_replace systemd "$units"
-
-id metad >/dev/null 2>&1 || useradd --system --user-group --shell /usr/sbin/nologin metad
-mkdir -p "$settings" "$units"
-install -m 644 systemd/* "$units"
-for file in metad/*; do
-  install -m 600 "$file" "$settings"
-  chown metad:metad "$settings/\${file##*/}"
-done
-for directory in ${root}/var/lib/metad ${backupDirectory}; do
-  # A directory with contents may belong to something else, so it keeps its owner.
-  if [ -z "$(ls -A "$directory" 2>/dev/null | grep -vx 'lost+found')" ]; then
-    install -d -m 700 "$directory"
-    chown metad:metad "$directory"
-  fi
-done
-echo "Installed the files of node ${name}. Start it with: systemctl enable --now metad@${name}"
-`;
+  return { settings, jobSettings, files: [...files.values()] };
 }
 
 /** Returns the files of `deploy/systemd`, for operators who write the settings themselves. */
