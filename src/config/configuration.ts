@@ -38,6 +38,9 @@ const onOrOff = z.enum(['on', 'off'], { error: 'must be on or off' });
 const integer = (low: number, high: number) =>
   z.coerce.number(`must be a whole number`).int('must be a whole number').min(low).max(high);
 export const durationSchema = z.string().regex(DURATION_PATTERN).transform(parseDuration);
+/** The cluster records the time of a continuous backup only once a minute. */
+const backupMaxAgeMsMin = 120_000;
+const backupAgeRule = 'must be a duration of at least 2m, such as 26h';
 const memoryMin = 320 * 1024 * 1024;
 const memoryRule = 'must be a size of at least 320MiB, such as 2GiB';
 const optional = z.string().optional();
@@ -147,6 +150,11 @@ export const environmentSchema = z.object({
   METAD_SEGMENT_BYTES: integer(4 * 1024 ** 2, 64 * 1024 ** 2).default(64 * 1024 ** 2),
   METAD_REPLAY_ENTRIES: integer(0, 100_000_000).default(50_000),
   METAD_ARCHIVE: archive.default('keep'),
+  METAD_BACKUP_MAX_AGE: z
+    .string()
+    .transform(parseDuration)
+    .pipe(z.number(backupAgeRule).min(backupMaxAgeMsMin, backupAgeRule))
+    .optional(),
   METAD_LEVEL: z.enum(['manual', 'auto'], { error: 'must be manual or auto' }).default('manual'),
   METAD_TRACING: onOrOff.optional(),
   METAD_TRACE_RATIO: z.coerce.number('must be a number').min(0).max(1).default(1),
@@ -385,6 +393,8 @@ function toConfiguration(env: Environment) {
      * milliseconds.
      */
     archive: env.METAD_ARCHIVE,
+    /** The age above which the latest backup is overdue, or null if backups are not expected. */
+    backupMaxAgeMs: env.METAD_BACKUP_MAX_AGE ?? null,
     /** Whether the feature level is raised by an operator (`manual`) or automatically (`auto`). */
     levelRaise: env.METAD_LEVEL,
     logLevel: env.METAD_LOG_LEVEL,

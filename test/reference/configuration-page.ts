@@ -137,9 +137,11 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_HTTP_TOKENS_FILE: {
     meaning:
-      'Path of the tokens file, read again on `SIGHUP` and when it changes. See [Security](../operations/security.md).',
+      'Path of the tokens file, read again when it changes. See [Security](../operations/security.md).',
   },
-  METAD_HTTP_TLS_CERT: { meaning: 'Path of the HTTPS certificate, read again on `SIGHUP`.' },
+  METAD_HTTP_TLS_CERT: {
+    meaning: 'Path of the HTTPS certificate, [read again](nodes.md#changed-files) when it changes.',
+  },
   METAD_HTTP_TLS_KEY: { meaning: 'Path of the private key of `METAD_HTTP_TLS_CERT`.' },
   METAD_HTTP_TLS_CA: {
     meaning: 'Path of a CA certificate. Clients must present a certificate signed by it.',
@@ -195,6 +197,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   METAD_ARCHIVE: {
     meaning:
       'How long entries are archived after they leave the log: `keep`, `off`, or a duration such as `30d`. A node deletes older archive files and keeps a snapshot in their place; `off` deletes all of them. It does not limit SQL history.',
+  },
+  METAD_BACKUP_MAX_AGE: {
+    meaning:
+      'Greatest age of the latest backup, such as `26h`; at least `2m`. Health warns if that backup is older or if there is none, as in a new or restored cluster.',
   },
   METAD_FIELD_KEYS_FILE: {
     meaning:
