@@ -20,6 +20,8 @@ import {
   HTTP_LIMITS,
   ConnectionLimitingExpressAdapter,
 } from './http/connection-limiting-express-adapter.js';
+import { HttpsFiles } from './http/https-files.js';
+import { outliveTerminal } from './config/sighup.js';
 import { explainListenError } from './http/listen-error.js';
 import {
   droppedConnectionMetrics,
@@ -59,6 +61,9 @@ export async function runNode(
   const { configuration, logger, version } = program;
   fitSemiSpaceTo(configuration.memoryMax ?? processMemoryLimit());
   const { node, cluster, nats, http } = configuration;
+  const httpsFiles = http.tls && new HttpsFiles(http.tls, logger);
+  // Release 0.8 ended with its terminal only if it had none of these files to reread.
+  if (http.tls !== null || http.tokensFile !== null) outliveTerminal();
   logger.info({ version, pid: process.pid }, 'starting');
   const { imports, guards, interceptors } = program.extensions;
   const application =
@@ -77,7 +82,7 @@ export async function runNode(
   const options = { logger: createNestLogger(logger), abortOnError: false, bodyParser: false };
   const droppedConnections = new DroppedConnectionCounter(logger);
   const limits = { ...HTTP_LIMITS, connectionsMax: http.connectionsMax };
-  const adapter = new ConnectionLimitingExpressAdapter(http.tls, droppedConnections, limits);
+  const adapter = new ConnectionLimitingExpressAdapter(httpsFiles, droppedConnections, limits);
   omitStacksOfRetryableErrors();
   const app = await NestFactory.create<NestExpressApplication>(module, adapter, options).catch(
     (error) => reportStartupError(error, logger),

@@ -1,5 +1,6 @@
 import type { UntypedCustomProjection, CustomKindWithRules } from '@metad/kinds/custom';
 import type { ApplicationNestComponents } from './common/extensions.js';
+import { handleSighup } from './config/sighup.js';
 import { keepSemiSpaceSmall } from './limits/memory/semi-space.js';
 
 export interface ServeOptions extends Partial<ApplicationNestComponents> {
@@ -22,6 +23,9 @@ export interface ServeOptions extends Partial<ApplicationNestComponents> {
  */
 export async function serve(options: ServeOptions = {}): Promise<void> {
   keepSemiSpaceSmall();
+  // Loading the server takes a while, during which a request to reread files must not end a node.
+  const [command = 'serve'] = process.argv.slice(2);
+  if (command === 'serve' || command.startsWith('--')) handleSighup();
   // Import the server lazily, because tests of an application's rules import this package without
   // starting a node.
   const { main } = await import('./program.js');

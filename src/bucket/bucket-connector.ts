@@ -1,7 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
+import type { NodeConnectionOptions } from '@nats-io/transport-node';
 import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
+import { LoginRenewal } from '../transport/nats/login-renewal.js';
 import { connectionOptions } from '../transport/nats/nats-connection-monitor.js';
 import { BucketError } from './bucket-error.js';
 import type { BucketStream } from './bucket-ports.js';
@@ -16,7 +18,7 @@ export class BucketConnector {
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN)
     private readonly configuration: Pick<Configuration, 'node' | 'buckets'>,
-    @Inject(LOGGER) private readonly logger: Pick<Logger, 'warn'>,
+    @Inject(LOGGER) private readonly logger: Pick<Logger, 'info' | 'warn'>,
   ) {}
 
   /** Throws `BucketError` if the broker cannot be reached. The next call then connects again. */
@@ -43,7 +45,11 @@ export class BucketConnector {
   private async connect(): Promise<JetStreamConnection> {
     const { node, buckets } = this.configuration;
     const library = await import('./jetstream/jetstream-connection.js');
-    const options = connectionOptions(buckets.nats, `metad-${node}-buckets`, this.logger);
-    return library.JetStreamConnection.open(options, buckets.domain);
+    const createOptions = (): NodeConnectionOptions =>
+      connectionOptions(buckets.nats, `metad-${node}-buckets`, this.logger);
+    const renewal = new LoginRenewal(buckets.nats, createOptions, this.logger);
+    const opened = await library.JetStreamConnection.open(renewal.options, buckets.domain);
+    void renewal.follow(opened.nats);
+    return opened;
   }
 }

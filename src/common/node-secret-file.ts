@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs';
 import { pollFileForChanges } from '../config/poll-file.js';
 import { environmentSchema, type Configuration } from '../config/configuration.js';
 import type { Logger } from './logger.js';
@@ -13,7 +14,7 @@ export function watchNodeSecretFile(
   take: (secrets: readonly string[]) => void,
 ): () => void {
   if (file === null) return () => undefined;
-  return pollFileForChanges(file, () => {
+  const reload = (): void => {
     try {
       const text = readNodeSecret(file, (reason) =>
         logger?.warn({ variable: 'METAD_NODE_SECRET_FILE', reason }, 'configuration warning'),
@@ -27,5 +28,17 @@ export function watchNodeSecretFile(
         'failed to reload the node secrets; the previous ones are still in use',
       );
     }
-  });
+  };
+  // The settings were read at the start, and the node may have waited long for its broker since.
+  if (hasChangedSinceStart(file)) reload();
+  return pollFileForChanges(file, reload);
+}
+
+function hasChangedSinceStart(file: string): boolean {
+  try {
+    const stats = statSync(file);
+    return stats.isFile() && stats.ctimeMs >= performance.timeOrigin;
+  } catch {
+    return false;
+  }
 }

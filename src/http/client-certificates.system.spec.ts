@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request as httpsRequest } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -16,6 +16,7 @@ import {
 import { callerName } from './access/caller.js';
 import { HttpAuthenticator } from './access/http-authenticator.js';
 import { ConnectionLimitingExpressAdapter } from './connection-limiting-express-adapter.js';
+import { HttpsFiles } from './https-files.js';
 import { DroppedConnectionCounter } from './open-connections.js';
 
 @Controller()
@@ -37,6 +38,7 @@ class WhoModule {}
 let folder: string;
 let certificates: Certificates;
 let app: NestExpressApplication;
+let files: HttpsFiles;
 let port: number;
 let probePort: number;
 
@@ -44,8 +46,11 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-mtls-'));
   certificates = makeCertificates(folder);
   const { cert, key, ca } = certificates;
+  writeFileSync(join(folder, 'clients.pem'), readFileSync(ca));
+  const silent = { info: () => undefined, error: () => undefined };
+  files = new HttpsFiles({ cert, key, ca: join(folder, 'clients.pem') }, silent);
   const adapter = new ConnectionLimitingExpressAdapter(
-    { cert, key, ca },
+    files,
     new DroppedConnectionCounter(console),
   );
   const options = { logger: false, bodyParser: false } as const;
@@ -122,11 +127,23 @@ describe('when client certificates are required', () => {
     expect(await ask(proved, probePort, '/metrics')).toContain('certificate:ops');
   });
 
-  it('renewed certificates are loaded without a restart', async () => {
-    const adapter = app.getHttpAdapter() as unknown as ConnectionLimitingExpressAdapter;
-    expect(() => adapter.reloadTls()).not.toThrow();
-    const [cert, key] = [certificates.clientCert, certificates.clientKey];
-    const answer = await ask({ cert: readFileSync(cert), key: readFileSync(key) });
-    expect(answer).toContain('certificate:ops');
+  it('another authority takes effect on both ports, but a broken file does not', async () => {
+    const next = makeCertificates(join(folder, 'next'));
+    const accepts = async ({ clientCert, clientKey }: Certificates) => {
+      const own = { cert: readFileSync(clientCert), key: readFileSync(clientKey) };
+      const answers = [await ask(own), await ask(own, probePort, '/metrics')];
+      return answers.map((answer) => answer.includes('certificate:ops'));
+    };
+    const authority = readFileSync(next.ca, 'utf8');
+    for (const broken of ['', 'no certificate', authority + authority.slice(0, 100)]) {
+      writeFileSync(join(folder, 'clients.pem'), broken);
+      files.reload();
+      expect(await accepts(certificates)).toEqual([true, true]);
+    }
+    writeFileSync(join(folder, 'clients.pem'), authority);
+    files.reload();
+    expect(await accepts(next)).toEqual([true, true]);
+    expect(await accepts(certificates)).toEqual([false, false]);
+    expect(await ask({})).toMatch(/^refused: /);
   });
 });

@@ -1,6 +1,10 @@
 import { once } from 'node:events';
 import { createServer as createPlain, type Server, type ServerOptions } from 'node:http';
-import { createServer as createTls, type ServerOptions as TlsOptions } from 'node:https';
+import {
+  createServer as createTls,
+  type Server as TlsServer,
+  type ServerOptions as TlsOptions,
+} from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import {
@@ -9,9 +13,8 @@ import {
   type DroppedConnectionCounter,
 } from './open-connections.js';
 import { ExpressAdapter } from '@nestjs/platform-express';
-import type { HttpSettings } from '../config/configuration.js';
 import { HEALTH_PROBE_PATHS } from './access/route-access.js';
-import { readPemFile } from '../files/text-file.js';
+import type { HttpsFiles } from './https-files.js';
 
 export const HTTP_LIMITS = {
   /** Time allowed for the TLS handshake and for the request headers to arrive, in milliseconds. */
@@ -31,7 +34,6 @@ export const HTTP_LIMITS = {
   headersMax: 100,
 };
 
-type Tls = NonNullable<HttpSettings['tls']>;
 type Listener = NonNullable<Parameters<typeof createPlain>[1]>;
 
 /**
@@ -39,13 +41,18 @@ type Listener = NonNullable<Parameters<typeof createPlain>[1]>;
  */
 export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
   private probes: Server | null = null;
+  private readonly tlsServers: TlsServer[] = [];
 
   constructor(
-    private readonly tls: HttpSettings['tls'],
+    private readonly tls: HttpsFiles | null,
     private readonly droppedConnections: DroppedConnectionCounter,
     private readonly limits = HTTP_LIMITS,
   ) {
     super();
+    if (tls === null) return;
+    tls.onReload = (): void => {
+      for (const server of this.tlsServers) server.setSecureContext(tlsOptions(tls));
+    };
   }
 
   override initHttpServer(): void {
@@ -63,7 +70,7 @@ export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
    */
   async listenForProbes(port: number, host: string): Promise<number> {
     const serve = this.getInstance<Listener>();
-    const certified = (this.tls?.ca ?? null) !== null;
+    const certified = (this.tls?.current.ca ?? null) !== null;
     const listener: Listener = (request, response) => {
       const [path = ''] = (request.url ?? '').split('?');
       const isProved = !certified || (request.socket as TLSSocket).authorized;
@@ -77,19 +84,8 @@ export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
     return (this.probes.address() as AddressInfo).port;
   }
 
-  /**
-   * Reloads the TLS certificate files without a restart. New connections use the new certificate.
-   */
-  reloadTls(): void {
-    if (this.tls === null) return;
-    for (const server of [this.getHttpServer(), this.probes]) {
-      (server as { setSecureContext?(options: TlsOptions): void } | null)?.setSecureContext?.(
-        tlsOptions(this.tls),
-      );
-    }
-  }
-
   override close(): Promise<void> {
+    this.tls?.close();
     this.probes?.close();
     this.probes?.closeAllConnections();
     return super.close() as Promise<void>;
@@ -105,20 +101,20 @@ export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
       maxHeaderSize: limits.headerBytesMax,
     };
     const handshakeTimeout = limits.headersTimeoutMs;
-    const server: Server =
-      tls === null
-        ? createPlain(options, listener)
-        : createTls({ ...options, handshakeTimeout, ...tlsOptions(tls), ...more }, listener);
+    const secure =
+      tls && createTls({ ...options, handshakeTimeout, ...tlsOptions(tls), ...more }, listener);
+    if (secure !== null) this.tlsServers.push(secure);
+    const server: Server = secure ?? createPlain(options, listener);
     server.maxHeadersCount = limits.headersMax;
     return server;
   }
 }
 
-function tlsOptions({ cert, key, ca }: Tls): TlsOptions {
+function tlsOptions({ current: { cert, key, ca } }: HttpsFiles): TlsOptions {
   return {
-    cert: readPemFile(cert),
-    key: readPemFile(key),
+    cert,
+    key,
     minVersion: 'TLSv1.2',
-    ...(ca !== null && { ca: readPemFile(ca), requestCert: true, rejectUnauthorized: true }),
+    ...(ca !== null && { ca, requestCert: true, rejectUnauthorized: true }),
   };
 }

@@ -8,7 +8,6 @@ import type { HttpSettings } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { MetricsRegistry, type MetricDefinitions } from '../telemetry/metrics-registry.js';
 import { HttpAuthenticator, type AccessDenial } from './access/http-authenticator.js';
-import type { ConnectionLimitingExpressAdapter } from './connection-limiting-express-adapter.js';
 
 const reviewMs = 1_000;
 
@@ -45,16 +44,10 @@ export function installHttpAuthenticator(
       'tokens cross the network unencrypted: set METAD_HTTP_TLS_CERT and METAD_HTTP_TLS_KEY',
     );
   }
-  const reload = (): void => {
-    tokens?.reload();
-    reloadTls(app.getHttpAdapter() as unknown as ConnectionLimitingExpressAdapter, logger);
-  };
-  if (tokens !== null || tls !== null) process.on('SIGHUP', reload);
   const reviewing = setInterval(() => authenticator.review(), reviewMs).unref();
   return {
     close: () => {
       clearInterval(reviewing);
-      process.off('SIGHUP', reload);
       tokens?.close();
     },
   };
@@ -71,17 +64,6 @@ function openTokens(file: string, logger: Logger): TokenStore {
   });
   tokens.watch();
   return tokens;
-}
-
-function reloadTls(adapter: ConnectionLimitingExpressAdapter, logger: Logger): void {
-  try {
-    adapter.reloadTls();
-  } catch (error) {
-    logger.error(
-      { err: error },
-      'failed to reload the TLS certificate; the previous one is still in use',
-    );
-  }
 }
 
 /** Defines the metric that counts rejected and dropped HTTP connections. */

@@ -1,5 +1,5 @@
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
-import { connect, type NodeConnectionOptions } from '@nats-io/transport-node';
+import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { openBrokerConnection } from '@metad/foundation';
 import { BucketError } from '../bucket-error.js';
 import type { BucketStream } from '../bucket-ports.js';
@@ -31,6 +31,10 @@ export class JetStreamConnection {
     const client = jetstream(connection, { ...settings });
     const manager = await jetstreamManager(connection, { ...settings, checkAPI: false });
     return new JetStreamConnection({ connection, client, manager, domain });
+  }
+
+  get nats(): NatsConnection {
+    return this.api.connection;
   }
 
   get isClosed(): boolean {

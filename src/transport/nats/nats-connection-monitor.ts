@@ -20,6 +20,7 @@ import {
 import { brokerTlsOptions } from './broker-tls.js';
 import { DeniedSubscriptions } from './denied-subscriptions.js';
 import { installFastPublish } from './fast-publish.js';
+import { LoginRenewal, openTrialConnection } from './login-renewal.js';
 
 const reconnectWaitMs = 250;
 /**
@@ -41,13 +42,16 @@ const SERVER_VERSION_MIN = '2.9';
 export async function connectNats(
   settings: NatsSettings,
   name: string,
-  logger: Pick<Logger, 'warn'>,
+  logger: Pick<Logger, 'info' | 'warn'>,
 ): Promise<NatsConnection> {
-  const options = connectionOptions(settings, name, logger);
+  const createOptions = (): NodeConnectionOptions => connectionOptions(settings, name, logger);
+  const renewal = new LoginRenewal(settings, createOptions, logger);
+  const { options } = renewal;
   const stopWarning = warnWhileUnreachable(options, logger);
   try {
     const connection = await openBrokerConnection(connect, options);
     void explainOutages(connection, options, logger);
+    void renewal.follow(connection);
     return installFastPublish(connection);
   } finally {
     stopWarning();
@@ -101,9 +105,8 @@ function warnWhileUnreachable(
  * errors. That option is needed so that the client keeps trying unreachable servers.
  */
 async function whyUnreachable(options: NodeConnectionOptions): Promise<string | null> {
-  const asked = { waitOnFirstConnect: false, reconnect: false, timeout: warningIntervalMs };
   try {
-    const connection = await openBrokerConnection(connect, { ...options, ...asked });
+    const connection = await openTrialConnection(options);
     await connection.close();
     return null;
   } catch (error) {
