@@ -9,7 +9,9 @@ import { checkHttpsFiles, findCertificateWarnings } from './certificates.js';
 import { parseDatabaseUrl } from './database.js';
 import { HTTP_SERVICE, podNameOf } from './kubernetes-files.js';
 import { renderTokensFile } from './secrets.js';
-import { authorityOf, nodesMax, probePortOffset, type Setup } from './setup.js';
+import { authorityOf, probePortOffset, type Setup } from './setup.js';
+
+const nodesMax = 15;
 
 /** Throws `UsageError`. */
 export function checkSetup(setup: Setup): void {

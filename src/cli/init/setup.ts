@@ -6,7 +6,6 @@ import { z } from 'zod';
 import { BROKER_FORMS } from './broker-file.js';
 import { ownBrokerEntriesSchema } from './broker-own-entries.js';
 
-export const nodesMax = 15;
 const loginsMax = 256;
 
 /** Variables that the operator adds to an environment file. Null removes a derived one. */
@@ -46,9 +45,9 @@ export const descriptionSchema = z.strictObject({
   target: z.enum(['systemd', 'kubernetes']),
   /** The prefix of all paths on the nodes' machines, without a final slash. It is usually empty. */
   root: z.string(),
-  nodes: z.array(nodeSchema).min(1).max(nodesMax),
+  nodes: z.array(nodeSchema),
   /** The nodes that formed the cluster. METAD_MEMBERS must keep this value when nodes are added. */
-  initialMembers: z.array(z.string()).min(1).max(nodesMax),
+  initialMembers: z.array(z.string()).min(1),
   /** The namespace of the contexts of `metactl`. */
   namespace: z.string(),
   /** Each URL has a scheme and no credentials. */

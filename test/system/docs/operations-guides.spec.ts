@@ -31,9 +31,9 @@ const readGuide = (page) => readFileSync(join(root, 'docs/operations', page), 'u
 /** These pages run first and last. They need the first table, remove history, or lose nodes. */
 const FIRST = ['rebuild.md'];
 const LAST = ['runbook.md', 'retention.md', 'members.md', 'backup-and-recovery.md'];
-/** The commands of production.md need the installation that its own suite performs. */
+/** The commands of production.md and maintenance.md need the machines that their own suite boots. */
 const OTHERS = readdirSync(join(root, 'docs/operations')).filter(
-  (page) => ![...FIRST, ...LAST, 'production.md'].includes(page),
+  (page) => ![...FIRST, ...LAST, 'production.md', 'maintenance.md'].includes(page),
 );
 
 const COMMAND =

@@ -1,0 +1,100 @@
+import { cpSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { TestSetup } from '../../../test/fixtures/cli/setup-folder.js';
+
+let folder: TestSetup;
+beforeEach(() => {
+  folder = new TestSetup();
+  folder.init();
+  folder.install();
+});
+afterEach(() => folder.close());
+
+function expectRefusal(message, options?) {
+  const before = folder.readAll('etc');
+  expect(() => folder.install(options)).toThrow(message);
+  expect(folder.readAll('etc')).toEqual(before);
+}
+
+it('updates only the changed files, and keeps the former ones for root', () => {
+  const [key, { ino }] = [
+    folder.read('etc/metad/node.nk'),
+    statSync(join(folder.root, 'etc/metad/n1.env')),
+  ];
+  expect(folder.install()).not.toContain('Replacing');
+  folder.run('rotate node-key');
+  const [, replaced] = /former ones are in \S+\/(etc\S+)\.$/m.exec(folder.install());
+  expect(folder.read('etc/metad/node.nk')).toBe(folder.read('setup/nodes/n1/metad/node.nk'));
+  expect(folder.readAll(replaced)).toEqual({ 'node.nk': key });
+  expect(statSync(join(folder.root, replaced)).mode & 0o777).toBe(0o700);
+  expect(statSync(join(folder.root, 'etc/metad/n1.env')).ino).toBe(ino);
+});
+
+it("never replaces another set-up's files", () => {
+  folder.init({}, 'other');
+  for (const flags of ['', '--replace'])
+    expectRefusal('exists and differs, so nothing was installed', { folder: 'other', flags });
+});
+
+it('refuses an old copy of the folder', () => {
+  cpSync(join(folder.root, 'setup'), join(folder.root, 'copy'), { recursive: true });
+  folder.run('rotate node-key');
+  folder.install();
+  expectRefusal('older than the installed one', { folder: 'copy' });
+  folder.install({ folder: 'copy', flags: '--replace' });
+  expect(folder.read('etc/metad/node.nk')).toBe(folder.read('copy/nodes/n1/metad/node.nk'));
+});
+
+it("keeps the machine's own settings through several updates", () => {
+  folder.append('etc/metad/n1.env', '# Ours\nMETAD_ZONE=a');
+  folder.replace('etc/metad/jobs.conf', 's3://backups/metad', 's3://edited');
+  for (const broker of ['tls://nats-2', 'tls://nats-3']) {
+    folder.run(`update --broker ${broker}`);
+    folder.install();
+    expect(folder.readSettings('etc/metad/n1.env')).toEqual({
+      ...folder.readSettings('setup/nodes/n1/metad/n1.env'),
+      METAD_ZONE: 'a',
+    });
+    expect(folder.readSettings('etc/metad/jobs.conf')).toMatchObject({
+      NATS_URL: broker,
+      METAD_BACKUP: 's3://edited',
+    });
+  }
+  expect(folder.read('etc/metad/n1.env')).toContain('# Ours\n');
+});
+
+it('asks before it replaces a setting that was changed on both sides', () => {
+  folder.replace('etc/metad/jobs.conf', 's3://backups/metad', 's3://edited\nAWS_REGION=eu');
+  folder.run('update --backup s3://new');
+  expectRefusal('have changed the same setting');
+  folder.install({ flags: '--replace' });
+  expect(folder.readSettings('etc/metad/jobs.conf')).toMatchObject({
+    METAD_BACKUP: 's3://new',
+    AWS_REGION: 'eu',
+  });
+});
+
+it('drops no field key that only the machine has', () => {
+  const key = Buffer.alloc(32, 7).toString('base64');
+  folder.append('etc/metad/field-keys', `${key}\n`);
+  expect(folder.install()).toContain('field-keys, which was edited on this machine');
+  folder.run('rotate field-key');
+  expectRefusal('copy the file over nodes/n1/metad/field-keys in the set-up');
+  folder.write('setup/nodes/n1/metad/field-keys', folder.read('etc/metad/field-keys'));
+  folder.run('update');
+  folder.install({ flags: '--replace' });
+  expect(folder.read('etc/metad/field-keys').trim().split('\n')).toEqual([
+    expect.any(String),
+    expect.any(String),
+    key,
+  ]);
+});
+
+it('updates two nodes on one machine', () => {
+  folder.install({ node: 'n2' });
+  folder.run('update --broker tls://nats-2');
+  for (const node of ['n1', 'n2']) folder.install({ node });
+  for (const node of ['n1', 'n2'])
+    expect(folder.readSettings(`etc/metad/${node}.env`).NATS_URL).toBe('tls://nats-2');
+});

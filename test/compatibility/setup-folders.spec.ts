@@ -1,0 +1,122 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { parse } from 'yaml';
+import { generateSeed } from '../../src/cli/init/secrets.js';
+import { TestSetup } from '../fixtures/cli/setup-folder.js';
+import { readGoldenJson } from './released-files.js';
+
+// The golden file has three folders that `metad init` of release 0.8 wrote, without the alerts and the
+// Grafana dashboard. Their secrets belong to no cluster.
+const FOLDERS = JSON.parse(
+  readFileSync(join(import.meta.dirname, 'golden/setup-folders-6ef675de.json'), 'utf8'),
+);
+
+let folder: TestSetup;
+beforeEach(() => void (folder = new TestSetup()));
+afterEach(() => folder.close());
+
+function unpack(files: Record<string, string>) {
+  for (const [path, text] of Object.entries(files))
+    folder.write(`setup/${path}`, text.replaceAll('/golden-root', folder.root));
+}
+
+const loginsOfBroker = () =>
+  folder.read('setup/broker.conf').match(/\{ (nkey|user): .*?, permissions/g);
+
+it.each(['secured', 'plain'])(
+  'adopts the %s folder of release 0.8 with its secrets and settings',
+  (name) => {
+    unpack(FOLDERS[name]);
+    const logins = loginsOfBroker();
+    expect(() => folder.run('update')).toThrow('run metad setup adopt');
+    const { changed } = folder.run('adopt');
+    const isTemplate = (path) =>
+      /^replaced\/|systemd\/|install|^broker.conf|^database.sql|grafana|alerts/.test(path);
+    expect(changed.filter((path) => !isTemplate(path))).toEqual([]);
+    expect(loginsOfBroker()).toEqual(logins);
+    expect(folder.run('adopt').changed).toEqual([]);
+  },
+);
+
+it('adopts the values and Secrets of release 0.8', () => {
+  unpack(FOLDERS.kubernetes);
+  const values = () => parse(folder.read('setup/kubernetes/values.yaml'));
+  const before = values();
+  expect(folder.run('adopt').changed).not.toContain('kubernetes/secrets.yaml');
+  expect(values()).toEqual(before);
+});
+
+it("updates a machine that 0.8's script has installed, and keeps the settings of both", () => {
+  unpack(FOLDERS.secured);
+  const script = 'useradd() { :; }; chown() { :; }; . "$0"';
+  execFileSync('/bin/sh', ['-c', script, join(folder.root, 'setup/nodes/n1/install.sh')]);
+  folder.append('etc/metad/n1.env', 'METAD_ZONE=a\n');
+  folder.append('setup/nodes/n1/metad/jobs.conf', 'METAD_BACKUP_SECRET=ours\n');
+  folder.init({}, 'other');
+  expect(() => folder.install({ folder: 'other' })).toThrow('belongs to another set-up');
+  expect(folder.run('adopt --backup-max-age 26h').commands).toContain('systemctl restart metad@n1');
+  folder.install();
+  expect(folder.readAll('etc/systemd/system')).toEqual(folder.readAll('setup/nodes/n1/systemd'));
+  expect(folder.readSettings('etc/metad/n1.env')).toMatchObject({
+    METAD_ZONE: 'a',
+    METAD_BACKUP_MAX_AGE: '26h',
+    METAD_HTTP_HOST: '0.0.0.0',
+  });
+  expect(folder.readSettings('etc/metad/jobs.conf').METAD_BACKUP_SECRET).toBe('ours');
+});
+
+it('adopts a node whose folder was copied by hand', () => {
+  const copied = Object.entries<string>(FOLDERS.secured)
+    .filter(([path]) => path.startsWith('nodes/n1/'))
+    .map(([path, text]) => [
+      path.replaceAll('n1', 'n4'),
+      text.replace(/(?<=NODE=|metad\/)n1/g, 'n4'),
+    ]);
+  unpack({ ...FOLDERS.secured, ...Object.fromEntries(copied) });
+  expect(() => folder.run('adopt')).toThrow(
+    'one target for each node, in the order n1, n2, n3, n4',
+  );
+  folder.append('setup/monitoring/prometheus.yml', '          - metad-4.example.org:9080\n');
+  folder.run('adopt');
+  expect(parse(folder.read('setup/setup.yaml'))).toMatchObject({
+    initialMembers: ['n1', 'n2', 'n3'],
+    nodes: [{}, {}, { httpPort: 8443 }, { name: 'n4', host: 'metad-4.example.org' }],
+  });
+});
+
+it('does not choose between two keys of the nodes', () => {
+  unpack({ ...FOLDERS.secured, 'nodes/n2/metad/node.nk': generateSeed() });
+  expect(() => folder.run('adopt')).toThrow(
+    'nodes/n1/metad/node.nk and nodes/n2/metad/node.nk differ',
+  );
+});
+
+it('continues a rotation in a folder of level 9', async () => {
+  const sources = await readGoldenJson('setup-folder', 9, () => {
+    folder.init({ root: '/golden-root' }, 'generated');
+    unpack(folder.readAll('generated'));
+    folder.replace('setup/setup.yaml', /^settings: \{\}/m, 'settings: { METAD_LOG_LEVEL: warn }');
+    folder.run('add-bucket sites');
+    folder.run('rotate node-secret application:app');
+    const read = (name) => [
+      name,
+      folder.read(`setup/${name}`).replace(folder.root, '/golden-root'),
+    ];
+    return Object.fromEntries(['setup.yaml', 'secrets.yaml'].map(read));
+  });
+  unpack(sources);
+  const secrets = parse(sources['secrets.yaml']);
+  folder.run('rotate node-secret application:app --step 2');
+  expect(folder.read('setup/nodes/n1/metad/node-secret')).toBe(
+    `${secrets['node-secret'].reverse()}\n`,
+  );
+  expect(folder.read('setup/application.env')).toContain(
+    secrets.logins['application:app'][0].password,
+  );
+  expect(folder.read('setup/buckets/sites.env')).toContain(
+    secrets.logins['bucket:sites'][0].password,
+  );
+  expect(folder.readSettings('setup/nodes/n1/metad/n1.env').METAD_LOG_LEVEL).toBe('warn');
+});
