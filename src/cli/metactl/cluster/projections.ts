@@ -113,7 +113,7 @@ export const activateProjection = jobSubcommand('activate');
 export const rollBackProjection = jobSubcommand('rollback');
 
 const ALL_FLAG = booleanFlag(
-  'run the job for every projection, with one replay of the log, and print one JSON document',
+  'run the job for every projection, with shared replays of the log, and print one JSON document',
 );
 
 export const verifyProjection = subcommandWithRequestTimeout(
