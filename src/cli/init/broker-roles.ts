@@ -179,3 +179,6 @@ export const JOBS_ROLE: BrokerRole = {
   ),
   subscribe: [OPERATOR_INBOXES],
 };
+
+/** The subjects that the roles have gained since release 0.8, and that a file of that release lacks. */
+export const SUBJECTS_ADDED_AFTER_0_8 = [`${production.prefix}.admin.*.read-model.list`];
