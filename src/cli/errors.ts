@@ -46,6 +46,11 @@ export class CliTimeoutError extends CliError {
   readonly exitCode = EXIT_CODES.serverFault;
 }
 
+/** A verification has found no defect, but could not examine everything. */
+export class IncompleteVerification extends CliError {
+  readonly exitCode = EXIT_CODES.serverFault;
+}
+
 /** Thrown when metactl cannot tell whether a command has taken effect. */
 export class OutcomeUnknown extends CliError {
   readonly exitCode = EXIT_CODES.outcomeUnknown;
@@ -70,7 +75,10 @@ export const isTransientError = (error: unknown): boolean =>
 
 /** True if the broker, a node or the store of a backup cannot be used at the moment. */
 export const isUnavailable = (error: unknown): boolean =>
-  error instanceof CannotConnect || error instanceof NoRespondersError || isTransientError(error);
+  error instanceof CannotConnect ||
+  error instanceof NoRespondersError ||
+  error instanceof IncompleteVerification ||
+  isTransientError(error);
 
 /**
  * True if the error is a permanent rejection of this request, so a retry would fail in the same

@@ -149,6 +149,10 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
       'east-verify 15 3 * * * metactl projection verify --current && metactl check digest',
       'east-full 45 4 * * 0 metactl projection verify --all',
     ]);
+    expect(jobsWith(weekly, 'verification.quiet=true')).toEqual([
+      'east-verify 15 3 * * * metactl projection verify --current --quiet && metactl check digest',
+      'east-full 45 4 * * 0 metactl projection verify --all --quiet',
+    ]);
     expect(jobsWith(weekly, 'tables=none')).toEqual([
       'east-verify 15 3 * * * metactl check digest',
     ]);

@@ -133,3 +133,5 @@ verification:
   # The schedule of a second job that verifies all tables, such as '45 4 * * 0'. If it is set, the
   # nightly job skips the history, whose verification takes longer as the log grows.
   fullSchedule: ''
+  # Logs only a summary, differences and errors, instead of every job as JSON. It needs release 0.9.
+  quiet: false

@@ -4,11 +4,12 @@
 {{- $jobs := list $nightly }}
 {{- if ne .Values.tables "none" }}
 {{- $scope := "--all" }}
+{{- $quiet := .Values.verification.quiet | default false | ternary " --quiet" "" }}
 {{- with .Values.verification.fullSchedule }}
 {{- $scope = "--current" }}
-{{- $jobs = append $jobs (dict "name" "full" "schedule" . "command" "metactl projection verify --all") }}
+{{- $jobs = append $jobs (dict "name" "full" "schedule" . "command" (print "metactl projection verify --all" $quiet)) }}
 {{- end }}
-{{- $_ := set $nightly "command" (printf "metactl projection verify %s && %s" $scope $nightly.command) }}
+{{- $_ := set $nightly "command" (printf "metactl projection verify %s%s && %s" $scope $quiet $nightly.command) }}
 {{- end }}
 {{- range $jobs }}
 ---

@@ -25,6 +25,7 @@ import type { OutputTableRow } from '../output/table.js';
 import { MetactlSession } from '../session/metactl-session.js';
 import { resolveBackupLocation } from './backup-location.js';
 import { ClusterVerificationRecord } from './cluster-verification-record.js';
+import { QUIET_FLAG, RETRY_FLAGS, withRetries } from './scheduled-job.js';
 
 const durationFlag = (about: string, examples: string): FlagDefinition<number> => ({
   value: '<time>',
@@ -55,6 +56,7 @@ interface BackupSettings {
   readonly node?: string;
   readonly withoutHistory?: true;
   readonly keep?: number;
+  readonly quiet?: true;
   readonly survivors?: ReadonlyMap<number, string>;
 }
 
@@ -116,6 +118,12 @@ function trackOffline(
   return trackBackup(place, printer, cluster);
 }
 
+const showOn =
+  (bar: ProgressBar, { quiet }: { readonly quiet?: true }) =>
+  (done: number, total: number): void => {
+    if (!quiet) bar.update(done, total);
+  };
+
 /** Creates or updates a backup and displays its progress. */
 export function backUpWithProgress(
   session: MetactlSession,
@@ -123,12 +131,11 @@ export function backUpWithProgress(
   values: BackupSettings = {},
 ): Promise<BackupStatus> {
   const progress = new ProgressBar('backup', 'entries');
-  const onProgress = (done: number, total: number): void => progress.update(done, total);
   const making = buildBackupOptions(session, place, values);
   // A cluster that is being recovered has no majority, so it can record nothing.
   const cluster = values.survivors ? null : recordInSession(place, session);
   return trackBackup(place, session.printer, cluster)
-    .update({ ...making, onProgress })
+    .update({ ...making, onProgress: showOn(progress, values) })
     .finally(() => progress.end())
     .catch(throwAsCliError);
 }
@@ -137,14 +144,16 @@ export function backUpWithProgress(
  * `metactl backup create /backups/prod` creates a full backup, or adds the new entries to an
  * existing one.
  */
-export const createBackup = subcommandWithClusterConnection(
-  CREATE_FLAGS,
-  async (session, values, place) =>
-    printStatus(
-      session.printer,
-      resolveBackupLocation(place),
-      await backUpWithProgress(session, resolveBackupLocation(place), values),
-    ),
+export const createBackup = withRetries(
+  subcommandWithClusterConnection(
+    { ...CREATE_FLAGS, quiet: QUIET_FLAG, ...RETRY_FLAGS },
+    async (session, values, place) =>
+      printStatus(
+        session.printer,
+        resolveBackupLocation(place),
+        await backUpWithProgress(session, resolveBackupLocation(place), values),
+      ),
+  ),
 );
 
 const every = durationFlag('interval between backups (default: 10s)', '10s or 5m');
@@ -184,27 +193,28 @@ export const showBackupStatus = offlineSubcommand(
 
 const VERIFY_FLAGS = {
   replay: booleanFlag('also replay every log entry and compare the resulting state'),
+  quiet: QUIET_FLAG,
+  ...RETRY_FLAGS,
   context: CONTEXT_FLAG,
 };
 
 /**
  * `metactl backup verify /backups/prod --replay` checks that a backup is complete and undamaged.
  */
-export const runBackupVerification = offlineSubcommand(
-  VERIFY_FLAGS,
-  async (printer, values, place) => {
+export const runBackupVerification = withRetries(
+  offlineSubcommand(VERIFY_FLAGS, async (printer, values, place) => {
     const checking = new ProgressBar('checksums', 'bytes');
     const replaying = new ProgressBar('replay', 'entries');
     const verified = await trackOffline(resolveBackupLocation(place), printer, values)
       .verify({
         withReplay: values.replay === true,
-        onProgress: (done, total) => checking.update(done, total),
-        onReplay: (done, total) => replaying.update(done, total),
+        onProgress: showOn(checking, values),
+        onReplay: showOn(replaying, values),
       })
       .finally(() => [checking, replaying].forEach((progress) => progress.end()))
       .catch(throwAsCliError);
     printStatus(printer, resolveBackupLocation(place), verified);
-  },
+  }),
 );
 
 /** `metactl backup forget /backups/old` ends the warnings about a backup that was given up. */

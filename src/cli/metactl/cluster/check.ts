@@ -6,10 +6,11 @@ import { mergeFindings } from '../../../admin/health/findings.js';
 import { holdsCurrentRecords } from '../../../admin/projections/job-selection.js';
 import { fetchTableReports, findTableProblems } from '../../../admin/health/table-problems.js';
 import { subcommandWithRequestTimeout } from '../action.js';
-import { CheckFailedError } from '../../errors.js';
-import { booleanFlag, integerFlag, timeSpanFlag } from '../flags.js';
+import { CheckFailedError, IncompleteVerification } from '../../errors.js';
+import { booleanFlag, integerFlag, timeSpanFlag, type FlagValues } from '../flags.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
+import { RETRY_FLAGS, withRetries } from './scheduled-job.js';
 
 /**
  * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there
@@ -175,7 +176,12 @@ const withoutIncoming = (view: PartitionView): PartitionView => ({
   replicas: view.replicas.filter(({ isIncoming }) => isIncoming !== true),
 });
 
-export const checkDigests = subcommandWithRequestTimeout({}, async (session) => {
+export const checkDigests = withRetries(subcommandWithRequestTimeout(RETRY_FLAGS, compareDigests));
+
+async function compareDigests(
+  session: MetactlSession,
+  { retries = 0 }: FlagValues<typeof RETRY_FLAGS>,
+): Promise<void> {
   const areEqual = new Map<number, boolean>();
   let missed: readonly PartitionView[] = [];
   // The current state hashes can be compared only when all replicas of a partition have applied the
@@ -204,12 +210,12 @@ export const checkDigests = subcommandWithRequestTimeout({}, async (session) => 
     .map(([partition]) => `partition ${partition}: replicas at the same index differ`);
   if (missed.length > 0) {
     const numbers = missed.map(({ partition }) => partition).join(', ');
-    faults.push(
-      `partitions ${numbers} were not compared: a replica did not answer, or the replicas were never at the same log index during the check`,
-    );
+    const gap = `partitions ${numbers} were not compared: a replica did not answer, or the replicas were never at the same log index during the check`;
+    if (faults.length === 0 && retries > 0) throw new IncompleteVerification(gap);
+    faults.push(gap);
   }
   printCheckResult(session, 'digest', faults);
-});
+}
 
 type RecordedDigest = { readonly index: number; readonly digest: string } | null | undefined;
 

@@ -36,13 +36,16 @@ export interface JobProgress<Result> {
   readonly result: Result | null;
 }
 
-/** Displays a job's progress until it has a result. `poll` returns null if nobody answers. */
+/**
+ * Displays a job's progress until it has a result. Without a title it only waits. `poll` returns null
+ * if nobody answers.
+ */
 export async function showProgressUntilDone<Result>(
-  title: string,
+  title: string | null,
   poll: () => Promise<JobProgress<Result> | null>,
   absenceMessage: string,
 ): Promise<Result> {
-  const bar = new ProgressBar(title, 'entries');
+  const bar = title === null ? null : new ProgressBar(title, 'entries');
   const startedAt = performance.now();
   let heardAt = startedAt;
   let hasCounts = true;
@@ -53,7 +56,7 @@ export async function showProgressUntilDone<Result>(
         heardAt = performance.now();
         const { counts, note, result } = progress;
         hasCounts = counts !== null;
-        if (counts !== null) bar.update(counts.done, counts.total, note, counts.remainingMs);
+        if (counts !== null) bar?.update(counts.done, counts.total, note, counts.remainingMs);
         if (result !== null) return result;
       } else if (performance.now() - heardAt > absenceMsMax) {
         throw new CliTimeoutError(`${absenceMessage} for ${absenceMsMax / 1_000} s`);
@@ -62,8 +65,8 @@ export async function showProgressUntilDone<Result>(
       await sleep(Math.min(Math.max(pollMs, POLL.msMin), POLL.msMax));
     }
   } finally {
-    if (hasCounts) bar.end();
-    else bar.erase();
+    if (hasCounts) bar?.end();
+    else bar?.erase();
   }
 }
 
@@ -72,7 +75,7 @@ export function showJobProgressUntilDone(
   session: MetactlSession,
   node: string,
   jobId: string,
-  title: string,
+  title: string | null,
 ): Promise<JobRow> {
   const poll = async (): Promise<JobProgress<JobRow> | null> => {
     const job: JobRow | null = await session

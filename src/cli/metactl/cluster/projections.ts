@@ -1,9 +1,16 @@
 import { MetadError, type DetailedJobReport } from '@metad/contract';
 import { holdsCurrentRecords } from '../../../admin/projections/job-selection.js';
 import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
-import { CliRejectedError, EXIT_CODES, UsageError, type ExitCode } from '../../errors.js';
+import {
+  CliRejectedError,
+  EXIT_CODES,
+  IncompleteVerification,
+  UsageError,
+  type ExitCode,
+} from '../../errors.js';
 import { enumFlag, stringFlag, booleanFlag, integerFlag } from '../flags.js';
 import { confirm } from '../input/confirm.js';
+import type { Printer } from '../output/printer.js';
 import {
   fieldColumn,
   fieldColumns,
@@ -19,6 +26,7 @@ import {
   type MetactlSession,
 } from '../session/metactl-session.js';
 import { hasJobEnded, showJobProgressUntilDone, type JobRow } from './follow-job.js';
+import { RETRY_FLAGS, withRetries } from './scheduled-job.js';
 import { startJobs } from './start-jobs.js';
 
 const VERSION_COLUMNS = [
@@ -116,14 +124,22 @@ const ALL_FLAG = booleanFlag(
   'run the job for every projection, with shared replays of the log, and print one JSON document',
 );
 
-export const verifyProjection = subcommandWithRequestTimeout(
-  {
-    all: ALL_FLAG,
-    current: booleanFlag('verify only tables of current records; without a name, all of them'),
-    ...JOB_FLAGS,
-  },
-  (session, { all, current, node, detach }, name?: string) =>
-    runJobs(session, { verb: 'verify', node, detach, request: {} }, { name, all, current }),
+const VERIFY_FLAGS = {
+  all: ALL_FLAG,
+  current: booleanFlag('verify only tables of current records; without a name, all of them'),
+  ...JOB_FLAGS,
+  quiet: booleanFlag('print only a summary and the jobs that have failed or found a defect'),
+  ...RETRY_FLAGS,
+};
+
+export const verifyProjection = withRetries(
+  subcommandWithRequestTimeout(VERIFY_FLAGS, async (session, values, name?: string) => {
+    const { all, current, node, detach, quiet, retries = 0 } = values;
+    if (name !== undefined && (quiet || retries > 0))
+      throw new UsageError('--quiet and --retries need --all or --current, without a name');
+    const job = { verb: 'verify', node, detach, request: {}, quiet, mayRetry: retries > 0 };
+    await runJobs(session, job, { name, all, current });
+  }),
 );
 
 export const waitForJob = subcommandWithRequestTimeout(
@@ -213,7 +229,12 @@ interface JobRequest {
   readonly request: { readonly name: string };
 }
 
-type UnnamedJobRequest = Omit<JobRequest, 'request'> & { readonly request: object };
+type UnnamedJobRequest = Omit<JobRequest, 'request'> & {
+  readonly request: object;
+  readonly quiet?: true | undefined;
+  /** True if the command is repeated when it throws `IncompleteVerification`. */
+  readonly mayRetry?: boolean;
+};
 
 interface ProjectionSelection {
   readonly name: string | undefined;
@@ -263,7 +284,7 @@ async function runJobForEachProjection(
     for await (const started of startJobs(session, node, job, names.filter(isWanted))) {
       const { name } = started;
       try {
-        const title = `${verb} ${name} on ${node}`;
+        const title = job.quiet ? null : `${verb} ${name} on ${node}`;
         if ('error' in started) addFailure(node, name, started.error);
         else jobs.push(await showJobProgressUntilDone(session, node, started.jobId, title));
       } catch (error) {
@@ -276,8 +297,37 @@ async function runJobForEachProjection(
       `there is no projection to ${verb}: the nodes run without a database`,
     );
   const exitCode = exitCodeOf(jobs);
-  session.printer.value({ ok: exitCode === EXIT_CODES.done, jobs });
+  if (job.mayRetry && jobs.some(hasFailed) && jobs.every(isSound))
+    throw new IncompleteVerification(describeFailures(jobs).join('; '));
+  if (job.quiet) printSummary(session.printer, jobs);
+  else session.printer.value({ ok: exitCode === EXIT_CODES.done, jobs });
   process.exitCode = exitCode;
+}
+
+/** Prints the verifications that need attention, and counts the others. */
+function printSummary(printer: Printer, jobs: readonly JobRow[]): void {
+  const bad = jobs.filter((job) => hasFailed(job) || !isSound(job));
+  const ok = bad.length === 0;
+  if (printer.format !== 'table') return printer.value({ ok, jobs: bad });
+  for (const job of bad.filter((one) => !isSound(one))) {
+    const { node, projection, jobId } = job;
+    printer.record({ node, projection, ...verdictOf(job), jobId });
+    printer.text('');
+  }
+  for (const failure of describeFailures(jobs)) printer.text(failure);
+  const passed = `${jobs.length - bad.length} of ${jobs.length} verifications have passed`;
+  printer.text(`${ok ? 'ok' : 'failed'}: ${passed}`);
+}
+
+/** Returns one line for each node and cause, because an outage fails all jobs of a node alike. */
+function describeFailures(jobs: readonly JobRow[]): string[] {
+  const names = new Map<string, string[]>();
+  for (const { node, projection, state, reason } of jobs.filter(hasFailed)) {
+    const cause = `on ${String(node)}: ${reason ?? state}`;
+    const name = typeof projection === 'string' ? projection : 'any projection';
+    names.set(cause, [...(names.get(cause) ?? []), name]);
+  }
+  return [...names].map(([cause, failed]) => `could not verify ${failed.join(', ')} ${cause}`);
 }
 
 async function nodesForJob(
@@ -289,8 +339,7 @@ async function nodesForJob(
 }
 
 function exitCodeOf(jobs: readonly JobRow[]): ExitCode {
-  if (jobs.some(({ state }) => state === 'failed' || state === 'cancelled'))
-    return EXIT_CODES.serverFault;
+  if (jobs.some(hasFailed)) return EXIT_CODES.serverFault;
   return jobs.every(isSound) ? EXIT_CODES.done : EXIT_CODES.degraded;
 }
 
@@ -373,6 +422,7 @@ async function runJobOnNode(
 }
 
 const reportOf = (facts: JobRow): DetailedJobReport => facts.report ?? {};
+const hasFailed = ({ state }: JobRow): boolean => state === 'failed' || state === 'cancelled';
 const isSound = (facts: JobRow): boolean => {
   const { verification } = reportOf(facts);
   return !verification || (verification.equal && verification.missingIndexes.length === 0);
