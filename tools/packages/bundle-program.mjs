@@ -120,13 +120,16 @@ export async function bundleProgram({ entry, folder, v8Flags = [] }) {
     plugins: [omitUnusedCode, adaptModules(target)],
   });
   disableOwnNameHelper(bundleFile);
-  for (const name of ['load-bundle.mjs', 'traces.mjs', 'source-map.mjs']) {
+  for (const name of ['load-bundle.mjs', 'traces.mjs', 'source-map.mjs', 'uncaught-errors.mjs']) {
     cpSync(join(import.meta.dirname, name), join(target, name));
   }
   writeFileSync(join(target, 'THIRD-PARTY.txt'), collectLicences(metafile));
   writeFileSync(
     join(folder, 'main.js'),
-    `import { loadBundle } from './bundled/load-bundle.mjs';\nawait loadBundle().run();\n`,
+    `import './bundled/uncaught-errors.mjs';
+import { loadBundle } from './bundled/load-bundle.mjs';
+await loadBundle().run();
+`,
   );
   saveBytecode(target, v8Flags);
 }

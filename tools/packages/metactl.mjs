@@ -71,6 +71,7 @@ export async function buildMetactlPackage(target) {
     tsconfig: join(repository, 'tsconfig.json'),
     absWorkingDir: repository,
     alias: { '@node-rs/crc32': join(repository, 'tools/packages/crc32c.mjs') },
+    inject: [join(repository, 'tools/packages/uncaught-errors.mjs')],
     external: SERVER_ONLY_PACKAGES,
     plugins: [requireBundledCel],
     banner: { js: BANNER },

@@ -83,6 +83,20 @@ describe('the packages @metad/server and metactl', () => {
     expect(run(join(modules, '.bin/metad'), '--version')).toBe(`${version}\n`);
   });
 
+  it.each(['metad', 'metactl'])('print no source line for an uncaught error of %s', (name) => {
+    // Neither program handles a failed write to its standard output.
+    const line = `exec node_modules/.bin/${name} --version >/dev/full`;
+    const { status, stderr } = spawnSync('sh', ['-c', line], {
+      cwd: folder,
+      env,
+      encoding: 'utf8',
+    });
+    expect([status, stderr]).toEqual([
+      1,
+      expect.stringMatching(/^Uncaught Error: ENOSPC.*\n +at /),
+    ]);
+  });
+
   it('run a cluster that accepts a command and answers a query', async () => {
     const program = join(modules, '@metad/server/src/cli/bin/metad.mjs');
     const port = String(await testPort());
