@@ -35,6 +35,7 @@ import { LocalNodeInfo } from './common/local-node-info.js';
 import type { Logger } from './common/logger.js';
 import { createNestLogger } from './node/nest-logger.js';
 import { exitOnSignalDuring } from './node/stop-signals.js';
+import { isLoginRejection } from './transport/nats/broker-login.js';
 import { connectNats } from './transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy, ReservedPatternError } from './transport/nats/nats-server.strategy.js';
 import { MetricsRegistry } from './telemetry/metrics-registry.js';
@@ -74,7 +75,8 @@ export async function runNode(
   const connection = await exitOnSignalDuring(
     connectNats(nats, `${cluster}/${node}`, logger),
     logger,
-  );
+  ).catch((error: unknown) => reportConnectionError(error, logger));
+  if (connection === null) return 1;
   const tracing =
     configuration.tracing &&
     (await startOpenTelemetryTracing(configuration.tracing, { node, cluster, version }));
@@ -155,7 +157,7 @@ export async function runNode(
   // After a fatal error, the process must end quickly so that it can be restarted.
   const hooksMs = code === 0 ? shutdownHooksMsMax : shutdownStepMsMax;
   if (application === null) await waitForPromiseOrTimeout(shutdownStepMsMax, closing);
-  else if (!(await application.waitForShutdown(closing, hooksMs))) code = 1;
+  else if (!(await application.waitForShutdown(closing, hooksMs))) code ||= 1;
   if (tracing) await waitForPromiseOrTimeout(shutdownStepMsMax, endTracing(tracing, logger));
   await waitForPromiseOrTimeout(shutdownStepMsMax, connection.close());
   logger.info({ exitCode: code }, 'stopped');
@@ -166,6 +168,15 @@ const endTracing = (tracer: CommandTracer, logger: Logger): Promise<void> =>
   tracer.shutdown().catch((error: unknown) => {
     logger.warn({ err: error }, 'failed to export the last trace spans');
   });
+
+/** A node waits for an unreachable broker, so the cause is a rejected login or a wrong setting. */
+function reportConnectionError(error: unknown, logger: Logger): null {
+  const reason = error instanceof Error ? error.message : String(error);
+  if (isLoginRejection(error))
+    logger.fatal({ reason }, "the NATS broker rejects this node's credentials");
+  else logger.fatal({ reason }, 'cannot connect to the NATS broker');
+  return null;
+}
 
 /**
  * Logs a one-line error if the data directory or a message pattern cannot be used. Rethrows any

@@ -74,6 +74,7 @@ export const environmentSchema = z.object({
   METAD_ZONE: token.optional(),
   METAD_DATA_DIR: optional,
   METAD_IGNORE_RESTORE: onOrOff.default('off'),
+  METAD_NOT_ADMITTED_EXIT_CODE: integer(1, 125).default(1),
   METAD_PARTITIONS: integer(1, PARTITIONS_MAX).default(DEFAULT_PARTITIONS),
   METAD_GATHERED_NAMESPACES: gatheredNamespaces.optional(),
   METAD_REPLICAS: z
@@ -410,6 +411,7 @@ function toConfiguration(env: Environment) {
      * command are not configured here, because all replicas must use the same values.
      */
     fairWindow: env.METAD_FAIR_WINDOW,
+    notAdmittedExitCode: env.METAD_NOT_ADMITTED_EXIT_CODE,
     limits: {
       requestBytesMax: env.METAD_REQUEST_BYTES_MAX,
       inFlightPerPartitionMax: env.METAD_PARTITION_IN_FLIGHT_MAX,

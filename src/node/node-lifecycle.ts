@@ -1,6 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
+import { NotAdmitted } from '@metad/raft';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
@@ -159,7 +160,8 @@ export class NodeLifecycle {
   /** Stops the node after a fatal error. */
   fail(error: Error): void {
     this.logger.fatal({ err: error }, 'stopping this node after a fatal error');
-    this.exitCode = 1;
+    if (error instanceof NotAdmitted) this.exitCode = this.configuration.notAdmittedExitCode;
+    else this.exitCode ||= 1;
     for (const shut of this.failureCallbacks) shut();
     this.stopRequested('fault');
   }

@@ -53,6 +53,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
       'Directory of the log, the snapshots and the archive. The node locks it against other processes.',
     otherwise: '`./data/<node>`',
   },
+  METAD_NOT_ADMITTED_EXIT_CODE: {
+    meaning:
+      'Exit code of a node that the cluster does not admit, for example because it was removed, replaced or superseded. A service manager should not restart such a node.',
+  },
   METAD_IGNORE_RESTORE: {
     meaning:
       '`on` lets the node found a new cluster [near a restore](backups.md#a-restore-in-the-wrong-directory) that has never been started.',
