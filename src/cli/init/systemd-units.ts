@@ -2,6 +2,52 @@
 
 const STATE_DIRECTORY = 'StateDirectory=metad\nStateDirectoryMode=0700';
 
+/** `EX_CONFIG` of sysexits.h, which systemd shows as `78/CONFIG`. */
+const notAdmittedExitCode = 78;
+
+/**
+ * The restrictions of all units. `ProtectProc` and `ProcSubset` are absent, because the lock of a
+ * directory on a network file system looks for its holder in `/proc`, and a node reads the size of
+ * the memory there.
+ */
+const SANDBOX = `CapabilityBoundingSet=
+NoNewPrivileges=true
+PrivateDevices=true
+PrivateMounts=true
+ProtectClock=true
+ProtectControlGroups=true
+ProtectHostname=true
+ProtectKernelLogs=true
+ProtectKernelModules=true
+ProtectKernelTunables=true
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
+RestrictNamespaces=true
+RestrictRealtime=true
+RestrictSUIDSGID=true
+LockPersonality=true
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallFilter=~@privileged @resources
+SystemCallErrorNumber=EPERM
+UMask=0077`;
+
+/**
+ * `RestartSteps` needs systemd 254, and Debian 12 has 252. The file `pause` has the seconds by which
+ * the next start is delayed, and was written at the latest start. systemd turns `$$` into `$`.
+ */
+const GROWING_PAUSE = `# Each failure within 5 minutes of a start doubles a further pause, from 1 to 60 seconds.
+RuntimeDirectory=metad-%i
+RuntimeDirectoryPreserve=restart
+ExecStartPre=-/bin/sh -c 'file=%t/metad-%i/pause; pause=0; \\
+  if [ -e $$file ] && [ -n "$$(find $$file -mmin -5)" ]; then read pause <$$file; fi; \\
+  sleep $$pause; \\
+  echo $$((pause == 0 ? 1 : pause < 30 ? pause * 2 : 60)) >$$file'
+ExecStopPost=-/bin/sh -c '[ "$$SERVICE_RESULT" != success ] || rm -f %t/metad-%i/pause'
+TimeoutStartSec=90`;
+
+const programOf = (root: string, name: string): string =>
+  `${root}/opt/metad/node_modules/.bin/${name}`;
+
 export const renderNodeUnit = (
   root: string,
 ): string => `# One node: systemctl enable --now metad@n1. Settings: ${root}/etc/metad/n1.env.
@@ -10,9 +56,7 @@ Description=metad node %i
 Documentation=file://${root}/opt/metad/node_modules/@metad/server/README.md
 After=network-online.target nats-server.service postgresql.service
 Wants=network-online.target
-# Limit restarts of a node that cannot start (bad settings, corrupt log, another node's disk).
-StartLimitIntervalSec=120
-StartLimitBurst=5
+StartLimitIntervalSec=0
 
 [Service]
 Type=exec
@@ -23,9 +67,19 @@ Environment=METAD_NODE=%i METAD_DATA_DIR=${root}/var/lib/metad/%i
 # With one malloc arena, a node keeps less freed memory.
 Environment=MALLOC_ARENA_MAX=1
 WorkingDirectory=${root}/opt/metad
-ExecStart=${root}/opt/metad/node_modules/.bin/metad serve
+ExecStart=${programOf(root, 'metad')} serve
+
+# A reload rereads certificates, tokens and keys. It fails if the node could not start with the settings.
+ExecReload=/bin/sh -c '${programOf(root, 'metad')} config print >/dev/null && kill -HUP $$MAINPID'
+
+# A node restarts without end, unless the cluster has removed, replaced or superseded it.
 Restart=on-failure
 RestartSec=2
+Environment=METAD_NOT_ADMITTED_EXIT_CODE=${notAdmittedExitCode}
+RestartPreventExitStatus=${notAdmittedExitCode}
+# A reload ends a node that has only just started, and systemd would count that as a success.
+RestartForceExitStatus=SIGHUP
+${GROWING_PAUSE}
 
 # On SIGTERM the node transfers leadership, finishes its requests and flushes projections.
 KillSignal=SIGTERM
@@ -37,17 +91,7 @@ ${root === '' ? STATE_DIRECTORY : `ReadWritePaths=${root}/var/lib/metad`}
 ProtectSystem=strict
 ProtectHome=true
 PrivateTmp=true
-PrivateDevices=true
-ProtectKernelTunables=true
-ProtectKernelModules=true
-ProtectControlGroups=true
-RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
-RestrictNamespaces=true
-RestrictSUIDSGID=true
-LockPersonality=true
-NoNewPrivileges=true
-SystemCallArchitectures=native
-UMask=0077
+${SANDBOX}
 
 [Install]
 WantedBy=multi-user.target
@@ -69,20 +113,20 @@ const JOBS: readonly Job[] = [
     unit: 'metad-backup',
     description: 'Back up metad and verify the backup',
     time: '02:15',
-    commands: ['backup create', 'backup verify'],
+    commands: ['backup create --quiet', 'backup verify --quiet'],
   },
   {
     unit: 'metad-verify',
     description: 'Verify the current records and replicas of metad',
     time: '03:15',
-    commands: ['projection verify --current', 'check digest'],
+    commands: ['projection verify --current --quiet', 'check digest'],
   },
   {
     unit: 'metad-verify-full',
     description: 'Verify all tables of metad, including the history',
     time: '04:45',
     weekly: { day: 'Sun', follows: 'metad-verify' },
-    commands: ['projection verify --all'],
+    commands: ['projection verify --all --quiet'],
   },
 ];
 
@@ -103,12 +147,14 @@ Type=oneshot
 User=metad
 Group=metad
 EnvironmentFile=${root}/etc/metad/jobs.conf
-${commands.map((command) => `ExecStart=${root}/opt/metad/node_modules/.bin/metactl ${command}`).join('\n')}
+# After the timeout the job runs anyway, because a backup needs neither all members nor the tables.
+ExecStartPre=-${programOf(root, 'metactl')} node wait --quiet --timeout 2m
+${commands.map((command) => `ExecStart=${programOf(root, 'metactl')} ${command} --retries 2`).join('\n')}
 Nice=10
+
+# METAD_BACKUP may be any directory outside /usr, /boot and /etc, so /home and /tmp stay visible.
 ProtectSystem=full
-PrivateDevices=true
-NoNewPrivileges=true
-UMask=0077
+${SANDBOX}
 `;
 
 function renderJobTimer({ unit, time, weekly }: Job): string {
