@@ -1,12 +1,14 @@
 // @covers src/cli/init libs/state-machine/src/readers/models
-import { appendFileSync, cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseEnv } from 'node:util';
+import { parseEnv, promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { missingGo } from '../../cluster/process/go-build.js';
+import { NatsServer } from '../../cluster/process/nats-server.js';
 import { checkPrometheusConfig, checkRules } from '../../deploy/promtool.js';
-import { verifyUnits } from '../../deploy/systemd-analyze.js';
-import { normalizeOutput, parseGuideCommands } from '../../fixtures/cli/console-session.js';
+import { normalizeOutput } from '../../fixtures/cli/console-session.js';
 import { eventually } from '../../fixtures/eventually.js';
 import {
   describeWith,
@@ -15,46 +17,17 @@ import {
   missingProgram,
 } from '../../fixtures/needs.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
-import { installTimeoutMs, repository } from '../../fixtures/packages.js';
+import { installTimeoutMs, npmInstall, repository, tarballOf } from '../../fixtures/packages.js';
+import { testPort } from '../../fixtures/ports.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
+import { currentBuild } from '../../fixtures/releases.js';
 import { execute } from '../../fixtures/test-database.js';
-import { GoProbe } from '../go/go-probe.js';
-import { Machine } from './production/machine.js';
-import { ADMIN_PASSWORD, providePrerequisites } from './production/prerequisites.js';
+import { commandsOf, Page } from './production/page.js';
 
-// Does what an operator does, with the installed packages and the unedited files of `metad init`. The
-// commands come from the manual. Each test continues where the one before has ended.
+// Tests the logins that `metad init` generates, with one node that starts directly from its settings. The
+// suites that boot machines follow the manual. Each test continues where the one before has ended.
 
-const NODES = ['n1', 'n2', 'n3'];
-const placementCount = 40_000;
 const read = (path) => readFileSync(join(repository, path), 'utf8');
-const page = read('docs/operations/production.md');
-const backupGuide = read('docs/operations/backup-and-recovery.md');
-const readme = read('README.md');
-
-const sectionOf = (text, title) =>
-  text.split(/^#+ /m).find((part) => part.startsWith(`${title}\n`));
-const commandsOf = (text) => text.replace(/\\\n +/g, '').match(/(?<=^ {4,})\S.*/gm);
-
-const LOGIN_KIND = `kind: login
-about: A login
-key: [name]
-fields: { password: { type: text, secret: true } }`;
-
-const WRITER = `import { MetadClient } from '@metad/client';
-const metad = await MetadClient.connect({ servers: process.env.NATS_URL, namespace: 'prod', timeoutMs: 240_000 });
-await metad.command('PutCell', { cell: 'large', slots: 1_000_000 });
-for (let first = 0; first < ${placementCount}; first += 100) {
-  const step = (_, at) => ({ command: 'PutPlacement', data: { tenant: 't' + (first + at), cell: 'large', size: 1 } });
-  await metad.command('Transaction', { commands: Array.from({ length: 100 }, step) });
-}
-await metad.close();`;
-
-const ROUTER = `import { MetadClient } from '@metad/client';
-const metad = await MetadClient.connect({ servers: process.env.NATS_URL, namespace: 'prod' });
-const cache = metad.cache('placement', { retryDenied: true });
-await cache.ready();
-setInterval(() => console.log('cache:', cache.standing().live, cache.size, cache.get('acme')?.data.cell), 200);`;
 
 const NAMED_SERVICE = `import { MetadClient } from '@metad/client';
 const metad = await MetadClient.connect({ servers: process.env.NATS_URL, namespace: 'prod' });
@@ -78,49 +51,36 @@ const APPLICATION_SUBJECTS = [
   'metad.v1.watch.prod.*',
 ];
 
-let machine: Machine;
+/** With an address of its own, the node can use the default ports. */
+const host = `127.${randomInt(1, 255)}.${randomInt(255)}.1`;
+let home: string;
+let broker: NatsServer;
 let postgres: OwnPostgres;
-let localize: (command: string) => string;
+let node: ProcessUnderTest;
 let application;
-let nodeRouter: ProcessUnderTest;
-let goRouter: GoProbe;
 let modelService: ProcessUnderTest;
 let modelDatabase: string;
 
-const type = (command, variables?) => machine.type(localize(command), variables);
-
-async function follow(title, { text = page, node = 'n1' } = {}) {
-  let output = '';
-  for (const command of commandsOf(sectionOf(text, title)))
-    output += await type(command.replace(/\bn1\b/, node), { PGPASSWORD: ADMIN_PASSWORD });
-  return output;
+/** Runs commands in `home`, and returns their output. Throws if one of them fails. */
+async function type(command, variables = {}) {
+  const { PATH, NODE_COMPILE_CACHE } = process.env;
+  const env = { PATH: `${home}/bin:${PATH}`, HOME: home, NODE_COMPILE_CACHE, ...variables };
+  try {
+    const script = `exec 2>&1\n${command}`;
+    return (await promisify(execFile)('bash', ['-ec', script], { cwd: home, env })).stdout;
+  } catch (error) {
+    throw new Error(`${command}\nexited with ${error.code}:\n${error.stdout}`, { cause: error });
+  }
 }
 
-async function nodesAreReady() {
-  const services = NODES.map((node) => machine.services.get(`metad@${node}`));
-  const failed = () =>
-    services.filter(({ child }) => child.exitCode !== null).map(({ log }) => log);
-  await eventually(
-    'the nodes are ready',
-    () => failed().length > 0 || services.every(({ log }) => log.includes('"msg":"ready"')),
-  );
-  expect(failed()).toEqual([]);
-}
-
-async function cachesShow(count, cell) {
-  await nodeRouter.says(new RegExp(`cache: true ${count} ${cell}\n`), nodeRouter.text.length);
-  await eventually(`the Go cache has ${count} placements, and acme in ${cell}`, async () => {
-    const { live, records = {} } = await goRouter.read('prod/plain');
-    return live && Object.keys(records).length === count && records.acme.data.cell === cell;
-  });
-}
+const readSettings = (path) => parseEnv(readFileSync(join(home, path), 'utf8'));
 
 function writeInHome(name, text) {
-  writeFileSync(join(machine.home, name), text);
-  return join(machine.home, name);
+  writeFileSync(join(home, name), text);
+  return join(home, name);
 }
 
-const readBrokerFile = () => readFileSync(join(machine.home, 'setup/broker.conf'), 'utf8');
+const readBrokerFile = () => readFileSync(join(home, 'setup/broker.conf'), 'utf8');
 
 /** Reloads the broker with a user `gateway`, whose entry is that of `app` after `edit`. */
 function setGatewayUser(edit = (entry) => entry) {
@@ -129,12 +89,12 @@ function setGatewayUser(edit = (entry) => entry) {
 }
 
 async function reloadBroker(text = readBrokerFile()) {
-  writeFileSync(localize('/etc/nats/metad.conf'), text);
-  const broker = machine.services.get('nats-server');
-  const { length } = broker.log;
-  broker.child.kill('SIGHUP');
+  const readLog = () => readFileSync(join(home, 'nats.log'), 'utf8');
+  const { length } = readLog();
+  writeInHome('metad.conf', text);
+  broker.signal('SIGHUP');
   await eventually('the broker has reloaded', () =>
-    broker.log.includes('Reloaded server configuration', length),
+    readLog().includes('Reloaded server configuration', length),
   );
 }
 
@@ -142,7 +102,7 @@ async function reloadBroker(text = readBrokerFile()) {
 async function deployModels(version) {
   await modelService?.stop();
   const env = { ...application, DATABASE_URL: modelDatabase };
-  modelService = new ProcessUnderTest(join(machine.home, 'models.mjs'), [String(version)], env);
+  modelService = new ProcessUnderTest(join(home, 'models.mjs'), [String(version)], env);
   await modelService.says(/the models are ready/);
 }
 
@@ -170,98 +130,58 @@ async function readAuditedModelRequests() {
   return events.filter(({ action }) => action.startsWith('read-model.')).reverse();
 }
 
-const missing =
-  missingNatsServer() ??
-  missingGo() ??
-  missingProgram('promtool') ??
-  missingProgram('systemd-analyze') ??
-  (await missingPostgres());
+it('has a production page of at most 1,200 words and 12 commands', () => {
+  const { text } = Page.read('docs/operations/production.md');
+  expect(text.split(/\s+/).length).toBeLessThanOrEqual(1_200);
+  expect(commandsOf(text).length).toBeLessThanOrEqual(12);
+});
 
-describeWith(missing, 'the way to production', () => {
+it('has a maintenance page of at most 1,200 words', () => {
+  const { text } = Page.read('docs/operations/maintenance.md');
+  expect(text.split(/\s+/).length).toBeLessThanOrEqual(1_200);
+});
+
+const missing = missingNatsServer() ?? missingProgram('promtool') ?? (await missingPostgres());
+
+describeWith(missing, 'the set-up of metad init', () => {
   beforeAll(async () => {
-    machine = new Machine();
+    home = mkdtempSync(join(tmpdir(), 'metad-set-up-'));
+    mkdirSync(join(home, 'bin'));
+    for (const name of ['metad', 'metactl'])
+      symlinkSync(currentBuild[name], join(home, 'bin', name));
+    npmInstall(home, '--prefix', home, await tarballOf('client'));
     postgres = await OwnPostgres.start();
-    localize = await providePrerequisites(machine, postgres);
+    const clientPort = await testPort();
+    await type(`openssl req -x509 -days 365 -nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 \
+        -keyout metad.key -out metad.crt -subj /CN=metad -addext subjectAltName=IP:${host}
+      metad init setup --root ${home} --namespace prod --client-account APPS --nodes n1=${host} \
+        --broker nats://127.0.0.1:${clientPort} --backup ${home}/backup \
+        --database 'postgres://nodes@${new URL(postgres.url).host}/nodes?sslmode=disable' \
+        --ca metad.crt --https-cert metad.crt --https-key metad.key
+      psql ${postgres.url} --file setup/database.sql
+      cp setup/broker.conf metad.conf
+      install -D -m 600 -t etc/metad setup/nodes/n1/metad/*
+      install -D -m 600 -t .config/nats/context setup/admin/*.json
+      echo metad >.config/nats/context.txt`);
+    const settings = 'include metad.conf';
+    broker = await NatsServer.start({ name: 'nats', directory: home, clientPort, settings });
+    node = new ProcessUnderTest(currentBuild.metad, ['serve'], readSettings('etc/metad/n1.env'));
+    await node.says(/"msg":"ready"/);
+    await type('set -a; . etc/metad/jobs.conf; metactl backup create');
+    application = readSettings('setup/application.env');
   }, installTimeoutMs);
 
   afterAll(async () => {
-    await Promise.all([
-      nodeRouter?.kill(),
-      goRouter?.kill(),
-      modelService?.kill(),
-      machine?.close(),
-    ]);
-    await postgres?.close();
+    await Promise.all([modelService?.kill(), node?.kill()]);
+    await Promise.all([broker?.stop(), postgres?.close()]);
+    rmSync(home, { recursive: true, force: true });
   });
 
-  it('takes at most 1,200 words and 12 commands', () => {
-    expect(page.split(/\s+/).length).toBeLessThanOrEqual(1_200);
-    expect(commandsOf(page).length).toBeLessThanOrEqual(12);
-  });
-
-  it(
-    'leads to a healthy cluster with a verified backup',
-    async () => {
-      expect(await follow('Write the set-up')).not.toContain('warning:');
-      await follow('Prepare the database');
-      const [, include] = /add the line `(.+?)`/.exec(page);
-      appendFileSync(localize('/etc/nats/nats-server.conf'), `${include}\n`);
-      await follow('Prepare the broker');
-      // The three nodes share one root directory, so the packages are installed once.
-      const [installPackages] = commandsOf(sectionOf(page, 'Start the nodes'));
-      await type(installPackages);
-      const text = page.replace(`    ${installPackages}\n`, '');
-      for (const node of NODES) await follow('Start the nodes', { text, node });
-      await nodesAreReady();
-      // A node is ready before it has created its tables, which an operator is too slow to notice.
-      await eventually('all nodes have their tables', () =>
-        type('set -a; . /etc/metad/jobs.conf; metactl projection verify tenant'),
-      );
-      expect(await follow('Schedule backups and verifications')).not.toMatch(/warning|denied/i);
-      expect(machine.enabledTimers).toEqual(['metad-backup.timer', 'metad-verify.timer']);
-      expect(await follow('Check the result')).toMatch(/^ok/);
-      expect(await type('metactl check tables --max-age 8d --context metad-jobs')).toMatch(/^ok/);
-      for (const { log } of machine.services.values())
-        expect(log).not.toMatch(/configuration warning|Violation/);
-    },
-    installTimeoutMs,
-  );
-
-  it('has units and alerts that pass the checks of their own programs', () => {
-    const setup = join(machine.home, 'setup');
+  it('has a configuration and alerts that Prometheus accepts', () => {
     expect(() => {
-      verifyUnits(`${setup}/nodes/n1/systemd`, localize('/opt/metad/node_modules/.bin'));
-      checkPrometheusConfig(`${setup}/monitoring/prometheus.yml`);
-      checkRules(`${setup}/monitoring/metad-alerts.yml`);
+      checkPrometheusConfig(`${home}/setup/monitoring/prometheus.yml`);
+      checkRules(`${home}/setup/monitoring/metad-alerts.yml`);
     }).not.toThrow();
-  });
-
-  it('serves the metrics and the API over HTTPS, to the generated tokens only', async () => {
-    const statusOf = (path, token) =>
-      type(
-        `curl -s --noproxy '*' -o /dev/null -w '%{http_code}' --cacert setup/monitoring/metad-ca.pem -H "Authorization: Bearer $(cat ${token})" https://metad-2.example.org:${path}`,
-      );
-    expect(await statusOf('9080/metrics', 'setup/monitoring/metad-token')).toBe('200');
-    expect(await statusOf('8080/metrics', 'setup/admin/dashboard-token')).toBe('200');
-    expect(await statusOf('9080/metrics', '/dev/null')).toBe('401');
-  });
-
-  it("runs the README's example", async () => {
-    await type('echo metad > ~/.config/nats/context.txt');
-    cpSync(join(repository, 'examples/kinds'), join(machine.home, 'examples/kinds'), {
-      recursive: true,
-    });
-    const comparable = (output) => normalizeOutput(output).replace(/^node n\d/m, 'node');
-    for (const { command, output } of parseGuideCommands(readme)) {
-      const printed = await type(output.startsWith('metactl: ') ? `! ${command}` : command);
-      expect([command, comparable(printed)]).toEqual([command, comparable(output)]);
-    }
-    const ca = join(machine.home, 'ca.pem');
-    const login = parseEnv(await type('cat setup/application.env'));
-    application = { ...login, NODE_EXTRA_CA_CERTS: ca, SSL_CERT_FILE: ca };
-    await type('npm install --prefix . ./metad-client-*.tgz');
-    const [, reader] = /```js\n([^]*?)```/.exec(readme);
-    expect(await type(`node ${writeInHome('reader.mjs', reader)}`, application)).toBe('eu-2\n');
   });
 
   it('gives the application and the jobs only their own rights', async () => {
@@ -273,6 +193,7 @@ describeWith(missing, 'the way to production', () => {
 
   it('drains a cell, and names the service that has lost its permission', async () => {
     await type(`metactl kind apply -f ${writeInHome('drainable.yaml', DRAINABLE_KINDS)}
+      metactl cmd PutCell --set cell=eu-2 slots=10
       metactl cmd PutCell --set cell=eu-3 slots=10
       metactl cmd PutPlacement --set tenant=globex cell=eu-3 size=1`);
     await setGatewayUser();
@@ -323,32 +244,17 @@ describeWith(missing, 'the way to production', () => {
     expect(await type('metactl reader list')).not.toMatch(/billing|gateway/);
   });
 
-  it('warns of a damaged backup until the next job has repaired it', async () => {
-    await type(
-      'printf damage | dd conv=notrunc of="$(find /mnt/backups/metad -name "*.arc" -print -quit)"',
-    );
-    const asJob = 'set -a; . /etc/metad/jobs.conf;';
-    await type(`${asJob} ! metactl backup verify`);
-    expect(await type(`${asJob} metactl backup status`)).not.toContain('can restore');
-    expect(await type('metactl check health')).toContain('failed its verification');
-    await expect(type('metactl check health --strict')).rejects.toThrow('exited with 7');
-    expect(await type('systemctl start metad-backup')).toContain('now passes');
-    await eventually('no warning remains', () => type('metactl check health --strict'));
-  });
-
-  // The model fails during the next two tests, because health waits for a minute.
   it('runs two versions of a read model with the permissions of release 0.8', async () => {
     await reloadBroker();
     const account = readBrokerFile().split('"APPS": {')[1];
     const subjects = new Set(account.match(/(?<=")(metad\.|_INBOX|\$[A-Z])[^"]+/g));
     expect([...subjects].sort()).toEqual(APPLICATION_SUBJECTS);
 
-    const server = `postgres://admin:${ADMIN_PASSWORD}@${new URL(postgres.url).host}`;
-    await execute(`${server}/postgres`, 'CREATE DATABASE shop');
-    modelDatabase = `${server}/shop`;
+    await execute(postgres.url, 'CREATE DATABASE shop');
+    modelDatabase = new URL('/shop', postgres.url).href;
     // The example of read models installs these packages. Links save that time here.
     for (const name of ['@nestjs', 'pg', 'reflect-metadata', 'rxjs', 'typeorm'])
-      symlinkSync(join(repository, 'node_modules', name), join(machine.home, 'node_modules', name));
+      symlinkSync(join(repository, 'node_modules', name), join(home, 'node_modules', name));
     writeInHome('models.mjs', read('test/system/deploy/production/model-service.mjs'));
     await assign('db-1', 'n1');
     await deployModels(1);
@@ -357,42 +263,6 @@ describeWith(missing, 'the way to production', () => {
     await assign('db-7', 'much-too-long');
     await assign('db-8', 'n2');
     await modelsShow(/search +1 +failing/);
-  });
-
-  it("runs the guide's drill, which reports a missing field key", async () => {
-    await type(`metactl kind apply -f ${writeInHome('login.yaml', LOGIN_KIND)}
-      metactl cmd PutLogin --set name=a password=sealed-by-the-generated-key`);
-    expect(await type('metactl get login a --reveal')).toContain('sealed-by-the-generated-key');
-    await type('systemctl start metad-backup');
-    await type('openssl rand -base64 32 > another-key');
-    const commands = commandsOf(sectionOf(backupGuide, 'Practise a restore')).map(localize);
-    commands.splice(-1, 0, `METAD_FIELD_KEYS_FILE=${machine.home}/another-key`);
-    const env = { PATH: process.env['PATH'], TMPDIR: machine.home };
-    const drill = new ProcessUnderTest(
-      '-c',
-      [commands.join('\n').replace('&& ', '&& exec ')],
-      env,
-      'bash',
-    );
-    try {
-      await drill.says(/"msg":"ready"/);
-      expect(drill.text).toMatch(/warning: .*key/i);
-      const inDrill = { METAD_SUBJECT_PREFIX: 'drill.v1' };
-      expect(await type('metactl get placement acme', inDrill)).toContain('eu-2');
-      expect(await type('! metactl check health --strict', inDrill)).toMatch(/d1 lacks .*key/);
-    } finally {
-      await drill.stop();
-    }
-  });
-
-  it('loads 40,000 placements into a Node and a Go cache in the other account', async () => {
-    await Promise.all([
-      type(`node ${writeInHome('writer.mjs', WRITER)}`, application),
-      GoProbe.build(machine.home),
-    ]);
-    nodeRouter = new ProcessUnderTest(writeInHome('router.mjs', ROUTER), [], application);
-    goRouter = new GoProbe(machine.home, application.NATS_URL, ['prod'], application);
-    await cachesShow(placementCount + 1, 'eu-2');
   });
 
   it('shows the operator a read model that has been failing for a minute', async () => {
@@ -415,11 +285,9 @@ describeWith(missing, 'the way to production', () => {
       'billing 2 following - -',
       `search 1 failing <time> ${error}`,
     ]);
-    const metrics = await eventually('a leader exports the problem', () =>
+    const metrics = await eventually('the node exports the problem', () =>
       type(
-        `for node in metad-1.example.org metad-2.example.org metad-3.example.org; do
-        curl -s --noproxy '*' --cacert ca.pem -H "Authorization: Bearer $(cat setup/monitoring/metad-token)" https://$node:9080/metrics
-      done | grep ^metad_read_model_problem`,
+        `curl -s --noproxy '*' --cacert metad.crt -H "Authorization: Bearer $(cat setup/monitoring/metad-token)" https://${host}:9080/metrics | grep ^metad_read_model_problem`,
       ),
     );
     expect(metrics).toMatch(
@@ -470,58 +338,12 @@ describeWith(missing, 'the way to production', () => {
       'read-model.drop RULE_VIOLATED',
       'read-model.drop done',
     ]);
+    expect(modelService.text).not.toMatch(/administrators cannot see|permission/i);
     expect(audited[0].details.body).toMatchObject({
       namespace: 'prod',
       name: 'search',
       version: 1,
       failure: { record: { kind: 'resource', id: 'acme/db-7' } },
     });
-  });
-
-  it("restores the timer's backup after the loss of all disks, and both caches follow", async () => {
-    await type('systemctl start metad-backup metad-verify');
-    await type('metactl cmd PutPlacement --set tenant=after-the-backup cell=large size=1');
-    await assign('db-1', 'lost');
-    await cachesShow(placementCount + 2, 'eu-2');
-    await eventually('the bill has the move', async () =>
-      (await readTable('billing_v2.bill')).includes('acme/db-1 2'),
-    );
-    await Promise.all(NODES.map((node) => machine.stop(`metad@${node}`, 'SIGKILL')));
-    for (const node of NODES) rmSync(localize(`/var/lib/metad/${node}`), { recursive: true });
-
-    await follow('Restore', { text: backupGuide });
-    await nodesAreReady();
-    await cachesShow(placementCount + 1, 'eu-2');
-    await type('metactl cmd PatchPlacement --set tenant=acme cell=eu-1');
-    await cachesShow(placementCount + 1, 'eu-1');
-  });
-
-  it('keeps a bill with a lost event until the operator activates its rebuild', async () => {
-    await modelsShow(
-      /billing +2 +waiting .* the restored cluster lacks events.*\nsearch +1 +following/,
-    );
-    await eventually('the search has rebuilt itself', async () =>
-      (await readTable('search_v1.place')).includes('acme/db-1 n1'),
-    );
-    expect(await typeFailing(1, 'metactl read-model activate billing')).toContain('Pass --yes');
-    expect(await readTable('billing_v2.bill')).toContain('acme/db-1 2');
-    expect(await type('metactl read-model activate billing --yes')).toMatch(/changed rows +1\n/);
-    expect(await readTable('billing_v2.bill')).toContain('acme/db-1 1');
-    await eventually('the activation is audited', async () => {
-      const { action, outcome } = (await readAuditedModelRequests()).at(-1);
-      return action === 'read-model.activate' && outcome === 'done';
-    });
-    expect(modelService.text).not.toMatch(/administrators cannot see|permission/i);
-  });
-
-  it('then has its tables, its jobs and its health back', async () => {
-    const cells = await eventually('the tables are rebuilt', () => type('metactl list cells'));
-    expect(cells).toMatch(/large +1,?000,?000 +960,?000/);
-    expect(await type('metactl get login a --reveal')).toContain('sealed-by-the-generated-key');
-    await eventually('all nodes have joined', () =>
-      type('metactl check health && metactl check lag'),
-    );
-    await type('systemctl start metad-backup metad-verify');
-    await eventually('no warning remains', () => type('metactl check health --strict'));
   });
 });
