@@ -2,7 +2,7 @@
 // build. The release's own suites run them, in a copy of this checkout that has the release's files.
 // @covers test/compatibility/releases.json
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -39,6 +39,8 @@ const SUITES = {
 
 const RELEASED_PATHS = [
   ...['README.md', 'docs', 'examples', 'deploy'],
+  // The relative imports of the compiled examples lead to the links, and so to the current libraries.
+  'dist/examples',
   // These fixtures depend on the text of the broker's configuration.
   'test/fixtures/secured',
   'test/system',
@@ -49,7 +51,10 @@ const COPIED_PATHS = [
   ...['package.json', 'package-lock.json', 'tsconfig.json', 'jest.config.mjs'],
 ];
 /** Through these links, the suites start and pack the current build instead of building the copy. */
-const LINKED_PATHS = ['dist', 'node_modules', 'tools/packages'];
+const listLinkedPaths = () => [
+  ...['node_modules', 'tools/packages'],
+  ...readdirSync(join(currentBuild.root, 'dist')).map((name) => `dist/${name}`),
+];
 
 /** The only output that the release's programs print in addition. The changelog announces it. */
 const NEW_WARNING = '.* WARN.*subscription placements handles HistoryLost but not RecordFound';
@@ -80,7 +85,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
       cpSync(join(from, path), join(root, path), { recursive: true });
     for (const path of COPIED_PATHS) copy(currentBuild.root, path);
     for (const path of RELEASED_PATHS) copy(release.root, path);
-    for (const path of LINKED_PATHS) {
+    for (const path of listLinkedPaths().filter((one) => !RELEASED_PATHS.includes(one))) {
       rmSync(join(root, path), { recursive: true, force: true });
       symlinkSync(join(currentBuild.root, path), join(root, path));
     }
