@@ -2,6 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { NestFactory, type NestApplication } from '@nestjs/core';
 import { omitStacksOfRetryableErrors } from '@metad/contract';
 import type { NestExpressApplication } from '@nestjs/platform-express';
+import { CertificateMonitor } from './admin/health/certificate-monitor.js';
 import { AuditLog } from './audit/audit-log.js';
 import { DroppedConnectionCounter } from './http/open-connections.js';
 import { restrictPermissionsToOwner } from './node/private-folder.js';
@@ -100,6 +101,7 @@ export async function runNode(
     app.useGlobalInterceptors(new ReplyCopyInterceptor());
   const strategy = app.get(NatsServerStrategy);
   app.disable('x-powered-by');
+  app.get(CertificateMonitor).https = httpsFiles;
   const audit = app.get(AuditLog);
   const httpDrain = new HttpDrain(app.getHttpServer(), droppedConnections);
   app.use(httpDrain.handle);

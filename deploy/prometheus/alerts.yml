@@ -51,7 +51,11 @@ groups:
           summary: 'the clock of {{ $labels.node }} is off by {{ $value | humanizeDuration }}'
           runbook: docs/operations/runbook.md#metadclockoff
       - alert: MetadNoRecentBackup
-        expr: min by (cluster) (metad_backup_age_seconds) > 93600
+        # The limit is METAD_BACKUP_MAX_AGE, or 26 hours if no node has that setting.
+        expr: >-
+          min by (cluster) (metad_backup_age_seconds) > (
+          min by (cluster) (metad_backup_max_age_seconds > 0)
+          or count by (cluster) (metad_backup_age_seconds) * 0 + 93600)
         for: 10m
         labels: { severity: ticket }
         annotations:
@@ -63,6 +67,13 @@ groups:
         annotations:
           summary: 'the backup {{ $labels.place }} of {{ $labels.cluster }} failed its verification'
           runbook: docs/operations/runbook.md#metadbackupdamaged
+      - alert: MetadCertificateExpires
+        expr: max by (cluster, use, subject) (metad_certificate_expiring) == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'the certificate {{ $labels.subject }} ({{ $labels.use }}) of {{ $labels.cluster }} expires soon or has expired'
+          runbook: docs/operations/runbook.md#metadcertificateexpires
       - alert: MetadSecretsUnreadable
         expr: metad_unreadable_secrets > 0
         for: 5m

@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { NodeConnectionOptions } from '@nats-io/transport-node';
+import { CertificateMonitor } from '../admin/health/certificate-monitor.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
@@ -19,6 +20,10 @@ export class BucketConnector {
     @Inject(NODE_CONFIGURATION_TOKEN)
     private readonly configuration: Pick<Configuration, 'node' | 'buckets'>,
     @Inject(LOGGER) private readonly logger: Pick<Logger, 'info' | 'warn'>,
+    @Inject(CertificateMonitor) private readonly certificates: Pick<
+      CertificateMonitor,
+      'followBroker'
+    >,
   ) {}
 
   /** Throws `BucketError` if the broker cannot be reached. The next call then connects again. */
@@ -50,6 +55,7 @@ export class BucketConnector {
     const renewal = new LoginRenewal(buckets.nats, createOptions, this.logger);
     const opened = await library.JetStreamConnection.open(renewal.options, buckets.domain);
     void renewal.follow(opened.nats);
+    void this.certificates.followBroker('buckets', opened.nats, buckets.nats);
     return opened;
   }
 }

@@ -1,5 +1,6 @@
 import { Module } from '@nestjs/common';
 import { AdminModule } from '../admin/admin.module.js';
+import { FindingsModule } from '../admin/health/findings.module.js';
 import { WatchModule } from '../watch/index.js';
 import { BucketAdministration } from './bucket-administration.js';
 import { BucketConnector } from './bucket-connector.js';
@@ -15,7 +16,7 @@ import { BucketOperations } from './bucket.operations.js';
  * connection and does not load the JetStream library.
  */
 @Module({
-  imports: [AdminModule, WatchModule],
+  imports: [AdminModule, FindingsModule, WatchModule],
   providers: [
     BucketAdministration,
     BucketConnector,

@@ -104,6 +104,7 @@ export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
     const secure =
       tls && createTls({ ...options, handshakeTimeout, ...tlsOptions(tls), ...more }, listener);
     if (secure !== null) this.tlsServers.push(secure);
+    secure?.on('secureConnection', (socket) => tls?.clients.track(socket));
     const server: Server = secure ?? createPlain(options, listener);
     server.maxHeadersCount = limits.headersMax;
     return server;

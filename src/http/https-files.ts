@@ -4,8 +4,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '../common/logger.js';
 import type { HttpSettings } from '../config/configuration.js';
 import { pollFileForChanges } from '../config/poll-file.js';
-import { parsePemCertificates } from '../files/pem-certificates.js';
+import { createCertificateReader, parsePemCertificates } from '../files/pem-certificates.js';
 import { readPemFile } from '../files/text-file.js';
+import { ClientAuthorityTracker } from './client-authority-tracker.js';
 
 /** The paths of the TLS files, or their contents. */
 type TlsFiles = NonNullable<HttpSettings['tls']>;
@@ -13,6 +14,9 @@ type TlsFiles = NonNullable<HttpSettings['tls']>;
 /** Holds the contents of the HTTPS files, and replaces them only with a complete and matching set. */
 export class HttpsFiles {
   current: TlsFiles;
+  readonly chain = createCertificateReader(() => this.current.cert);
+  readonly authorities = createCertificateReader(() => this.current.ca);
+  readonly clients = new ClientAuthorityTracker(this.authorities);
   /** Called after `current` has changed. */
   onReload = (): void => undefined;
   /** Stops watching the files. */

@@ -48,7 +48,13 @@ export class NodeMetrics implements OnModuleInit {
     metrics.expose(slownessMetrics(this.raft.node, () => Boolean(projections?.link.reason)));
     metrics.expose(placementMetrics(this.machines, this.raft.node, this.completeness));
     metrics.expose(
-      stateMachineMetrics(this.machines, this.divergenceDetector, this.clocks, this.leases),
+      stateMachineMetrics(
+        this.machines,
+        this.divergenceDetector,
+        this.clocks,
+        this.leases,
+        this.configuration.backupMaxAgeMs,
+      ),
     );
     metrics.expose(projectionMetrics(() => projections?.withPublicNames(projections.list()) ?? []));
   }

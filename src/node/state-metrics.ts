@@ -4,6 +4,7 @@ import {
   newestBackupTime,
   type NamespaceRecordUsage,
 } from '@metad/state-machine';
+import { backupAgeMs } from '../admin/health/backup-age.js';
 import type { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
 import type { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
 import type { LeaseExpiryProposer } from '../consensus/log/lease-expiry-proposer.js';
@@ -20,6 +21,7 @@ export function stateMachineMetrics(
   states: Pick<ReplicaDivergenceDetector, 'undecided'>,
   clocks: Pick<ClockSkewMonitor, 'offsetMs'>,
   leases: Pick<LeaseExpiryProposer, 'expired'>,
+  backupMaxAgeMs: number | null,
 ): MetricDefinitions {
   const users = () => machines.localPartitions().map((id) => machines.user(id));
   const sum = (of: (machine: ReturnType<PartitionStateMachines['user']>) => number) => () =>
@@ -59,7 +61,11 @@ export function stateMachineMetrics(
     ],
     metad_backup_age_seconds: [
       'Time since the newest backup; +Inf without one.',
-      () => backupAgeMs(machines) / 1_000,
+      () => backupAgeMs(newestBackupTime(machines.system.state()), Date.now()) / 1_000,
+    ],
+    metad_backup_max_age_seconds: [
+      'The value of `METAD_BACKUP_MAX_AGE`; 0 if it is not set.',
+      () => (backupMaxAgeMs ?? 0) / 1_000,
     ],
     metad_clock_offset_seconds: [
       "Offset of this node's clock from the cluster median; positive if ahead, 0 if unknown.",
@@ -70,12 +76,6 @@ export function stateMachineMetrics(
       () => leases.expired,
     ],
   };
-}
-
-function backupAgeMs({ system }: PartitionStateMachines): number {
-  const until = newestBackupTime(system.state());
-  if (until === null) return Number.NaN;
-  return until === 0 ? Infinity : Math.max(0, Date.now() - until);
 }
 
 /** Returns the metrics for the lag, version and state of this node's projections. */

@@ -2,6 +2,7 @@ import { memoryMetrics } from '../../src/limits/memory/memory-metrics.js';
 import { verificationMetrics } from '../../src/projection/jobs/verification-metrics.js';
 import { retentionMetrics } from '../../src/admin/disk-usage/retention-metrics.js';
 import { backupVerificationMetrics } from '../../src/admin/health/backup-verification-store.js';
+import { certificateMetrics } from '../../src/admin/health/certificate-monitor.js';
 import { sampleSecretMetrics } from '../../src/admin/health/sample-secret-monitor.js';
 import { sealedValueMetrics } from '../../src/admin/health/sealed-value-monitor.js';
 import { eventDeliveryMetrics } from '../../src/application/event-delivery-metrics.js';
@@ -64,8 +65,9 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(historyMetrics(unread, unread));
   metrics.expose(retentionMetrics(unread, unread));
   metrics.expose(memoryMetrics(part));
-  metrics.expose(stateMachineMetrics(part, part, part, part));
+  metrics.expose(stateMachineMetrics(part, part, part, part, null));
   metrics.expose(backupVerificationMetrics(unread));
+  metrics.expose(certificateMetrics(unread));
   metrics.expose(sealedValueMetrics(unread));
   metrics.expose(sampleSecretMetrics(unread));
   metrics.expose(

@@ -9,6 +9,7 @@ import {
   type PartitionView,
 } from '@metad/contract/status';
 import { checkBuckets } from './bucket-problems.js';
+import { findExpiringCertificates, findOverdueBackup } from './expiry-problems.js';
 import { checkFieldKeys } from './field-key-problems.js';
 import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
 import { findHandlerWarnings } from './handler-problems.js';
@@ -34,6 +35,8 @@ export const deriveFindings = ({ reports, partitions }: ClusterReports): Finding
     ...findPauseWarnings(reports, partitions),
     ...findDistantLeaders(reports, partitions),
     ...findDamagedBackups(reports),
+    ...findOverdueBackup(reports),
+    ...findExpiringCertificates(reports),
     ...findSampleSecrets(reports),
     ...findHandlerWarnings(reports),
     ...reports

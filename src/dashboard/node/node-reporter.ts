@@ -19,7 +19,9 @@ import type { Clock } from '@metad/foundation';
 import { formatGatheredNamespaces } from '@metad/contract';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
+import { backupAgeMs } from '../../admin/health/backup-age.js';
 import { BackupVerificationStore } from '../../admin/health/backup-verification-store.js';
+import { CertificateMonitor } from '../../admin/health/certificate-monitor.js';
 import { isLateReader } from '../../admin/health/reader-problems.js';
 import { SampleSecretMonitor } from '../../admin/health/sample-secret-monitor.js';
 import { SealedValueMonitor } from '../../admin/health/sealed-value-monitor.js';
@@ -87,6 +89,7 @@ export class NodeReporter {
     private readonly sampleSecrets: SampleSecretMonitor,
     private readonly readers: NamedReaders,
     private readonly models: RegisteredModels,
+    private readonly certificates: CertificateMonitor,
   ) {}
 
   report(ageMsMax: number): NodeReport {
@@ -97,6 +100,8 @@ export class NodeReporter {
     const memoryBytes = process.memoryUsage.rss();
     const system = this.machines.system.state();
     const backedUpUntil = newestBackupTime(system);
+    const { backupMaxAgeMs } = this.configuration;
+    const isBackupOverdue = backupAgeMs(backedUpUntil, Date.now()) > (backupMaxAgeMs ?? Infinity);
     const gathered = system?.began.gathered;
     const figures = { ...facts, ...raft.node.stats(), ...raft.log.stats(), backedUpUntil };
     const report = nodeReportSchema.parse({
@@ -115,6 +120,8 @@ export class NodeReporter {
         gathered: gathered && formatGatheredNamespaces(gathered),
         waits: this.waitMonitor.reports(),
         backupVerifications: this.backupVerifications.list(),
+        exceededBackupMaxAgeMs: isBackupOverdue ? backupMaxAgeMs : null,
+        expiringCertificates: this.certificates.expiring(),
         fieldKeysInUse: this.sealedValues.keysInUse(),
         handlerLosses: this.lostEvents.recent(),
         handlersLackDatabase: this.lostEvents.lacksDatabase,

@@ -26,6 +26,8 @@ const figures: NodeReport['facts'] = {
   memoryBytes: 0,
   disk: null,
   backedUpUntil: null,
+  exceededBackupMaxAgeMs: null,
+  expiringCertificates: [],
   pausedPartitions: [],
   isPauseComplete: false,
   backupVerifications: [],

@@ -44,7 +44,9 @@ export class WriterRig {
     env: NodeJS.ProcessEnv = {},
   ) {
     const configuration = readConfiguration({ METAD_NODE: 'n1', NATS_URL: brokers.url, ...env });
-    this.connector = new BucketConnector(configuration, logger);
+    this.connector = new BucketConnector(configuration, logger, {
+      followBroker: () => Promise.resolve(),
+    });
   }
 
   /** Does what `bucket set` does in JetStream for a bucket that is not declared. */

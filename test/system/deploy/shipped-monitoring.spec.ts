@@ -36,6 +36,77 @@ describeWith(missingProgram('promtool'), 'promtool', () => {
     expect(() => checkExpressions(['rate(up)'])).toThrow('expected type range vector');
   });
 
+  it('judges the age of a backup by the setting, and by 26 hours without it', () => {
+    const clusters = {
+      // The age in seconds, the setting on each node, and the age in the alert.
+      'old-release': [100_000, [], '1d 3h 46m 40s'],
+      'old-release-recent': [90_000, []],
+      unset: [100_000, [0], '1d 3h 46m 40s'],
+      'unset-recent': [90_000, [0]],
+      hourly: [7_200, [0, 3_600], '2h 0m 0s'],
+      weekly: [100_000, [0, 604_800]],
+      restored: ['Inf', [604_800], '+Inf'],
+      'unset-none': ['Inf', [0], '+Inf'],
+    };
+    const constant = (name, labels, value) => ({
+      series: name + selector(labels),
+      values: Array(16).fill(value).join(' '),
+    });
+    const result = testRules(alerts, {
+      interval: '1m',
+      input_series: Object.entries(clusters).flatMap(([cluster, [age, limits]]) => [
+        constant('metad_backup_age_seconds', { cluster, node: 'n0' }, age),
+        ...limits.map((limit, at) =>
+          constant('metad_backup_max_age_seconds', { cluster, node: `n${at}` }, limit),
+        ),
+      ]),
+      alert_rule_test: [
+        {
+          alertname: 'MetadNoRecentBackup',
+          eval_time: '12m',
+          exp_alerts: Object.entries(clusters)
+            .filter(([, [, , age]]) => age !== undefined)
+            .map(([cluster, [, , age]]) => ({
+              exp_labels: { cluster, severity: 'ticket' },
+              exp_annotations: {
+                summary: `the newest backup of ${cluster} is ${age} old`,
+                runbook: 'docs/operations/runbook.md#metadnorecentbackup',
+              },
+            })),
+        },
+      ],
+    });
+    expect(result).toContain('SUCCESS');
+  });
+
+  it('reports a certificate once, until every node has the new one', () => {
+    const labels = { cluster: 'east', use: 'https', subject: 'CN=metad' };
+    const series = (own) => `metad_certificate_expiring${selector({ ...labels, ...own })}`;
+    const firing = {
+      exp_labels: { ...labels, severity: 'ticket' },
+      exp_annotations: {
+        summary: 'the certificate CN=metad (https) of east expires soon or has expired',
+        runbook: 'docs/operations/runbook.md#metadcertificateexpires',
+      },
+    };
+    const alertname = 'MetadCertificateExpires';
+    const result = testRules(alerts, {
+      interval: '1m',
+      input_series: [
+        { series: series({ node: 'n1' }), values: '0 1+0x6 0+0x5' },
+        { series: series({ node: 'n2' }), values: '0 1+0x9 0+0x2' },
+        { series: series({ node: 'n1', use: 'broker' }), values: '0+0x13' },
+      ],
+      alert_rule_test: [
+        { alertname, eval_time: '5m', exp_alerts: [] },
+        { alertname, eval_time: '6m', exp_alerts: [firing] },
+        { alertname, eval_time: '9m', exp_alerts: [firing] },
+        { alertname, eval_time: '12m', exp_alerts: [] },
+      ],
+    });
+    expect(result).toContain('SUCCESS');
+  });
+
   it.each([
     ['a static target', { namespace: 'prod' }],
     ['a ServiceMonitor', { namespace: 'platform', exported_namespace: 'prod' }],

@@ -18,6 +18,7 @@ const storeUsage = z.object({ bytes: count.nullable(), bytesPerDay: z.number().n
 export const maxReplicasPerStatusReport = 8_192;
 export const maxTransactionPartsPerStatusReport = 32;
 export const maxHandlerLossesPerStatusReport = 16;
+export const maxCertificatesPerStatusReport = 64;
 export const maxLostIndexesPerJobSummary = 5;
 
 const recordName = z.object({ namespace: name, id: text(4_096) });
@@ -45,6 +46,15 @@ export const handlerLossesSchema = z
   .array(z.object({ handler: name.nullable(), count, firstAt: time, lastAt: time }))
   .max(maxHandlerLossesPerStatusReport);
 export type HandlerLoss = z.output<typeof handlerLossesSchema>[number];
+
+/** A certificate that a node needs, and that has expired or is about to. */
+const expiringCertificate = z.object({
+  use: name,
+  subject: text(240),
+  expiresAt: z.number().min(-8.64e15).max(8.64e15),
+  hasExpired: z.boolean(),
+});
+export type ExpiringCertificate = z.output<typeof expiringCertificate>;
 
 /**
  * The metrics in a node's status report. Each field has the same name as in the component that
@@ -76,6 +86,13 @@ const figures = z.object({
    * is no backup, null if unknown.
    */
   backedUpUntil: count.nullable().default(null),
+  /** `METAD_BACKUP_MAX_AGE` if the latest backup is older or missing. Older releases send none. */
+  exceededBackupMaxAgeMs: count.nullable().default(null),
+  /** Older releases send none. */
+  expiringCertificates: z
+    .array(expiringCertificate)
+    .max(maxCertificatesPerStatusReport)
+    .default([]),
   /** See `BackupVerification`. Older releases send none. */
   backupVerifications: z
     .array(z.object({ place: id, at: count, fault: id.nullable(), replayed: z.boolean() }))

@@ -2,6 +2,7 @@
  * These types are reachable from the published declarations. They must not import types from `pg`,
  * because applications do not have `@types/pg`.
  */
+import type { DetailedPeerCertificate } from 'node:tls';
 import type { ConnectionTarget } from './connection-url.js';
 
 /** What a node needs to know about the server at the other end of a connection. */
@@ -15,4 +16,6 @@ export interface ServerDescription {
 /** A server that has passed `checkServer`, and the options with which to connect to it. */
 export interface UsableServer extends ServerDescription {
   readonly config: ConnectionTarget['config'];
+  /** The certificate that the server presented, or null without TLS. */
+  readonly certificate: DetailedPeerCertificate | null;
 }

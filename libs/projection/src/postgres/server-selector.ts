@@ -1,7 +1,8 @@
+import { TLSSocket } from 'node:tls';
 import { Client, type ClientConfig } from 'pg';
 import { parseConnectionTargets, type ConnectionTarget } from './connection-url.js';
 import { checkServer } from './server-check.js';
-import type { ServerDescription, UsableServer } from './server-description.js';
+import type { UsableServer } from './server-description.js';
 import {
   classifySqlError,
   DatabaseMisconfiguredError,
@@ -54,7 +55,7 @@ export class ServerSelector {
       try {
         const server = await this.probe(config);
         this.selected = index;
-        return { ...server, config };
+        return server;
       } catch (error) {
         failures.set(index, error);
       }
@@ -62,12 +63,14 @@ export class ServerSelector {
     throw combineFailures(targets, failures);
   }
 
-  private async probe(config: ConnectionTarget['config']): Promise<ServerDescription> {
+  private async probe(config: ConnectionTarget['config']): Promise<UsableServer> {
     const client = new Client({ ...this.clientOptions, ...config });
     client.on('error', () => undefined);
     try {
       await client.connect();
-      return await checkServer(client);
+      const { stream } = client.connection;
+      const certificate = stream instanceof TLSSocket ? stream.getPeerCertificate(true) : null;
+      return { ...(await checkServer(client)), config, certificate };
     } finally {
       // An unresponsive server may never confirm the end of the connection, so do not wait for it.
       void client.end();
