@@ -111,12 +111,9 @@ describe('the mounts in docker-compose.yml', () => {
     };
     expect(mounted).toContain(provider.providers[0]?.options.path);
     const source = parse(read('deploy/grafana/provisioning/datasources/prometheus.yml')) as {
-      datasources: { url: string; uid: string }[];
+      datasources: { url: string }[];
     };
     expect(services).toHaveProperty(new URL(source.datasources[0]?.url ?? '').hostname);
-    expect(read('deploy/grafana/dashboards/metad.json')).toContain(
-      `"uid": "${source.datasources[0]?.uid}"`,
-    );
   });
 
   it('give Prometheus a token that can read only the metrics', () => {

@@ -117,7 +117,7 @@ interface Panel {
 
 const dashboard = JSON.parse(read('deploy/grafana/dashboards/metad.json')) as {
   panels: Panel[];
-  templating: { list: { query: string }[] };
+  templating: { list: { type: string; query: string }[] };
 };
 const shown = dashboard.panels.flatMap(({ title, targets = [] }) =>
   targets.map(({ expr, legendFormat }) => ({ where: title, expr, text: legendFormat })),
@@ -191,7 +191,7 @@ describe('deploy/prometheus and deploy/grafana', () => {
   it('put every panel in a place of its own', () => {
     const ids = dashboard.panels.map((panel) => (panel as unknown as { id: number }).id);
     expect(new Set(ids).size).toBe(ids.length);
-    for (const { query } of dashboard.templating.list) {
+    for (const { query } of dashboard.templating.list.filter(({ type }) => type === 'query')) {
       const [, metric = '', label = ''] = /^label_values\((\w+), (\w+)\)$/.exec(query) ?? [];
       expect(unknownIn(`sum by (${label}) (${metric})`, '')).toEqual([]);
     }
