@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
+import type { AddressInfo } from 'node:net';
 import { NestFactory, type NestApplication } from '@nestjs/core';
 import { omitStacksOfRetryableErrors } from '@metad/contract';
 import type { NestExpressApplication } from '@nestjs/platform-express';
@@ -24,6 +25,7 @@ import {
 import { HttpsFiles } from './http/https-files.js';
 import { outliveTerminal } from './config/sighup.js';
 import { explainListenError } from './http/listen-error.js';
+import { toListenHost, toLocalUrlHost } from './http/socket-addresses.js';
 import {
   droppedConnectionMetrics,
   installHttpAuthenticator,
@@ -119,9 +121,11 @@ export async function runNode(
     return 1;
   }
   await app.startAllMicroservices();
-  const probePort = await app
-    .listen(http.port, http.host)
-    .then(() => adapter.listenForProbes(http.probePort, http.host))
+  const listenHost = toListenHost(http.host);
+  const probePort = await (
+    listenHost === undefined ? app.listen(http.port) : app.listen(http.port, listenHost)
+  )
+    .then(() => adapter.listenForProbes(http.probePort, listenHost))
     .catch((error: unknown) => explainListenError(error, http));
   if (typeof probePort !== 'number') {
     logger.fatal(probePort.about, probePort.message);
@@ -131,7 +135,8 @@ export async function runNode(
     return 1;
   }
   const scheme = http.tls === null ? 'http' : 'https';
-  const url = (await app.getUrl()).replace('[::1]', '127.0.0.1').replace(/^https?/, scheme);
+  const listening = app.getHttpServer().address() as AddressInfo;
+  const url = `${scheme}://${toLocalUrlHost(listening)}:${listening.port}`;
   const nodeInfo = app.get(LocalNodeInfo);
   nodeInfo.http = url;
   const probes = url.replace(/\d+$/, String(probePort));

@@ -68,7 +68,7 @@ export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
    * use up the main port's connections. If the node requires client certificates, this port
    * requires them for metrics but not for health probes. Resolves with the port number.
    */
-  async listenForProbes(port: number, host: string): Promise<number> {
+  async listenForProbes(port: number, host?: string): Promise<number> {
     const serve = this.getInstance<Listener>();
     const certified = (this.tls?.current.ca ?? null) !== null;
     const listener: Listener = (request, response) => {

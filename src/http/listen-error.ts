@@ -8,6 +8,7 @@ const MEANINGS: Readonly<Record<string, readonly [variable: string, what: string
   EADDRINUSE: ['METAD_HTTP_PORT', 'the port is already in use'],
   EACCES: ['METAD_HTTP_PORT', 'permission denied'],
   EADDRNOTAVAIL: ['METAD_HTTP_HOST', 'this machine has no such address'],
+  EAFNOSUPPORT: ['METAD_HTTP_HOST', 'this machine has no IPv6'],
   ENOTFOUND: ['METAD_HTTP_HOST', 'the host name is unknown'],
   EAI_AGAIN: ['METAD_HTTP_HOST', 'the host name could not be resolved'],
 };

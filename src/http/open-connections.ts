@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import type { DropArgument, Socket } from 'node:net';
 import { FailedAttemptCounter } from '../limits/failed-attempt-counter.js';
+import { formatClientAddress } from './socket-addresses.js';
 
 /** Why a connection was closed: the per-address limit, the total limit, or an unread response. */
 type Reason = 'address' | 'all' | 'unread';
@@ -24,7 +25,7 @@ export class DroppedConnectionCounter {
     this.counts.set(reason, count);
     if (this.logLimiter.fail(reason) !== null) return;
     this.logger.warn(
-      { reason, address, count },
+      { reason, address: formatClientAddress(address), count },
       'closed an HTTP connection that exceeded a connection limit or did not read its response',
     );
   }

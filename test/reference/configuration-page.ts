@@ -123,7 +123,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_HTTP_HOST: {
     meaning:
-      'Address on which HTTP listens. An address other than the loopback requires a tokens file or client certificates.',
+      'Address on which HTTP listens; `::` means all addresses, of IPv4 and IPv6. An address other than the loopback requires a tokens file or client certificates.',
   },
   METAD_HTTP_PORT: { meaning: 'HTTP port. With 0 the node picks a free port and logs it.' },
   METAD_PROBE_PORT: {

@@ -3,7 +3,8 @@
  * answers `/livez`. It runs every few seconds, so it does not load the node's configuration module.
  */
 const { env } = process;
-const LOOPBACK_OF_WILDCARD = { '0.0.0.0': '127.0.0.1', '::': '::1' };
+// A node that listens on `::` serves IPv4 too, and ::1 does not exist where IPv6 is turned off.
+const WILDCARDS = ['0.0.0.0', '::'];
 
 const host = env.METAD_HTTP_HOST || '127.0.0.1';
 const httpPort = Number(env.METAD_HTTP_PORT || 8080);
@@ -17,7 +18,7 @@ function fail(reason) {
 
 get(
   {
-    host: LOOPBACK_OF_WILDCARD[host] ?? host,
+    host: WILDCARDS.includes(host) ? '127.0.0.1' : host,
     // A probe port of 0 or above 65,535 makes the node pick a random one, so use the HTTP port.
     port: probePort === 0 || probePort > 65_535 ? httpPort : probePort,
     path: '/livez',

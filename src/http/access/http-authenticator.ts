@@ -20,6 +20,7 @@ import {
   type RequiredPermission,
   type IsReadOnlyOperation,
 } from './route-access.js';
+import { formatClientAddress } from '../socket-addresses.js';
 import { checkSameOrigin, checkHostHeader } from './same-origin.js';
 
 export interface AccessDenial {
@@ -234,7 +235,7 @@ export class HttpAuthenticator {
 
   private report(request: Request, name: string | null, code: string, reason: string): void {
     const { method, path } = request;
-    const address = request.socket.remoteAddress ?? '';
+    const address = formatClientAddress(request.socket.remoteAddress);
     this.count(code);
     if (this.reports.fail(`${code} ${address}`) !== null) return;
     const shortened = path.slice(0, pathCharsMax);

@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { isIPv6 } from 'node:net';
 
 const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]'];
 const hostHeader = /^(\[[0-9a-f:.]+\]|[a-z0-9_.-]{1,253})(:\d{1,5})?$/i;
@@ -33,9 +34,14 @@ export function checkHostHeader(
   names: readonly string[],
 ): string | null {
   const [, name = ''] = hostHeader.exec(headers.host ?? '') ?? [];
-  const known = [...LOOPBACK_NAMES, ...names.map((each) => each.toLowerCase())];
-  if (known.includes(name.toLowerCase())) return null;
+  if ([...LOOPBACK_NAMES, ...names].map(normalizeHost).includes(normalizeHost(name))) return null;
   return 'the Host header is not a name of this node; add the name to METAD_HTTP_HOSTS to allow it';
+}
+
+/** An IPv6 address has many spellings, with and without brackets. */
+function normalizeHost(host: string): string {
+  const address = host.replace(/^\[(.*)\]$/, '$1');
+  return (isIPv6(address) ? hostOf(`http://[${address}]`) : null) ?? host.toLowerCase();
 }
 
 function hostOf(origin: string): string | null {
