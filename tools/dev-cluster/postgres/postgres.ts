@@ -27,6 +27,8 @@ export interface PostgresOptions {
   readonly dataDir: string;
   /** Port to listen on. Defaults to a random free port. */
   readonly port?: number;
+  /** Folder of the PostgreSQL executables. Defaults to the newest installed version. */
+  readonly bin?: string;
   /**
    * If set, a database of another major version of PostgreSQL is renamed and a new one is created.
    * The function receives the old database's version and its new folder. If unset, such a database
@@ -72,7 +74,7 @@ interface Installation {
 }
 
 export async function startPostgres(options: PostgresOptions): Promise<RunningPostgres> {
-  const bin = await findPostgres();
+  const bin = options.bin ?? (await findPostgres());
   const runAs = unprivilegedUser();
   const folder = await realpath(await dataFolderAccessibleToUser(resolve(options.dataDir), runAs));
   const cluster = join(folder, 'cluster');

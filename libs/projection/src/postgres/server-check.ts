@@ -24,7 +24,7 @@ const REQUIRED_SETTINGS: readonly string[] = [
 ];
 
 /** The server encodings that can store every string. SQL_ASCII stores UTF-8 bytes unchanged. */
-const USABLE_ENCODINGS = ['UTF8', 'SQL_ASCII'];
+export const USABLE_ENCODINGS: readonly string[] = ['UTF8', 'SQL_ASCII'];
 
 interface ServerFacts {
   readonly pid: number;
