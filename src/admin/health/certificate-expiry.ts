@@ -19,7 +19,7 @@ export const lastToExpire = (all: readonly X509Certificate[]): X509Certificate |
 export const isSameAuthority = (a: X509Certificate, b: X509Certificate): boolean =>
   a.subject === b.subject && a.publicKey.equals(b.publicKey);
 
-const hasSigned = (issuer: X509Certificate, certificate: X509Certificate): boolean =>
+export const hasSigned = (issuer: X509Certificate, certificate: X509Certificate): boolean =>
   issuer.subject === certificate.issuer && certificate.verify(issuer.publicKey);
 
 /**

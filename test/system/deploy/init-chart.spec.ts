@@ -56,7 +56,8 @@ describeWith(missingProgram('helm'), 'metad init --kubernetes', () => {
     const { pods, monitor, warnings } = install(flags);
     const [nodes, jobs] = [pods.nodes(), pods.jobs().map(({ env }) => env)];
     const [ca, isHttps] = ['ca' in flags ? read(CA.ca) : undefined, 'https-cert' in flags];
-    expect([nodes.length, jobs.length, warnings.length]).toEqual([5, 3, isHttps ? 0 : 1]);
+    // The certificate is self-signed, so clients trust it only with `--ca`.
+    expect([nodes.length, jobs.length, warnings.length]).toEqual([5, 3, isHttps && ca ? 0 : 1]);
     for (const env of [...nodes, ...jobs]) {
       expect([read(env.NATS_NKEY), env.NATS_CREDS]).toEqual([
         expect.stringMatching(/^SU/),
