@@ -318,7 +318,7 @@ if ! cmp -s "$source" "$installed"; then
 fi
 if ! verdict=$(test_configuration); then
   case $verdict in
-    *'Duplicate user'*) hint="Give metad's user another name; metad init has the flag --application-user." ;;
+    *'Duplicate user'*) hint="Give the application another name, with metad init --application-user or metad setup add-application." ;;
     *'variable reference'*) hint="Run this script with the broker's environment variables." ;;
     *) hint= ;;
   esac

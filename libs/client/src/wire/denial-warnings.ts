@@ -20,7 +20,7 @@ export class DenialWarnings {
   acknowledgementDenied(subject: string): void {
     this.warn(
       'acknowledgement',
-      `the broker denied publishing to ${subject}, so watches and caches cannot acknowledge their messages, and stall; the client's NATS user probably lacks the permission allow_responses`,
+      `the broker denied publishing to ${subject}, so watches and caches cannot acknowledge their messages, and stall; the client's NATS user probably lacks the permission allow_responses, unless the broker has just reloaded its configuration`,
     );
   }
 
