@@ -214,6 +214,9 @@ check_accounts() {
 check_authorization() {
   ! has "$own" '^/authorization/(auth_callout|auth_hook|proxy_required)=' ||
     fail "The form global would disable auth_callout or proxy_required in $config."
+  if has "$own" '^/authorization/users[/=][^[]' && ! has "$own" '^/authorization/.*permissions?='; then
+    warn "the broker's own users have no limits, so they can read and change all of metad's records"
+  fi
   ! has "$own" '^/authorization/timeout=' || warn "the broker may ignore the timeout of its authorization block"
   if [ -z "$other_accounts" ] && has "$own" '^/accounts/' && "$program" -v | grep -Eq 'v2\.9\.(1?[0-9]|2[0-2])$'; then
     has "$own" '^/no_auth_user=' ||
@@ -257,7 +260,8 @@ block=$(printf '%s\n' "$new" | sed -n '1s,^/\([A-Z]*\)={$,\1,p')
 `;
 
 const CHECK_INSTALLED = shell`
-refuse() { fail "$installed $1." "To replace it and keep a copy, run this script with --replace."; }
+refuse() { fail "$installed $1." \${2:+"$2"} 'To replace the file and keep a copy, run this script with --replace.'; }
+refuse_edit() { refuse "$1" 'To keep the edit, first copy the file over broker.conf in the set-up, and run metad setup update.'; }
 
 # A file of release 0.8 has no checksum. It may be replaced if the new file has all of its settings, and
 # gives its users no permission but those that metad has added since.
@@ -268,7 +272,7 @@ check_unstamped() {
   [ "$form" != global ] || ignored="$ignored|/(exports|imports)/"
   comparable() { printf '%s\n' "$1" | grep -Ev "$ignored" | sed -E 's,^.*/users([/@]),\1,'; }
   [ -z "$(not_among "$(comparable "$old")" "$(comparable "$new")")" ] ||
-    refuse 'has settings that the new file lacks, so it may have been edited'
+    refuse_edit 'has settings that the new file lacks, so it may have been edited'
   for login in $(values_of "$old" '.*/users/(user|nkey)'); do
     added=$(not_among "$(comparable "$new" | grep -F "@$login/")" "$(comparable "$old")" | cut -d= -f2-)
     [ -z "$(not_among "$added" "$added_subjects")" ] || refuse 'lacks permissions, so it may have been edited'
@@ -280,7 +284,7 @@ if [ -e "$installed" ] && [ -z "$replace" ] && ! cmp -s "$source" "$installed"; 
     '') check_unstamped ;;
     "$setup")
       [ "$(sed 1d "$installed" | sha256sum | cut -d ' ' -f 1)" = "$(stamp "$installed" 7)" ] ||
-        refuse 'was edited on this machine'
+        refuse_edit 'was edited on this machine'
       ;;
     *) refuse 'belongs to another set-up' ;;
   esac

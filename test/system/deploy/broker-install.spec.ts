@@ -241,6 +241,17 @@ describeWith(missingNatsServer(), 'install-broker.sh', () => {
       expect(machine.install(options)).toMatchObject({ status, stderr });
     });
 
+    it.each([
+      ['users: [ { user: own } ]', 'own users have no limits'],
+      ['timeout: 5', 'may ignore the timeout'],
+    ])('gets a warning for %j in the form global', (settings, warning) => {
+      configure(`authorization { ${settings} }\n${INCLUDE}`);
+      expect(machine.install({ ...options, form: 'global' })).toMatchObject({
+        status: 0,
+        stderr: expect.stringContaining(warning),
+      });
+    });
+
     it('does not lose its auth_callout to the form global', () => {
       configure(`authorization { auth_callout { issuer: A } }\n${INCLUDE}`);
       expect(machine.install({ ...options, form: 'global' })).toEqual(refused('auth_callout'));
