@@ -64,6 +64,9 @@ func New(conn *nats.Conn, namespace string, options ...Option) (*Client, error) 
 	case !prefixPattern.MatchString(c.subjectPrefix):
 		return nil, fmt.Errorf("%w: the prefix %q is not a subject", ErrInvalidArgument, c.subjectPrefix)
 	}
+	if dialer, ok := conn.Opts.CustomDialer.(brokerDialer); ok {
+		dialer.identity.follow(conn)
+	}
 	c.transport = newTransport(conn, namespace)
 	return c, nil
 }

@@ -20,22 +20,31 @@ const (
 // The connection leaves a frozen or unreachable broker after about 4 s, where the defaults of nats.go
 // take minutes. It reconnects without a limit, even after a rejected login, because a cache stops when
 // its connection is closed.
+//
+// An announced broker may have a certificate for its own address. A certificate for localhost at another
+// address is logged, or refused if NATS_TLS_STRICT_HOST is on. For both, a tls.Config of the program must
+// precede this option.
 func ConnectOptions() nats.Option {
 	return func(o *nats.Options) error {
+		identity, err := installIdentityCheck(o)
+		if err != nil {
+			return err
+		}
 		o.PingInterval, o.MaxPingsOut = brokerPingInterval, brokerPingsMax
 		o.MaxReconnect, o.IgnoreAuthErrorAbort = -1, true
-		o.ReconnectWait, o.ReconnectJitter = reconnectWait, reconnectWait
+		o.ReconnectWait, o.ReconnectJitter, o.ReconnectJitterTLS = reconnectWait, reconnectWait, reconnectWait
 		// A write to a full socket holds the connection's lock, and thereby stops the pings.
 		o.FlusherTimeout = (brokerPingsMax + 1) * brokerPingInterval
-		o.CustomDialer = brokerDialer{o, o.CustomDialer}
+		o.CustomDialer = brokerDialer{o, o.CustomDialer, identity}
 		return nil
 	}
 }
 
 // brokerDialer dials as the program's options say, and returns a brokerSocket.
 type brokerDialer struct {
-	options *nats.Options
-	custom  nats.CustomDialer
+	options  *nats.Options
+	custom   nats.CustomDialer
+	identity *identityCheck
 }
 
 func (d brokerDialer) Dial(network, address string) (net.Conn, error) {
@@ -49,6 +58,7 @@ func (d brokerDialer) Dial(network, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.identity.beginHandshake(address)
 	return brokerSocket{conn}, nil
 }
 
