@@ -1,3 +1,4 @@
+import { checkServerIdentity } from 'node:tls';
 import {
   connect,
   type Authenticator,
@@ -6,6 +7,7 @@ import {
 } from '@nats-io/transport-node';
 import {
   BROKER_PING_OPTIONS,
+  BrokerIdentityCheck,
   describeUnusableBrokerUrl,
   openBrokerConnection,
   parseBrokerServersAndCredentials,
@@ -37,6 +39,10 @@ export interface BrokerAddress {
   readonly tlsKey?: string;
   /** True if the broker expects the TLS handshake before its greeting (`handshake_first`). */
   readonly tlsFirst?: boolean;
+  /** True to refuse a certificate for localhost at another address. */
+  readonly tlsStrictHost?: boolean;
+  /** True if the login has only the broker role of a service. */
+  readonly isService?: boolean;
   readonly user?: string;
   readonly password?: string;
   readonly token?: string;
@@ -57,7 +63,7 @@ export function createBrokerAddress(
 
 /**
  * Builds a broker address with the credentials in the environment variables NATS_CREDS, NATS_NKEY,
- * NATS_TLS_* and NATS_INBOX_PREFIX.
+ * NATS_TLS_*, NATS_INBOX_PREFIX and METAD_BROKER_ROLE.
  */
 export const brokerAddressFromEnv = (urls: string, env: NodeJS.ProcessEnv): BrokerAddress =>
   createBrokerAddress(urls, {
@@ -67,10 +73,18 @@ export const brokerAddressFromEnv = (urls: string, env: NodeJS.ProcessEnv): Brok
     tlsCert: env['NATS_TLS_CERT'],
     tlsKey: env['NATS_TLS_KEY'],
     tlsFirst: isOn(env, 'NATS_TLS_HANDSHAKE_FIRST'),
+    tlsStrictHost: isOn(env, 'NATS_TLS_STRICT_HOST'),
     inboxPrefix: env['NATS_INBOX_PREFIX'],
+    isService: isServiceRole('METAD_BROKER_ROLE', env['METAD_BROKER_ROLE']),
   });
 
-function isOn(env: NodeJS.ProcessEnv, variable: string): boolean {
+export function isServiceRole(setting: string, role = ''): boolean {
+  if (role !== '' && role !== 'service')
+    throw new UsageError(`${setting} must be service or empty`);
+  return role === 'service';
+}
+
+export function isOn(env: NodeJS.ProcessEnv, variable: string): boolean {
   const value = env[variable] || 'off';
   if (value !== 'on' && value !== 'off') throw new UsageError(`${variable} must be on or off`);
   return value === 'on';
@@ -83,12 +97,19 @@ function isOn(env: NodeJS.ProcessEnv, variable: string): boolean {
 export async function connectBroker(address: BrokerAddress, name: string): Promise<NatsConnection> {
   const unusable = describeUnusableBrokerUrl(address.servers);
   if (unusable !== null) throw new CannotConnect(unusable);
-  const { tlsCa, tlsCert, tlsKey, tlsFirst = false } = address;
+  const { tlsCa, tlsCert, tlsKey, tlsFirst = false, tlsStrictHost: isStrict = false } = address;
   const isTlsRequired =
     requiresTls(address.servers) || tlsCa !== undefined || tlsCert !== undefined || tlsFirst;
   const { servers } = parseBrokerServersAndCredentials(address.servers);
-  const options: NodeConnectionOptions = {
+  const warn = (message: string): void => printNote(`warning: ${message}`);
+  const options: NodeConnectionOptions & { identityCheck: BrokerIdentityCheck } = {
     servers,
+    identityCheck: new BrokerIdentityCheck({
+      servers,
+      checkName: checkServerIdentity,
+      isStrict,
+      warn,
+    }),
     name,
     authenticator: authenticatorsOf(address, isTlsRequired),
     maxReconnectAttempts: -1,
@@ -100,7 +121,7 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
     noAsyncTraces: true,
   };
   if (isTlsRequired) {
-    options.tls = brokerTlsOptions(servers, { ca: tlsCa, cert: tlsCert, key: tlsKey }, tlsFirst);
+    options.tls = brokerTlsOptions({ ca: tlsCa, cert: tlsCert, key: tlsKey }, tlsFirst);
   }
   try {
     return await openBrokerConnection(connect, options);
@@ -133,8 +154,7 @@ export async function untilConnectionFails(
 /** Returns the sources of credentials. The fields of a later one replace those of earlier ones. */
 function authenticatorsOf(address: BrokerAddress, isTlsRequired: boolean): Authenticator[] {
   const { servers: urls, latest = null, creds, nkey, user, password = '', token } = address;
-  const warn = (message: string): void => void process.stderr.write(`${message}\n`);
-  const authenticators = [urlAuthenticator({ urls, latest, isTlsRequired, warn })];
+  const authenticators = [urlAuthenticator({ urls, latest, isTlsRequired, warn: printNote })];
   if (creds !== undefined) authenticators.push(checked(creds, credsFileAuthenticator(creds)));
   else if (nkey !== undefined) authenticators.push(checked(nkey, nkeyFileAuthenticator(nkey)));
   if (user !== undefined) authenticators.push(() => ({ user, pass: password }));
@@ -149,6 +169,10 @@ function checked(file: string, authenticator: Authenticator): Authenticator {
   } catch (error) {
     throw new CannotConnect(`cannot use the credentials in ${file}: ${textOf(error)}`);
   }
+}
+
+function printNote(message: string): void {
+  process.stderr.write(`${message}\n`);
 }
 
 function textOf(error: unknown): string {

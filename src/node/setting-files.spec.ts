@@ -107,7 +107,7 @@ describe('a tokens file', () => {
 });
 
 it('reads the certificates of the broker anew for each connection', () => {
-  const options = brokerTlsOptions([], { ca: fileWith('ca', 'old'), cert: null, key: null }, false);
+  const options = brokerTlsOptions({ ca: fileWith('ca', 'old'), cert: null, key: null }, false);
   expect({ ...options }).toEqual({ ca: 'old\n', handshakeFirst: false });
   fileWith('ca', utf16('new'));
   expect(options.ca).toBe('new\n');

@@ -88,7 +88,8 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning: '`on` starts TLS before the greeting, for a broker with `handshake_first`.',
   },
   NATS_TLS_STRICT_HOST: {
-    meaning: '`on` refuses a [certificate for another host](broker.md#tls), such as `localhost`.',
+    meaning:
+      "`on` refuses a broker's [certificate for `localhost`](broker.md#tls) at another address.",
   },
   METAD_BUCKET_NATS_URL: {
     meaning:

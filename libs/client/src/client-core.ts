@@ -21,7 +21,7 @@ import { OpenHandles } from './coordination/open-handles.js';
 import { copyData, copyOptions } from './copy.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
-import { emitWarning, OPTION_NAMES, unknownOptionWarning } from './unknown-options.js';
+import { OPTION_NAMES, reportWarning, unknownOptionWarning } from './unknown-options.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
 import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
@@ -170,8 +170,7 @@ export class ClientCore {
   warnOnce(warning: CommandWarning, key: string = warning.code): void {
     if (this.reportedWarnings.has(key) || this.reportedWarnings.size >= warningsMax) return;
     this.reportedWarnings.add(key);
-    if (this.options.onWarning) this.options.onWarning(warning);
-    else emitWarning(warning);
+    reportWarning(this.options, warning);
   }
 
   /**

@@ -105,6 +105,7 @@ import type {
 } from './transaction/transaction-types.js';
 import { openConnection, type OpenConnectionOptions } from './wire/open-connection.js';
 import { readReply, type ParsedReplyBody } from './wire/reply.js';
+import { reportWarning } from './unknown-options.js';
 import { CacheFile } from './watch/cache-file.js';
 import { CACHED_DECLARATION, RecordCache, type CacheOptions } from './watch/record-cache.js';
 import { checkMaxStaleMs } from './watch/staleness-bound.js';
@@ -145,7 +146,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   ): Promise<MetadClient<K>> {
     const options = copyOptions(given);
     checkCloseTimeout(options.closeTimeoutMs);
-    const connection = await openConnection(options);
+    const connection = await openConnection(options, (warning) => reportWarning(options, warning));
     const core = await ClientCore.start(connection, options);
     const close = (): Promise<void> => connection.close();
     return new MetadClient(core, options.namespace, new SessionPositions(), close);

@@ -27,6 +27,7 @@ export const OPTION_NAMES = {
   MetadClient: optionNames<ClientOptions & OpenConnectionOptions & RequesterOptions & NestOptions>({
     servers: true,
     nats: true,
+    tlsStrictHost: true,
     waitForConnection: true,
     namespace: true,
     kinds: true,
@@ -132,8 +133,13 @@ export function unknownOptionWarning(
   return { code: 'UNKNOWN_OPTION', message };
 }
 
-export const emitWarning = ({ code, message }: CommandWarning): void =>
+const emitWarning = ({ code, message }: CommandWarning): void =>
   process.emitWarning(message, { type: 'MetadWarning', code });
+
+export function reportWarning(options: ClientOptions, warning: CommandWarning): void {
+  if (options.onWarning) options.onWarning(warning);
+  else emitWarning(warning);
+}
 
 /** Emits a process warning for each unknown option of something that has no client's `onWarning`. */
 export function warnOfUnknownOptions(

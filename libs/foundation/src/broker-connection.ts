@@ -1,4 +1,6 @@
 import { leaveFrozenBrokers, type NatsConnectionInternals } from './broker-failover.js';
+import type { BrokerIdentityCheck } from './broker-identity-check.js';
+import { checkOptionalTls, withIdentityCheck } from './broker-tls-hook.js';
 
 /** A first connection tries one login for each configured broker, and this many more. */
 const extraLoginsMax = 2;
@@ -8,12 +10,14 @@ interface LoginOptions {
   authenticator?: unknown;
   ignoreAuthErrorAbort?: boolean;
   waitOnFirstConnect?: boolean;
+  tls?: object | null;
+  identityCheck?: BrokerIdentityCheck;
 }
 
 /**
  * Opens the NATS connection of a node, the client or metactl with the NATS client's `connect`.
  * Wrong credentials fail the call. Once established, the connection retries rejected logins and
- * leaves frozen brokers.
+ * leaves frozen brokers. The option `identityCheck` judges the brokers' certificates.
  *
  * A frozen broker is left before a lease of the default length is in danger. This depends on the
  * NATS client's internals, so a system test runs it against routed brokers.
@@ -21,10 +25,21 @@ interface LoginOptions {
 export async function openBrokerConnection<
   Options extends LoginOptions,
   Connection extends NatsConnectionInternals,
->(connect: (options: Options) => Promise<Connection>, options: Options): Promise<Connection> {
+>(connect: (options: Options) => Promise<Connection>, given: Options): Promise<Connection> {
+  const { tls, identityCheck } = given;
+  const opened: { connection?: Connection } = {};
+  const options = { ...given };
+  if (tls && identityCheck)
+    options.tls = withIdentityCheck(tls, identityCheck, () => opened.connection);
   const connection = await (options.waitOnFirstConnect === true
-    ? connect({ ...options })
+    ? connect(options)
     : connectWithLoginLimit(connect, options));
+  opened.connection = connection;
+  const refusal = tls || !identityCheck ? undefined : checkOptionalTls(connection, identityCheck);
+  if (refusal !== undefined) {
+    await connection.close();
+    throw new Error(`${refusal.message}; with a tls:// URL, it would not have received the login`);
+  }
   // By default, the NATS client closes for good at the second rejected login of its life. The
   // option that prevents this is set only now, so that wrong credentials are reported.
   const { ignoreAuthErrorAbort = true } = options;

@@ -14,13 +14,29 @@ const failoverAttempts = 3;
 
 /** The parts of the NATS client's protocol handler that are used here. They are not public API. */
 interface NatsProtocol {
-  readonly options: { timeout?: number | undefined };
-  readonly transport?: { readonly socket?: { readonly bytesRead: number; destroy(): unknown } };
-  readonly servers?: { readonly servers?: unknown[]; readonly currentServer?: unknown };
+  readonly options: { timeout?: number | undefined; tls?: unknown };
+  readonly transport?: { readonly socket?: BrokerSocket };
+  readonly servers?: { readonly servers?: unknown[]; readonly currentServer?: NatsServerEntry };
   readonly heartbeats?: { _reset?(): void };
 }
 
+interface BrokerSocket {
+  readonly bytesRead: number;
+  readonly remoteAddress?: string;
+  /** This field and `getPeerCertificate` exist only with TLS. */
+  readonly servername?: string | false;
+  getPeerCertificate?(): object;
+  destroy(): unknown;
+}
+
+interface NatsServerEntry {
+  readonly hostname: string;
+  /** True if a broker has announced this one. */
+  readonly gossiped: boolean;
+}
+
 export interface NatsConnectionInternals {
+  close(): Promise<void>;
   status(): AsyncIterable<{ readonly type: string; readonly pendingPings?: number }>;
   readonly protocol?: NatsProtocol;
 }

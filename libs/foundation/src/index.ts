@@ -47,7 +47,7 @@ export {
   requiresTls,
   splitBrokerUrls,
 } from './broker-url.js';
-export { acceptBrokerAddresses } from './broker-identity.js';
+export { BrokerIdentityCheck } from './broker-identity-check.js';
 export { openBrokerConnection } from './broker-connection.js';
 export { BROKER_PING_OPTIONS } from './broker-failover.js';
 export { RunningWrites } from './running-writes.js';

@@ -1,5 +1,3 @@
-import { checkServerIdentity } from 'node:tls';
-import { acceptBrokerAddresses } from '@metad/foundation';
 import type { NodeConnectionOptions } from '@nats-io/transport-node';
 import { readPemFile } from '../../files/text-file.js';
 
@@ -10,11 +8,10 @@ type TlsOptions = NonNullable<NodeConnectionOptions['tls']>;
  * evaluates at every connection attempt, so that certificates can be rotated.
  */
 export function brokerTlsOptions(
-  servers: readonly string[],
   paths: Readonly<Record<'ca' | 'cert' | 'key', string | null | undefined>>,
   handshakeFirst: boolean,
 ): TlsOptions {
-  const options = { handshakeFirst, ...acceptBrokerAddresses(servers, checkServerIdentity) };
+  const options = { handshakeFirst };
   for (const name of ['ca', 'cert', 'key'] as const) {
     const path = paths[name];
     if (!path) continue;

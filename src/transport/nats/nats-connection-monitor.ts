@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { checkServerIdentity } from 'node:tls';
 import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node';
 import {
   BROKER_PING_OPTIONS,
+  BrokerIdentityCheck,
   openBrokerConnection,
   parseBrokerServersAndCredentials,
   requiresTls,
@@ -125,8 +127,11 @@ export function connectionOptions(
   const isTlsRequired =
     requiresTls(urls) || tls.ca !== null || tls.cert !== null || tls.handshakeFirst;
   const { servers } = parseBrokerServersAndCredentials(urls);
-  const options: NodeConnectionOptions = {
+  const warn = (message: string): void => logger.warn(message);
+  const identity = { servers, checkName: checkServerIdentity, isStrict: tls.strictHost, warn };
+  const options: NodeConnectionOptions & { identityCheck: BrokerIdentityCheck } = {
     servers,
+    identityCheck: new BrokerIdentityCheck(identity),
     name,
     timeout: greetingMsMax,
     waitOnFirstConnect: true,
@@ -140,11 +145,8 @@ export function connectionOptions(
   };
   if (credsFile) options.authenticator = credsFileAuthenticator(credsFile);
   else if (nkeyFile) options.authenticator = nkeyFileAuthenticator(nkeyFile);
-  else {
-    const warn = (message: string): void => logger.warn(message);
-    options.authenticator = urlAuthenticator({ urls, latest, isTlsRequired, warn });
-  }
-  if (isTlsRequired) options.tls = brokerTlsOptions(servers, tls, tls.handshakeFirst);
+  else options.authenticator = urlAuthenticator({ urls, latest, isTlsRequired, warn });
+  if (isTlsRequired) options.tls = brokerTlsOptions(tls, tls.handshakeFirst);
   return options;
 }
 

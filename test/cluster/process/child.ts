@@ -90,19 +90,24 @@ export class Child {
 }
 
 /** Waits until the port accepts connections. Rejects on timeout or if `child` exits first. */
-export async function listening(port: number, child: Child, timeoutMs = 240_000): Promise<void> {
+export async function listening(
+  port: number,
+  child: Child,
+  timeoutMs = 240_000,
+  host = '127.0.0.1',
+): Promise<void> {
   const until = performance.now() + timeoutMs;
   while (performance.now() < until) {
     if (!child.alive) throw new Error(`${child.name} ended before it listened on ${port}`);
-    if (await accepts(port)) return;
+    if (await accepts(port, host)) return;
     await sleep(25);
   }
   throw new Error(`${child.name} did not listen on ${port} within ${timeoutMs} ms`);
 }
 
-function accepts(port: number): Promise<boolean> {
+function accepts(port: number, host: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1');
+    const socket = connect(port, host);
     socket.once('connect', () => (socket.destroy(), resolve(true)));
     socket.once('error', () => (socket.destroy(), resolve(false)));
   });

@@ -6,6 +6,8 @@ import { Child, listening } from './child.js';
 export interface NatsServerOptions {
   readonly name: string;
   readonly directory: string;
+  /** The loopback address for clients. Default 127.0.0.1. */
+  readonly host?: string;
   readonly clientPort: number;
   readonly jetstream?: boolean;
   /** Additional lines for the configuration file, such as accounts or TLS. */
@@ -39,12 +41,12 @@ export class NatsServer {
     const config = join(options.directory, `${options.name}.conf`);
     writeFileSync(config, configuration(options));
     const server = new NatsServer(options, launch(options));
-    await listening(options.clientPort, server.child);
+    await server.listening();
     return server;
   }
 
   get url(): string {
-    return `nats://127.0.0.1:${this.options.clientPort}`;
+    return `nats://${this.options.host ?? '127.0.0.1'}:${this.options.clientPort}`;
   }
 
   get port(): number {
@@ -69,7 +71,11 @@ export class NatsServer {
     await this.child.end('SIGKILL');
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
     this.child = launch(this.options);
-    await listening(this.options.clientPort, this.child);
+    await this.listening();
+  }
+
+  private listening(): Promise<void> {
+    return listening(this.options.clientPort, this.child, undefined, this.options.host);
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -89,7 +95,7 @@ function launch(options: NatsServerOptions): Child {
       '-c',
       join(options.directory, `${options.name}.conf`),
       '-a',
-      '127.0.0.1',
+      options.host ?? '127.0.0.1',
       '-p',
       String(options.clientPort),
       ...(options.flags ?? []),

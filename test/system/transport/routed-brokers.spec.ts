@@ -29,7 +29,7 @@ let folder: string;
 const urlsFor = (login: string) => brokers.map(({ port }) => `nats://${login}@127.0.0.1:${port}`);
 
 async function open(servers, nats = {}) {
-  const connection = (await openConnection({ servers, nats })) as NatsConnection;
+  const connection = (await openConnection({ servers, nats }, () => undefined)) as NatsConnection;
   cleanups.push(() => connection.close());
   return connection;
 }

@@ -2,8 +2,8 @@
 import { checkServerIdentity } from 'node:tls';
 import { errors, type Authenticator, type NodeConnectionOptions } from '@nats-io/transport-node';
 import {
-  acceptBrokerAddresses,
   BROKER_PING_OPTIONS,
+  BrokerIdentityCheck,
   describeUnusableBrokerUrl,
   parseBrokerServersAndCredentials,
   requiresTls,
@@ -12,10 +12,10 @@ import {
 import type { OpenConnectionOptions } from './open-connection.js';
 
 /** Translates the client's options into those of the NATS client. */
-export function natsOptionsOf({
-  servers,
-  nats = {},
-}: OpenConnectionOptions): NodeConnectionOptions {
+export function natsOptionsOf(
+  { servers, nats = {}, tlsStrictHost = isStrictByEnvironment() }: OpenConnectionOptions,
+  warn: (message: string) => void,
+): NodeConnectionOptions & { identityCheck: BrokerIdentityCheck } {
   const given = nats as NodeConnectionOptions;
   const urls = [servers ?? given.servers ?? []]
     .flat()
@@ -42,10 +42,20 @@ export function natsOptionsOf({
     maxReconnectAttempts: given.maxReconnectAttempts ?? -1,
     noAsyncTraces: true,
     servers: addresses,
-    ...(needsTls && {
-      tls: { ...acceptBrokerAddresses(addresses, checkServerIdentity), ...given.tls },
+    ...(needsTls && { tls: { ...given.tls } }),
+    identityCheck: new BrokerIdentityCheck({
+      servers: addresses,
+      checkName: checkServerIdentity,
+      isStrict: tlsStrictHost,
+      warn,
     }),
   };
+}
+
+function isStrictByEnvironment(): boolean {
+  const value = process.env['NATS_TLS_STRICT_HOST'] || 'off';
+  if (value === 'on' || value === 'off') return value === 'on';
+  throw new errors.InvalidArgumentError('NATS_TLS_STRICT_HOST must be on or off');
 }
 
 /**

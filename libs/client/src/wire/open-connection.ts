@@ -1,4 +1,5 @@
 import { connect, errors, type NatsConnection } from '@nats-io/transport-node';
+import type { CommandWarning } from '@metad/contract';
 import { openBrokerConnection } from '@metad/foundation';
 import { DeferredConnection } from './deferred-connection.js';
 import { natsOptionsOf } from './nats-options.js';
@@ -37,6 +38,12 @@ export interface OpenConnectionOptions {
   readonly servers?: readonly string[] | string;
   /** Passed on to the NATS client: credentials, TLS, name. */
   readonly nats?: NatsOptions;
+  /**
+   * If true, a broker's certificate for localhost is refused at other addresses than 127.0.0.1 and
+   * ::1. If false, it causes the warning `BROKER_CERTIFICATE`. Default: true if the environment has
+   * `NATS_TLS_STRICT_HOST=on`.
+   */
+  readonly tlsStrictHost?: boolean;
   /** Prefix of the subjects on which the client receives replies. See `ClientOptions`. */
   readonly inboxPrefix?: string;
   /**
@@ -55,8 +62,11 @@ export interface ClosableNatsConnection extends WireConnection {
 /** Connects to NATS. After the first success, the connection reconnects indefinitely. */
 export async function openConnection(
   options: OpenConnectionOptions,
+  onWarning: (warning: CommandWarning) => void,
 ): Promise<ClosableNatsConnection> {
-  const natsOptions = natsOptionsOf(options);
+  const natsOptions = natsOptionsOf(options, (message) =>
+    onWarning({ code: 'BROKER_CERTIFICATE', message }),
+  );
   const open = (): Promise<NatsConnection> => openBrokerConnection(connect, natsOptions);
   if (options.waitForConnection !== false) return open();
   try {

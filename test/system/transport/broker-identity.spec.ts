@@ -1,0 +1,195 @@
+// @covers src/config libs/foundation libs/client/src/wire
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createConnection } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { MetadClient } from '@metad/client';
+import { brokerAddressFromEnv, connectBroker } from '../../../src/cli/broker-address.js';
+import { readConfiguration } from '../../../src/config/configuration.js';
+import { connectNats } from '../../../src/transport/nats/nats-connection-monitor.js';
+import { NatsServer } from '../../cluster/process/nats-server.js';
+import { startMetactl } from '../../fixtures/cli/metactl.js';
+import { TestNode } from '../../fixtures/cluster/test-node.js';
+import { eventually } from '../../fixtures/eventually.js';
+import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
+import { testPort } from '../../fixtures/ports.js';
+import { makeCertificates } from '../../fixtures/secured/broker-accounts.js';
+
+const LOCALHOST = 'DNS:localhost,IP:127.0.0.1';
+const STRICT = { NATS_TLS_STRICT_HOST: 'on' };
+const WARNING = /broker at 127\.0\.0\.2 has a certificate for localhost.*NATS_TLS_STRICT_HOST/;
+const REFUSAL = /broker at 127\.0\.0\.2 has a certificate for localhost.*refused/;
+
+let folder: string;
+let certificates: ReturnType<typeof makeCertificates>;
+let brokers = 0;
+const cleanups: (() => unknown)[] = [];
+
+/** Starts a nats-server on `host` with a certificate for `names`. It joins the cluster of `peer`. */
+async function startBroker(host: string, names: string, peer?: { routePort: number }) {
+  const name = `broker-${(brokers += 1)}`;
+  const { cert, key } = certificates.issue(name, names);
+  const [clientPort, routePort] = [await testPort(), await testPort()];
+  const server = await NatsServer.start({
+    name,
+    directory: folder,
+    host,
+    clientPort,
+    cluster: { name: 'brokers', port: routePort, routes: peer ? [peer.routePort] : [] },
+    settings: `authorization { user: ops, password: sesame, timeout: 120 }
+      tls { cert_file: "${cert}", key_file: "${key}", timeout: 120 }`,
+    flags: ['-DV'],
+  });
+  cleanups.push(() => server.stop());
+  const count = (text: string) => () =>
+    readFileSync(join(folder, `${name}.log`), 'utf8').split(text).length - 1;
+  return {
+    server,
+    routePort,
+    url: (at = host, scheme = 'tls') => `${scheme}://ops:sesame@${at}:${clientPort}`,
+    logins: count('"user":"ops"'),
+    attempts: count('Client connection created'),
+  };
+}
+
+type Broker = Awaited<ReturnType<typeof startBroker>>;
+type Connect = (
+  url: string,
+  env: NodeJS.ProcessEnv,
+  warn: (message: string) => void,
+) => Promise<{ close(): Promise<void> }>;
+
+const asNode: Connect = (NATS_URL, env, warn) => {
+  const settings = { METAD_NODE: 'n1', NATS_URL, NATS_TLS_CA: certificates.ca, ...env };
+  const logger = { warn: (message: unknown) => typeof message === 'string' && warn(message) };
+  return connectNats(readConfiguration(settings).nats, 'test', logger);
+};
+const asMetactl: Connect = (url, env, warn) => {
+  jest.spyOn(process.stderr, 'write').mockImplementation((text) => (warn(String(text)), true));
+  return connectBroker(brokerAddressFromEnv(url, { NATS_TLS_CA: certificates.ca, ...env }), 'test');
+};
+const asClient = (servers, env, warn, options = {}) => {
+  jest.replaceProperty(process, 'env', { ...process.env, ...env });
+  const nats = { tls: { caFile: certificates.ca } };
+  const onWarning = ({ message }) => warn(message);
+  return MetadClient.connect({ namespace: 'a', servers, nats, onWarning, ...options });
+};
+
+/** Connects until the test ends, and returns the list that receives the warnings. */
+async function stayConnected(connect: Connect, url: string, env = {}): Promise<string[]> {
+  const warnings: string[] = [];
+  const connection = await connect(url, env, (message) => warnings.push(message));
+  cleanups.push(() => connection.close());
+  return warnings;
+}
+
+async function startPair(firstNames: string, secondNames: string): Promise<[Broker, Broker]> {
+  const first = await startBroker('127.0.0.1', firstNames);
+  const second = await startBroker('127.0.0.2', secondNames, first);
+  await eventually('the first broker announces the second', async () => {
+    const socket = createConnection(first.server.port, '127.0.0.1');
+    const [greeting] = await once(socket, 'data');
+    socket.destroy();
+    return String(greeting).includes('127.0.0.2');
+  });
+  return [first, second];
+}
+
+describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'metad-broker-identity-'));
+    certificates = makeCertificates(join(folder, 'tls'));
+  });
+  afterEach(async () => {
+    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+    jest.restoreAllMocks();
+  });
+  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+  describe.each<[string, Connect]>([
+    ['a node', asNode],
+    ['metactl', asMetactl],
+    ['the client', asClient],
+  ])('in %s', (_who, connect) => {
+    it.each(['127.0.0.1', 'localhost'])(
+      'accepts the own address of a broker that %s announces',
+      async (host) => {
+        const [first, second] = await startPair('DNS:localhost', 'IP:127.0.0.2');
+        const warnings = await stayConnected(connect, first.url(host), STRICT);
+        await first.server.stop();
+        await eventually('it logs in at the second broker', () => second.logins() > 0);
+        expect(warnings).toEqual([]);
+      },
+    );
+
+    it.each([
+      ['localhost, if it is strict', LOCALHOST, STRICT],
+      ['a third address', 'IP:127.0.0.3', {}],
+    ])('sends no login to an announced broker with a certificate for %s', async (_, names, env) => {
+      const [first, second] = await startPair(LOCALHOST, names);
+      await stayConnected(connect, first.url(), env);
+      const before = second.attempts();
+      await first.server.stop();
+      await eventually('it retries', () => second.attempts() > before + 1 || second.logins() > 0);
+      expect(second.logins()).toBe(0);
+    });
+
+    it('warns once of a certificate for localhost at another address', async () => {
+      const broker = await startBroker('127.0.0.2', LOCALHOST);
+      const warnings = await stayConnected(connect, broker.url());
+      const before = broker.logins();
+      await broker.server.restart(0);
+      await eventually('it logs in again', () => broker.logins() > before);
+      expect(warnings).toEqual([expect.stringMatching(WARNING)]);
+    });
+  });
+
+  it('lets the option of the client override the variable', async () => {
+    const broker = await startBroker('127.0.0.2', LOCALHOST);
+    const connect = (env, options = {}) => asClient(broker.url(), env, () => undefined, options);
+    await expect(connect(STRICT)).rejects.toThrow(REFUSAL);
+    await expect(connect({}, { tlsStrictHost: true })).rejects.toThrow(REFUSAL);
+    await expect(connect({ NATS_TLS_STRICT_HOST: 'yes' })).rejects.toThrow('must be on or off');
+    expect(broker.logins()).toBe(0);
+    await (await connect(STRICT, { tlsStrictHost: false })).close();
+  });
+
+  it('makes a strict node say why it waits', async () => {
+    const broker = await startBroker('127.0.0.2', LOCALHOST);
+    const env = { NATS_URL: broker.url(), NATS_TLS_CA: certificates.ca, ...STRICT };
+    const node = new TestNode(mkdtempSync(join(folder, 'node-')), env);
+    cleanups.push(() => (node.signal('SIGKILL'), node.exited()));
+    await node.says(REFUSAL);
+    expect(broker.logins()).toBe(0);
+  });
+
+  it('is strict for a context with tls_strict_host', async () => {
+    const broker = await startBroker('127.0.0.2', LOCALHOST);
+    const context = { url: broker.url(), ca: certificates.ca, tls_strict_host: true };
+    mkdirSync(join(folder, 'nats/context'), { recursive: true });
+    writeFileSync(join(folder, 'nats/context/prod.json'), JSON.stringify(context));
+    const args = ['node', 'list', '--context', 'prod'];
+    const { err } = await startMetactl('', args, { XDG_CONFIG_HOME: folder }).ended;
+    expect(err.trim().split('\n')).toEqual([expect.stringMatching(REFUSAL)]);
+    expect(broker.logins()).toBe(0);
+  });
+
+  it('also warns and refuses if only the broker demands TLS', async () => {
+    const url = (await startBroker('127.0.0.2', LOCALHOST)).url('127.0.0.2', 'nats');
+    const run = (env = {}) =>
+      startMetactl(url, ['node', 'list'], { NODE_EXTRA_CA_CERTS: certificates.ca, ...env }).ended;
+    expect((await run()).err).toMatch(WARNING);
+    expect((await run(STRICT)).err).toMatch(REFUSAL);
+  });
+
+  it('does not demand TLS because it is strict', async () => {
+    const clientPort = await testPort();
+    const server = await NatsServer.start({ name: 'plain', directory: folder, clientPort });
+    cleanups.push(() => server.stop());
+    const connection = await connectBroker(brokerAddressFromEnv(server.url, STRICT), 'test');
+    expect(connection.isClosed()).toBe(false);
+    await connection.close();
+  });
+});
