@@ -22,6 +22,10 @@ const ENVIRONMENT = [
     '`NATS_URL`',
     'URL of the broker, or several separated by commas. Without it, the current NATS context is used.',
   ],
+  [
+    '`NATS_CONTEXT`',
+    'Name of the current NATS context, or the absolute path of its file. The default is the name in `~/.config/nats/context.txt`.',
+  ],
   ['`NATS_URL_FILE`', 'Path of a file that holds `NATS_URL`.'],
   ['`NATS_CREDS`, `NATS_NKEY`', 'Path of a credentials file or of an NKey seed file.'],
   [
@@ -34,7 +38,7 @@ const ENVIRONMENT = [
   ],
   [
     '`NATS_TLS_STRICT_HOST`',
-    '`on` refuses a [certificate for another host](broker.md#tls). The field `tls_strict_host` of a context has the same effect.',
+    "`on` refuses a broker's [certificate for `localhost`](broker.md#tls) at another address. The field `tls_strict_host` of a context has the same effect.",
   ],
   [
     '`NATS_INBOX_PREFIX`',
@@ -43,6 +47,10 @@ const ENVIRONMENT = [
   [
     '`METAD_NAMESPACE`',
     'Namespace to use without `-n`. The field `namespace` of a context has the same effect.',
+  ],
+  [
+    '`METAD_BROKER_ROLE`',
+    '`service` if the user has only that [role](access-control.md#broker-roles), so that `metactl` tries no administrative request. A context has the field `broker_role` instead.',
   ],
   ['`METAD_USER`', 'User name that the broker verifies; commands are recorded under it.'],
   ['`VISUAL`, `EDITOR`', 'Editor that `metactl edit` runs; the default is `vi`.'],
@@ -156,7 +164,7 @@ export async function metactlPage(): Promise<string> {
   return `# metactl
 
 \`metactl\` connects to the broker given by \`--context\`, \`NATS_URL\` or the current NATS context,
-and otherwise to the [local cluster](../guides/local-cluster.md). \`metactl --help\` lists the commands by task.
+and otherwise to the [local cluster](../guides/local-cluster.md). It fails if the chosen context is missing or unusable. \`metactl --help\` lists the commands by task.
 
 A duration is a whole number with the unit \`ms\`, \`s\`, \`m\`, \`h\` or \`d\`, as in \`--timeout 30s\`.
 

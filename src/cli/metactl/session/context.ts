@@ -1,11 +1,12 @@
-import { existsSync } from 'node:fs';
+import { lstatSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
-import { NAME_PATTERN } from '@metad/contract';
+import { isAbsolute, join } from 'node:path';
 import { isObject } from '@metad/foundation';
 import {
   createBrokerAddress,
   brokerAddressFromEnv,
+  isOn,
+  isServiceRole,
   type BrokerAddress,
 } from '../../broker-address.js';
 import { createSecretReader } from '../../../config/secrets.js';
@@ -17,20 +18,24 @@ import { createWarningPrinter } from '../output/file-warnings.js';
 
 const defaultServer = 'nats://127.0.0.1:4222';
 
+const BOOLEAN_KEYS = ['tls_first', 'tls_strict_host'];
 const USED_KEYS = [
+  ...BOOLEAN_KEYS,
   'url',
   'namespace',
   'inbox_prefix',
   'ca',
   'cert',
   'key',
-  'tls_first',
+  'broker_role',
   'creds',
   'nkey',
   'user',
   'password',
   'token',
 ];
+/** With a value under one of these keys, a context does not mean the local broker. */
+const BROKER_KEY = /^(urls?|servers?|nsc)$/i;
 /** Keys of the `nats` CLI that cannot affect metactl. */
 const NATS_CLI_KEYS = [
   'name',
@@ -53,11 +58,11 @@ interface ConnectionSettings {
  *
  * 1. The `--context` flag.
  * 2. NATS_URL or NATS_URL_FILE, with NATS_CREDS, NATS_NKEY, NATS_TLS_* and NATS_INBOX_PREFIX.
- * 3. The selected context.
+ * 3. The context in NATS_CONTEXT, or else the one in context.txt.
  * 4. A broker on the local machine.
  *
- * Contexts are those of the `nats` CLI, in ~/.config/nats/context. Their `namespace` field is
- * specific to metactl.
+ * Contexts are those of the `nats` CLI, in ~/.config/nats/context. Their fields `namespace`,
+ * `tls_strict_host` and `broker_role` are specific to metactl.
  */
 export function resolveConnectionSettings(
   context: string | undefined,
@@ -87,42 +92,59 @@ function urlFileReader(env: NodeJS.ProcessEnv): (() => string) | null {
 }
 
 function folderOf(env: NodeJS.ProcessEnv): string {
-  return join(env['XDG_CONFIG_HOME'] ?? join(homedir(), '.config'), 'nats');
+  return join(env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config'), 'nats');
 }
 
 function selectedContext(env: NodeJS.ProcessEnv): string | null {
+  if (env['NATS_CONTEXT']) return env['NATS_CONTEXT'];
   const file = join(folderOf(env), 'context.txt');
-  if (!existsSync(file)) return null;
   try {
-    const name = readTextFile(file, FILE_BYTES_MAX.context).trim();
-    return NAME_PATTERN.test(name) ? name : null;
+    lstatSync(file);
+  } catch (error) {
+    // A user without access to its home folder may have no context at all, so this is no error.
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code !== 'ENOENT' && code !== 'ENOTDIR') {
+      process.stderr.write(
+        `warning: cannot look for the selected NATS context (${message}), so the broker is ${defaultServer}\n`,
+      );
+    }
+    return null;
+  }
+  try {
+    return readTextFile(file, FILE_BYTES_MAX.context).trim() || null;
   } catch (error) {
     throw new UsageError(`${file} cannot be read: ${(error as Error).message}`);
   }
 }
 
 function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
-  const file = join(folderOf(env), 'context', `${name}.json`);
-  if (!existsSync(file))
-    throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);
-  const { fields, tlsFirst } = parse(file);
-  const { url = defaultServer, ca, cert, key, inbox_prefix, namespace } = fields;
+  const isPath = isAbsolute(name) && name.endsWith('.json');
+  const file = isPath ? name : join(folderOf(env), 'context', `${name}.json`);
+  const { fields, enabled } = parse(name, file);
+  const { url = defaultServer, ca, cert, key, inbox_prefix, broker_role, namespace } = fields;
   const { creds, nkey, user, password, token } = fields;
-  const tls = { tlsCa: ca, tlsCert: cert, tlsKey: key, tlsFirst };
   const login = { creds, nkey, user, password, token };
-  return {
-    broker: createBrokerAddress(url, { ...login, ...tls, inboxPrefix: inbox_prefix }),
-    namespace,
-  };
+  const broker = createBrokerAddress(url, {
+    ...login,
+    tlsCa: ca,
+    tlsCert: cert,
+    tlsKey: key,
+    tlsFirst: enabled.includes('tls_first'),
+    tlsStrictHost: isOn(env, 'NATS_TLS_STRICT_HOST') || enabled.includes('tls_strict_host'),
+    inboxPrefix: inbox_prefix,
+    isService: isServiceRole(`"broker_role" in ${file}`, broker_role),
+  });
+  return { broker, namespace };
 }
 
 interface ContextFile {
   /** The fields whose values are non-empty strings. */
   readonly fields: Readonly<Record<string, string | undefined>>;
-  readonly tlsFirst: boolean;
+  /** The keys whose values are true. */
+  readonly enabled: readonly string[];
 }
 
-function parse(file: string): ContextFile {
+function parse(name: string, file: string): ContextFile {
   try {
     const text = readTextFile(file, FILE_BYTES_MAX.context);
     const context = parseJsonText(text);
@@ -131,8 +153,14 @@ function parse(file: string): ContextFile {
     const strings = Object.entries(context).filter(
       (field): field is [string, string] => typeof field[1] === 'string' && field[1] !== '',
     );
-    return { fields: Object.fromEntries(strings), tlsFirst: context['tls_first'] === true };
+    const fields = Object.fromEntries(strings);
+    const namesBroker = Object.keys(context).some((key) => BROKER_KEY.test(key) && context[key]);
+    if (namesBroker && fields['url'] === undefined)
+      throw new Error('"url" must be a string with the URLs of the brokers, separated by commas');
+    return { fields, enabled: BOOLEAN_KEYS.filter((key) => context[key] === true) };
   } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT')
+      throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);
     throw new UsageError(`${file} is not a valid NATS context: ${(error as Error).message}`);
   }
 }
@@ -140,7 +168,7 @@ function parse(file: string): ContextFile {
 function contextWarnings(context: Readonly<Record<string, unknown>>, text: string): FileWarning[] {
   const lineOf = (key: string): number => lineOfJsonKey(text, key);
   const mistyped = USED_KEYS.flatMap((key) => {
-    const type = key === 'tls_first' ? 'boolean' : 'string';
+    const type = BOOLEAN_KEYS.includes(key) ? 'boolean' : 'string';
     const value = context[key] ?? '';
     if (value === '' || typeof value === type) return [];
     return [{ line: lineOf(key), reason: `"${key}" is ignored, because it is not a ${type}` }];
