@@ -37,6 +37,8 @@ export class ServiceRequester implements JsonRequestClient {
   private constructor(
     readonly connection: NatsConnection,
     private readonly inboxPrefix: string | undefined,
+    /** True if the broker would deny, and log, every request to an operator's or a leader's subject. */
+    readonly isService: boolean,
   ) {
     const name = newInboxName();
     const prefix = inboxPrefix === undefined ? {} : { inboxPrefix };
@@ -57,7 +59,8 @@ export class ServiceRequester implements JsonRequestClient {
    * broker displays.
    */
   static async open(address: BrokerAddress, name: string): Promise<ServiceRequester> {
-    return new ServiceRequester(await connectBroker(address, name), address.inboxPrefix);
+    const { inboxPrefix, isService = false } = address;
+    return new ServiceRequester(await connectBroker(address, name), inboxPrefix, isService);
   }
 
   /**
@@ -104,7 +107,9 @@ export class ServiceRequester implements JsonRequestClient {
     const prefix = this.inboxPrefix === undefined ? {} : { inboxPrefix: this.inboxPrefix };
     // Leaders reply to the inboxes of the client's own namespace, whichever one a request is for.
     const isDirect =
-      options.routing === 'leader' && (await this.findDeniedInboxes(namespace)) === null;
+      options.routing === 'leader' &&
+      !this.isService &&
+      (await this.findDeniedInboxes(namespace)) === null;
     const client = await MetadClient.over(this.connection, {
       namespace,
       subjectPrefix,

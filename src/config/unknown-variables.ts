@@ -8,8 +8,8 @@ const OTHER_PROGRAMS_VARIABLES = [
   // Environment variables that the launch script, the benchmarks and the tests read.
   /^METAD_(NODE_PROGRAM|PLANT|CONFIG_FILE)$/,
   /^METAD_(TEST|PROPERTY|BENCH|SIM|UPDATE)_/,
-  // Variables that metactl reads.
-  /^METAD_(NAMESPACE|BACKUP(_SECRET|_STAGING)?)$/,
+  // Variables that metactl and the client read.
+  /^METAD_(NAMESPACE|BROKER_ROLE|BACKUP(_SECRET|_STAGING)?)$/,
   // Variables that the NATS server's configuration in deploy/nats reads.
   /^METAD_(NODE_KEY|[A-Z0-9_]+_PASSWORD)$/,
   // Variables that Kubernetes adds for a Service whose name begins with metad.

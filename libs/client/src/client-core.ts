@@ -74,6 +74,7 @@ export class ClientCore {
   private readonly watchInboxToken = this.newInboxToken();
   private readonly reportedWarnings = new Set<string>();
   private readonly examinedOptions = new Set<string>();
+  private readonly defaultRouting: NonNullable<ClientOptions['routing']>;
   private disconnects = 0;
 
   private constructor(
@@ -117,6 +118,11 @@ export class ClientCore {
     );
     this.caller = this.newCaller(options);
     this.watchWindows = new SendWindows(this.clock);
+    this.defaultRouting = options.routing ?? this.routingOfBrokerRole();
+  }
+
+  get sendsToLeaders(): boolean {
+    return (this.options.routing ?? this.defaultRouting) !== 'any';
   }
 
   /**
@@ -209,6 +215,19 @@ export class ClientCore {
     const counted = { calls, failed, retries, timeouts, noResponders, disconnects };
     const pending = this.caller.pending + this.renewalRequester.size;
     return { ...counted, mapRefreshes: this.routes.refreshes, pending };
+  }
+
+  /**
+   * A NATS client can find out its permissions only by trying them, and the broker logs each denial as
+   * an error. The environment of a service therefore states that the leaders are out of its reach.
+   */
+  private routingOfBrokerRole(): NonNullable<ClientOptions['routing']> {
+    const role = process.env['METAD_BROKER_ROLE'] ?? '';
+    if (role !== '' && role !== 'service') {
+      const message = 'METAD_BROKER_ROLE is ignored, because it must be service or empty';
+      this.warnOnce({ code: 'UNKNOWN_OPTION', message }, message);
+    }
+    return role === 'service' ? 'any' : 'leader';
   }
 
   private newRequester(): NatsRequester {

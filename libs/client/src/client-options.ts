@@ -35,7 +35,8 @@ export interface ClientOptions<
   readonly subjectPrefix?: string;
   /**
    * `leader` sends requests directly to the partition leader if the broker permits it. `any` always
-   * sends them to an arbitrary node, which forwards them.
+   * sends them to an arbitrary node, which forwards them. Default `leader`, or `any` if the
+   * environment has `METAD_BROKER_ROLE=service`.
    */
   readonly routing?: 'leader' | 'any';
   /** Timeout of a call including all its retries, in milliseconds. Default 10,000. */

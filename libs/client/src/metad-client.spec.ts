@@ -314,6 +314,18 @@ describe('routing', () => {
     expect(client.statistics().mapRefreshes).toBe(2);
   });
 
+  it('does not ask for the map if it sends to any node, even when a partition has moved', async () => {
+    const client = await clientWith({ routing: 'any' });
+    let moves = 1;
+    broker.answer('metad.v1.cmd.*.*', () =>
+      (moves -= 1) >= 0 ? refusal('PARTITION_MOVED') : applied(),
+    );
+    const call = client.command('AssignResource', assign);
+    await clock.advance(1_000);
+    await call;
+    expect(subjects()).toEqual(Array(2).fill('metad.v1.cmd.prod.AssignResource'));
+  });
+
   it('retries a lookup of a moved key, and then sends it to the new leader', async () => {
     const client = await primed();
     const found = { item: { node: 'n1' }, position: 'm1.aa.1.9', lagMs: 0 };

@@ -727,7 +727,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   }
 
   private routed(): boolean {
-    return this.core.options.routing !== 'any' && this.namespace !== ALL_NAMESPACES;
+    return this.core.sendsToLeaders && this.namespace !== ALL_NAMESPACES;
   }
 }
 

@@ -416,7 +416,7 @@ export class RetryingCaller {
     progress: Progress,
   ): number | null {
     const wasLeader = progress.partition !== null;
-    if (error.code === 'PARTITION_MOVED') void this.parts.routes.refresh();
+    if (wasLeader && error.code === 'PARTITION_MOVED') void this.parts.routes.refresh();
     const { reason, limit } = error.details;
     if (wasLeader && reason === 'nobody') this.parts.routes.refreshIfOld();
     // The server reports the limit `listReplyBytesMax` when a query result does not fit into a NATS

@@ -6,7 +6,7 @@ import {
   type AdminReply,
 } from '@metad/contract';
 import { untilConnectionFails } from '../../broker-address.js';
-import { CliTimeoutError, NoRespondersError, UsageError } from '../../errors.js';
+import { CliTimeoutError, NoRespondersError, NotPermitted, UsageError } from '../../errors.js';
 import { ServiceRequester } from '../../service-requester.js';
 import { Printer, type OutputFormat } from '../output/printer.js';
 import type { OutputTableRow } from '../output/table.js';
@@ -165,6 +165,11 @@ export class MetactlSession {
   ): Promise<PrintableReply<Noun, Verb>> {
     try {
       const subject = this.subjects.admin(validateSubjectToken('node', node), noun, verb);
+      if (this.requester.isService) {
+        throw new NotPermitted(
+          `METAD_BROKER_ROLE or the context gives this user the role service, which may not publish to ${subject}`,
+        );
+      }
       const reply = await this.request(subject, body);
       if (noun === 'kind' && reply['unconfirmed'] === true) this.warnOfUnconfirmedKinds();
       return reply as PrintableReply<Noun, Verb>;
