@@ -86,6 +86,42 @@ it('adopts a node whose folder was copied by hand', () => {
   });
 });
 
+it('keeps a user that was spliced into the file of the broker', () => {
+  unpack(FOLDERS.secured);
+  const addGateway = (app) => `${app}\n      ${app.replace('"app"', '"gateway"')}`;
+  folder.write(
+    'setup/broker.conf',
+    folder.read('setup/broker.conf').replace(/\{ user: "app".*?\} \}/s, addGateway),
+  );
+  folder.run('adopt');
+  folder.run('rotate application:app');
+  folder.run('rotate application:app --step 2');
+  expect(folder.read('setup/broker.conf').match(/(?<=user: ")[\w.]+/g)).toEqual([
+    'app.2',
+    'gateway',
+  ]);
+});
+
+it('gives the database a private authority and the broker the public ones', () => {
+  unpack(FOLDERS.secured);
+  folder.run('adopt');
+  folder.write('ca.pem', folder.read('setup/admin/ca.pem'));
+  folder.run(
+    `update --ca public --database-ca ${folder.root}/ca.pem --https-ca ${folder.root}/ca.pem`,
+  );
+  expect(
+    Object.keys(folder.readAll()).filter((path) => /ca\.pem$/.test(path) && !/n[23]/.test(path)),
+  ).toEqual(['monitoring/metad-ca.pem', 'nodes/n1/metad/database-ca.pem']);
+  expect(folder.read('setup/nodes/n1/metad/database-url')).toMatch(
+    /sslrootcert=\S+\/etc\/metad\/database-ca.pem$/m,
+  );
+  for (const path of ['nodes/n1/metad/n1.env', 'nodes/n1/metad/jobs.conf', 'admin/metad.json'])
+    expect(folder.read(`setup/${path}`)).not.toContain('ca.pem');
+  expect(() => folder.run('add-node n4=other.example.com')).toThrow(
+    'not valid for other.example.com',
+  );
+});
+
 it('does not choose between two keys of the nodes', () => {
   unpack({ ...FOLDERS.secured, 'nodes/n2/metad/node.nk': generateSeed() });
   expect(() => folder.run('adopt')).toThrow(

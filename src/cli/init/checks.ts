@@ -1,8 +1,9 @@
 /** Checks a set-up, whether flags or an edit of its files have made it. The messages name the flags. */
 import { isAbsolute } from 'node:path';
 import { INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
-import { isBrokerUrl, parseDuration, requiresTls } from '@metad/foundation';
+import { isBrokerUrl, requiresTls } from '@metad/foundation';
 import { parseTokensFile } from '../../auth/tokens/tokens-file.js';
+import { environmentSchema } from '../../config/configuration.js';
 import { parseKeyFile } from '../../secrets/key-file.js';
 import { UsageError } from '../errors.js';
 import { checkHttpsFiles, findCertificateWarnings } from './certificates.js';
@@ -30,8 +31,13 @@ export function checkSetup(setup: Setup): void {
   parseDatabaseUrl(setup.database);
   if (!(isAbsolute(backup) || /^s3:\/\/[^/]/.test(backup)) || /\p{Cc}/u.test(backup))
     throw new UsageError('--backup must be an absolute path, or s3://bucket/prefix');
-  if (backupMaxAge !== null && !(parseDuration(backupMaxAge) > 0))
-    throw new UsageError('--backup-max-age must be a duration such as 26h, or none');
+  if (
+    backupMaxAge !== null &&
+    !environmentSchema.shape.METAD_BACKUP_MAX_AGE.safeParse(backupMaxAge).success
+  )
+    throw new UsageError(
+      '--backup-max-age must be a duration of at least 2m, such as 26h, or none',
+    );
   // Some settings of a systemd unit cannot quote a path.
   if (!/^(\/[\w./-]*)?$/.test(setup.root))
     throw new UsageError('--root must be an absolute path of letters, digits and . _ - /');

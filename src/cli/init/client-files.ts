@@ -34,6 +34,7 @@ export const applicationPathOf = ({ applicationUser }: Setup, { name }: Applicat
 export const deriveApplicationSettings = (setup: Setup, application: Application): Settings => ({
   NATS_URL: renderBrokerUrl(setup, `application:${application.name}`),
   METAD_NAMESPACE: application.namespace,
+  METAD_BROKER_ROLE: 'service',
   NATS_TLS_STRICT_HOST: isStrict(setup) ? 'on' : null,
 });
 

@@ -252,7 +252,7 @@ describe('for systemd', () => {
     ['rotate node-key --step 2', 'no rotation of node-key is under way'],
     ['rotate field-key --step 2', 'has no step 2'],
     ['update --step 2', 'update does not take --step'],
-    ['update --backup-max-age soon', 'must be a duration'],
+    ['update --backup-max-age 1m', 'must be a duration of at least 2m'],
     ['update --database postgres://u:hunter2@db/a', 'must have no password'],
     ['renew', 'the operation must be one of update,'],
   ])('rejects %s and changes nothing', (line, message) => {
