@@ -1075,6 +1075,11 @@ function metactlRows(): Row[] {
       'Further lines wait',
     ],
     [
+      'Lag of the tables that `node wait` accepts',
+      seconds(sourceConstant('src/cli/metactl/cluster/node-readiness.ts', 'tableLagMsMax')),
+      'It goes on waiting',
+    ],
+    [
       'Records of one `undo`, including those that cascades deleted',
       constant('../undo/changed-record', 'recordsMax'),
       'Nothing is undone',

@@ -57,6 +57,14 @@ describeWith(missingHistory(commit), 'the current metactl with nodes of release 
     }
   });
 
+  it("runs the commands of a verification job's unit", async () => {
+    expect(await metactl('node wait')).toMatchObject({ code: 0, out: 'ready: all members\n' });
+    expect(await metactl('projection verify --current --quiet --retries 2')).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^ok: (\d+) of \1 verifications have passed\n$/),
+    });
+  });
+
   it('verifies a backup at each step of an upgrade', async () => {
     await cluster.metactl(released, 'backup create backup');
     expect(await metactl('backup verify backup')).toMatchObject({
