@@ -79,7 +79,7 @@ describeWith(missingNatsServer(), 'nodes under a service manager', () => {
     expect(await as('nobody', 'node', 'wait')).toMatchObject({ code: 3 });
   });
 
-  it('node wait outlasts a broker that is not set up, and returns when the tables can be verified', async () => {
+  it('node wait outlasts a broker that is not set up, and returns when the tables are live', async () => {
     await broker.restart('authorization { user: other, password: secret }');
     const waiting = startWaiting();
     await eventually('the wait has failed to connect', () =>
@@ -88,6 +88,11 @@ describeWith(missingNatsServer(), 'nodes under a service manager', () => {
     await broker.reload(USERS);
     for (const node of cluster.nodes) cluster.launch(node);
     expect(await waiting.ended).toMatchObject({ code: 0, out: 'ready: all members\n' });
+    for (const node of cluster.nodes) {
+      const { projections } = await cluster.reportOf(node);
+      expect(projections.map(({ state }) => state)).toEqual(Array(7).fill('live'));
+    }
+    await cluster.jobsEnded();
     expect(await as('node', 'projection', 'verify', '--all', '--quiet')).toEqual({
       code: 0,
       out: 'ok: 14 of 14 verifications have passed\n',
