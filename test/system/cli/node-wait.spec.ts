@@ -80,7 +80,7 @@ describeWith(missingNatsServer(), 'nodes under a service manager', () => {
   });
 
   it('node wait outlasts a broker that is not set up, and returns when the tables are live', async () => {
-    await broker.restart('authorization { user: other, password: secret }');
+    await broker.reload(USERS.replace('user: waiter', 'user: other'));
     const waiting = startWaiting();
     await eventually('the wait has failed to connect', () =>
       waiting.text.err.includes('waiting: cannot connect'),
