@@ -31,7 +31,8 @@ it.each(['secured', 'plain'])(
     unpack(FOLDERS[name]);
     const logins = loginsOfBroker();
     expect(() => folder.run('update')).toThrow('run metad setup adopt');
-    const { changed } = folder.run('adopt');
+    const { changed, commands } = folder.run('adopt');
+    expect(commands.at(-1)).toMatch(/^psql .* --set adopt=on$/);
     const isTemplate = (path) =>
       /^replaced\/|systemd\/|install|^broker.conf|^database.sql|grafana|alerts/.test(path);
     expect(changed.filter((path) => !isTemplate(path))).toEqual([]);

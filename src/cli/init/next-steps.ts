@@ -52,6 +52,7 @@ export class NextSteps {
 
   private listSteps(): Step[] {
     const logins = this.paths.filter((path) => /^(application|buckets\/)/.test(path));
+    const isAdopted = this.last === null;
     const monitoring = this.paths.filter((path) => path.startsWith('monitoring/'));
     return [
       ...when(this.hasChanged(/^[^/]*broker/), {
@@ -63,8 +64,10 @@ export class NextSteps {
         here(`install -D -m 600 -t ~/.config/nats/context ${this.local('admin')}/*.json`),
       ),
       // The nodes follow at once, because PostgreSQL rejects the old password from here on.
-      ...when(this.hasChanged(/^database\.sql$/), here(this.renderPsqlCommand())),
+      ...when(!isAdopted && this.hasChanged(/^database\.sql$/), here(this.renderPsqlCommand())),
       ...(this.setup.target === 'systemd' ? this.listMachineSteps() : this.listChartSteps()),
+      // This sets the password too, so install.sh must first have found that the machines have the same one.
+      ...when(isAdopted, here(`${this.renderPsqlCommand()} --set adopt=on`)),
       ...when(this.hasNewFieldKey(), here(metactl('secret rotate'))),
       ...when(
         monitoring.length > 0,
