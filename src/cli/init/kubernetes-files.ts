@@ -97,7 +97,7 @@ export function deriveChartValues(setup: Setup): { values: Values; documents: st
       secret: addSecret('metad-operator', { 'operator.nk': secrets['jobs-key'][0] }),
       settings: { ...brokerTls, ...setup.jobSettings },
     },
-    verification: { enabled: true, fullSchedule: '45 4 * * 0' },
+    verification: { enabled: true, fullSchedule: '45 4 * * 0', quiet: true },
     monitors: {
       enabled: true,
       tokenSecret: addSecret('metad-reader', { token: secrets['prometheus-token'][0] }),
