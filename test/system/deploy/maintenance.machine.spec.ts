@@ -1,6 +1,6 @@
 // @covers src/cli/init
 import { readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
 import { parseDocument } from 'yaml';
 import { eventually } from '../../fixtures/eventually.js';
@@ -11,7 +11,7 @@ import { buildRelease, missingHistory, releaseNamed } from '../../fixtures/relea
 import { Authority } from './production/authority.js';
 import { Page } from './production/page.js';
 import { runAsSuperuser } from './production/prerequisites.js';
-import { fillNpmCache, FIRST_NODES, machineNameOf, Site } from './production/site.js';
+import { FIRST_NODES, machineNameOf, Site } from './production/site.js';
 import { Traffic } from './production/traffic.js';
 
 // Does every task of the maintenance page with its unedited commands, on machines that boot systemd, while a
@@ -414,12 +414,8 @@ const { commit } = releaseNamed('0.8');
 describeWith(missing ?? missingHistory(commit), 'a cluster of release 0.8', () => {
   beforeAll(async () => {
     const release = await buildRelease(commit);
-    const tarballs = await tarballsOfRelease(release);
-    fillNpmCache(tarballs);
     site = new Site();
-    await site.open();
-    for (const tarball of tarballs)
-      await site.operator.write(basename(tarball), readFileSync(tarball));
+    await site.open(await tarballsOfRelease(release));
     const oldPage = Page.read('docs/operations/production.md', release.root);
     // That page expects the broker's configuration in /etc/nats, which Debian does not have.
     const [, include] = /add the line `(.+?)`/.exec(oldPage.text);

@@ -1,4 +1,5 @@
 /** The servers that the production page lists under "You need", as an administrator of Debian sets them up. */
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { findNatsServer } from '../../../../tools/dev-cluster/index.js';
 import { eventually } from '../../../fixtures/eventually.js';
@@ -28,7 +29,8 @@ export async function installCertificate(operator: Machine, server: Machine): Pr
 
 /** The program is that of the other suites, so a run with a newer nats-server covers these too. */
 export async function startBroker(machine: Machine): Promise<void> {
-  await machine.write('/usr/sbin/nats-server', readFileSync(findNatsServer()));
+  const program = execFileSync('which', [findNatsServer()], { encoding: 'utf8' }).trim();
+  await machine.write('/usr/sbin/nats-server', readFileSync(program));
   await machine.write('/etc/nats-server.conf', BROKER_SETTINGS);
   await machine.run('install -d -o nats /var/lib/nats; systemctl enable --now nats-server');
 }

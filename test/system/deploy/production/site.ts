@@ -1,12 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect } from '@jest/globals';
 import { eventually } from '../../../fixtures/eventually.js';
 import type { Machine } from '../../../fixtures/machines/machine.js';
 import { Network, type MachineOptions } from '../../../fixtures/machines/network.js';
 import { Service } from '../../../fixtures/machines/service.js';
-import { npmInstall, repository, runIn, tarballOf } from '../../../fixtures/packages.js';
+import { installDependenciesOf, repository, runIn, tarballOf } from '../../../fixtures/packages.js';
 import { Authority } from './authority.js';
 import { commandsOf, type Page } from './page.js';
 import { DATABASE_ADMIN, installCertificate, startBroker, startDatabase } from './prerequisites.js';
@@ -27,18 +26,22 @@ export class Site {
   database: Machine;
   authority: Authority;
   private network: Network | undefined;
+  private serverDependencies: string;
   /** The machines reach no registry, so npm works from the cache of the host. */
   private readonly npmCache = readNpmSetting('cache');
   private readonly npmSettings = `registry=${readNpmSetting('registry')}\noffline=true\naudit=false\nprefix=/usr/local\n`;
 
   /** Provides what the page lists under "You need", and the package of the client. */
-  async open(): Promise<void> {
+  async open(otherTarballs: readonly string[] = []): Promise<void> {
+    const server = await tarballOf('server');
     const tarballs = [
-      await tarballOf('server'),
-      await tarballOf('metactl'),
+      server,
       await tarballOf('client'),
+      await tarballOf('metactl'),
+      ...otherTarballs,
     ];
-    fillNpmCache(tarballs);
+    for (const tarball of tarballs) await installDependenciesOf(tarball);
+    this.serverDependencies = await installDependenciesOf(server);
     const nodeMachines = [...FIRST_NODES, 'n4'].map(machineNameOf);
     this.network = await Network.create(['operator', 'nats', 'db', ...nodeMachines]);
     [this.operator, this.broker, this.database] = await Promise.all([
@@ -70,12 +73,15 @@ export class Site {
     }
   }
 
-  /** Gives a node a new machine, which replaces any earlier one. */
+  /**
+   * Gives a node a new machine, which replaces any earlier one. To save time, npm finds the server's
+   * dependencies in place there. It installs them from nothing only on the operator's machine.
+   */
   bootMachineOf(node: string): Promise<Machine> {
-    return this.bootWithNpm(
-      machineNameOf(node),
-      node === BACKUP_NODE ? { volume: '/mnt/backups' } : {},
-    );
+    return this.bootWithNpm(machineNameOf(node), {
+      volume: node === BACKUP_NODE ? '/mnt/backups' : undefined,
+      folders: { '/opt/metad/node_modules': this.serverDependencies },
+    });
   }
 
   machineOf(node: string): Machine {
@@ -199,15 +205,5 @@ export class Site {
     });
     await machine.write('.npmrc', this.npmSettings);
     return machine;
-  }
-}
-
-/** Makes sure that the cache of the host has everything that the packages depend on. */
-export function fillNpmCache(tarballs: readonly string[]): void {
-  const folder = mkdtempSync(join(tmpdir(), 'metad-npm-cache-'));
-  try {
-    npmInstall(folder, '--prefix', folder, ...tarballs);
-  } finally {
-    rmSync(folder, { recursive: true });
   }
 }
