@@ -168,6 +168,9 @@ describe('for systemd', () => {
     expect(folder.readSettings(envOf('n2')).METAD_ELECTION_MS).toBe('2000');
     folder.run('add-bucket sites');
     expect(folder.read('setup/setup.yaml')).toContain('# Ours\nsettings:');
+    folder.replace('setup/setup.yaml', '  METAD_ELECTION_MS: 2000\n', '');
+    folder.run('update');
+    expect(folder.read(envOf('n2'))).not.toContain('METAD_ELECTION_MS');
   });
 
   it("keeps the settings in the nodes' files, and gives a new node the common ones", () => {

@@ -14,7 +14,9 @@ const ownSettings = z
     z.string().regex(/^[A-Za-z_]\w*$/, 'must be the name of a variable'),
     z.union([z.string(), z.number(), z.boolean()]).transform(String).nullable(),
   )
-  .default({});
+  // YAML reads a map whose last line was deleted as null.
+  .nullish()
+  .transform((settings) => settings ?? {});
 const ownObject = z.record(z.string(), z.unknown());
 
 const nodeSchema = z.strictObject({
