@@ -313,14 +313,14 @@ describeWith(missing, 'a cluster of the production page', () => {
     await installPackages('n4');
     await site.authority.issue('metad', [...FIRST_NODES, 'n4'].map(machineNameOf));
     await changeSetUp('Add a node');
-    expect(await type('metactl member list')).toMatch(/^n4 +active/m);
+    expect(await type('metactl member list')).toMatch(/^n4 +member +- +[1-9]/m);
     expect(await fetchFrom('n4', '9080/readyz', '/dev/null', '--fail')).not.toBe('');
     expect(await readNodeProperty('n4', 'UnitFileState')).toBe('enabled');
   });
 
   it('removes a node, which stays down', async () => {
     await changeSetUp('Remove a node');
-    expect(await type('metactl member list')).not.toMatch(/^n2 +active/m);
+    expect(await type('metactl member list')).not.toMatch(/^n2 +member/m);
     const machine = site.machineOf('n2');
     await machine.reboot();
     expect(await readNodeProperty('n2', 'ActiveState')).toBe('inactive');
