@@ -140,6 +140,10 @@ describeWith(missing, 'a cluster of the production page', () => {
     expect((await readPids()).filter((pid, at) => pid === before[at])).toEqual([]);
   });
 
+  it('has a broker that has denied nothing to the nodes, the writer or the reader', async () => {
+    expect(await site.broker.readJournal('nats-server')).not.toContain('Violation');
+  });
+
   it('adds an application without a restart of the broker, and removes it', async () => {
     const [add, remove] = page.commands('Add an application');
     const brokerPid = await site.broker.readProperty('nats-server', 'MainPID');
@@ -375,8 +379,8 @@ describeWith(missing, 'a cluster of the production page', () => {
     await site.typeOn('n1', restore);
     for (const node of NODES_AFTER_CHANGES) await site.typeOn(node, enable);
     await site.typeOn('n1', runJobs);
-    expect(await type(check)).toMatch(/^ok/);
     await type(/metactl bucket set .*--take-over/.exec(await type('metactl bucket list'))[0]);
+    expect(await type(check)).toMatch(/^ok/);
 
     // Lookups may have failed while no node ran.
     await traffic.takeFailures('reader');
