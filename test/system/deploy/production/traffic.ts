@@ -42,11 +42,13 @@ export class Traffic {
   /** Restarts both programs, which then read their login and their authorities again. */
   async redeploy(): Promise<void> {
     await this.site.type('systemctl restart writer reader');
+    // A reload of nats-server rejects a client that is just logging in, so the next task must wait.
+    await this.waitUntilServed();
   }
 
   /** Checks that both programs are served, that no call has failed, and that no acknowledged write is lost. */
   async check(): Promise<void> {
-    await Promise.all([this.writer.saysNext(/acknowledged/), this.reader.saysNext(/found/)]);
+    await this.waitUntilServed();
     const failures = [
       ...(await this.takeFailures('writer')),
       ...(await this.takeFailures('reader')),
@@ -68,5 +70,9 @@ export class Traffic {
     const known = this.reported[program];
     this.reported[program] = failures.length;
     return failures.slice(known);
+  }
+
+  private async waitUntilServed(): Promise<void> {
+    await Promise.all([this.writer.saysNext(/acknowledged/), this.reader.saysNext(/found/)]);
   }
 }
