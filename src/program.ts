@@ -144,8 +144,8 @@ async function restoreNode(args: readonly string[], options: ServeOptions): Prom
 async function writeSetup(command: 'init' | 'setup', args: readonly string[]): Promise<number> {
   const { isDone, text, warnings } =
     command === 'init'
-      ? (await import('./cli/init/init.js')).runInit(args)
-      : (await import('./cli/init/setup-command.js')).runSetup(args);
+      ? (await import('./cli/setup/init.js')).runInit(args)
+      : (await import('./cli/setup/setup-command.js')).runSetup(args);
   for (const warning of warnings) printError(`warning: ${warning}`);
   return isDone ? printResult(text) : printError(text);
 }

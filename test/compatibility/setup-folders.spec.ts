@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
-import { generateSeed } from '../../src/cli/init/secrets.js';
+import { generateSeed } from '../../src/cli/setup/secrets.js';
 import { TestSetup } from '../fixtures/cli/setup-folder.js';
 import { readGoldenJson } from './released-files.js';
 

@@ -1,4 +1,4 @@
-// @covers src/cli/init
+// @covers src/cli/setup
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @covers src/cli/init
+// @covers src/cli/setup
 // install-broker.sh with a real nats-server. NATS_SERVER selects the program.
 import { spawnSync } from 'node:child_process';
 import {
@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Kvm } from '@nats-io/kv';
-import { readOwnBrokerEntries } from '../../../src/cli/init/broker-own-entries.js';
+import { readOwnBrokerEntries } from '../../../src/cli/setup/broker-own-entries.js';
 import { findNatsServer } from '../../../tools/dev-cluster/index.js';
 import { connectTo } from '../../fixtures/broker/test-broker.js';
 import { patienceMs } from '../../fixtures/eventually.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { parseConnectionTargets } from '../../../libs/projection/src/postgres/connection-url.js';
 import { hashToken, parseTokensFile } from '../../../src/auth/tokens/tokens-file.js';
-import { runInit } from '../../../src/cli/init/init.js';
+import { runInit } from '../../../src/cli/setup/init.js';
 import { readConfiguration } from '../../../src/config/configuration.js';
 import { readKeyFile } from '../../../src/secrets/key-file.js';
 import { manifestsIn, oneOf } from '../../deploy/kubernetes-shapes.js';

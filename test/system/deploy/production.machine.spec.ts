@@ -1,4 +1,4 @@
-// @covers src/cli/init
+// @covers src/cli/setup
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
