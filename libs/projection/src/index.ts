@@ -70,7 +70,7 @@ export {
   currentDatabaseTimeSql,
   createColumnReadTransformer,
 } from './postgres/columns.js';
-export { USABLE_ENCODINGS } from './postgres/server-check.js';
+export { USABLE_ENCODINGS } from './postgres/server-description.js';
 export { parseConnectionTargets, tlsVerificationWarning } from './postgres/connection-url.js';
 export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, pgClientTimeoutOptions, resolveDatabaseUrl } from './postgres/pg-database.js';

@@ -1,5 +1,5 @@
 import type { ClientBase } from 'pg';
-import type { ServerDescription } from './server-description.js';
+import { USABLE_ENCODINGS, type ServerDescription } from './server-description.js';
 import { DatabaseMisconfiguredError, DatabaseUnusableError } from './sql-database.js';
 
 /**
@@ -22,9 +22,6 @@ const REQUIRED_SETTINGS: readonly string[] = [
   'gin_fuzzy_search_limit = 0',
   'exit_on_error = off',
 ];
-
-/** The server encodings that can store every string. SQL_ASCII stores UTF-8 bytes unchanged. */
-export const USABLE_ENCODINGS: readonly string[] = ['UTF8', 'SQL_ASCII'];
 
 interface ServerFacts {
   readonly pid: number;

@@ -19,3 +19,6 @@ export interface UsableServer extends ServerDescription {
   /** The certificate that the server presented, or null without TLS. */
   readonly certificate: DetailedPeerCertificate | null;
 }
+
+/** The server encodings that can store every string. SQL_ASCII stores UTF-8 bytes unchanged. */
+export const USABLE_ENCODINGS: readonly string[] = ['UTF8', 'SQL_ASCII'];
