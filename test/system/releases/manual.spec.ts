@@ -43,6 +43,8 @@ const RELEASED_PATHS = [
   'dist/examples',
   // These fixtures depend on the text of the broker's configuration.
   'test/fixtures/secured',
+  // One of them generates the broker's roles with this.
+  'src/cli/init',
   'test/system',
 ];
 /** Jest compiles only the sources below its root, so links would not do for these. */
