@@ -5,7 +5,13 @@ import { eventually } from '../../../fixtures/eventually.js';
 import type { Machine } from '../../../fixtures/machines/machine.js';
 import { Network, type MachineOptions } from '../../../fixtures/machines/network.js';
 import { Service } from '../../../fixtures/machines/service.js';
-import { installDependenciesOf, repository, runIn, tarballOf } from '../../../fixtures/packages.js';
+import {
+  installDependenciesOf,
+  offlineNpmCache,
+  repository,
+  runIn,
+  tarballOf,
+} from '../../../fixtures/packages.js';
 import { Authority } from './authority.js';
 import { commandsOf, type Page } from './page.js';
 import { DATABASE_ADMIN, installCertificate, startBroker, startDatabase } from './prerequisites.js';
@@ -27,8 +33,7 @@ export class Site {
   authority: Authority;
   private network: Network | undefined;
   private serverDependencies: string;
-  /** The machines reach no registry, so npm works from the cache of the host. */
-  private readonly npmCache = readNpmSetting('cache');
+  /** The machines reach no registry, so npm works from a cache that `open` fills. */
   private readonly npmSettings = `registry=${readNpmSetting('registry')}\noffline=true\naudit=false\nprefix=/usr/local\n`;
 
   /** Provides what the page lists under "You need", and the package of the client. */
@@ -201,7 +206,7 @@ export class Site {
   private async bootWithNpm(name: string, { volume, folders }: MachineOptions): Promise<Machine> {
     const machine = await this.network.boot(name, {
       volume,
-      folders: { ...folders, '/root/.npm': this.npmCache },
+      folders: { ...folders, '/root/.npm': offlineNpmCache },
     });
     await machine.write('.npmrc', this.npmSettings);
     return machine;
