@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { constraints } from './control-plane/constraints.js';
 import { example } from './control-plane/example.js';
-import { kindChange } from './control-plane/kind-change.js';
+import { idleJobs, kindChange } from './control-plane/kind-change.js';
 import { moves } from './control-plane/moves.js';
 import { ruleCost } from './control-plane/rule-cost.js';
 import { reconciler } from './control-plane/reconciler.js';
@@ -81,7 +81,10 @@ const usage = `usage: npm run bench -- <what> [options]
   secrets                 secret fields compared with plain texts, and the time of a rotation
   moves                   moves and placements through a reference, beside PostgreSQL with a trigger
   constraints             references and checks compared with plain puts, cascades, a new reference
-  kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes
+  kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes;
+                          without sizes, also idle-jobs
+  idle-jobs [job,...]     change, bucket, remove, cascade and rotation on an idle cluster, beside a
+                          client's batches; only kind-change saves these figures
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
   example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
   transactions            transactions in both layouts, compared with writes and with etcd's Txn
@@ -162,6 +165,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   moves,
   constraints,
   'kind-change': kindChange,
+  'idle-jobs': (options, jobs) => nothing(idleJobs(options, jobs).then(printFigures)),
   reconciler,
   transactions,
   'whole-reads': wholeReads,

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isRuleViolation, MetadClient } from '@metad/client';
 import { ensureFolder } from '../load/system-under-test.js';
 import type { VersusOptions } from '../measures/versus.js';
@@ -8,6 +7,7 @@ import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { fillInBatches, sumOfTerms, timeKindChange, createPlans, TARGET } from './filled-kinds.js';
+import { deleteFolder, FILE, fillFolder, FOLDER } from './folders.js';
 import { readRecords, insertRecords } from './load.js';
 
 const FULL = {
@@ -27,20 +27,6 @@ const SIDES = [
   ['checked', 'puts with three checks'],
 ] as const;
 
-const FOLDER = {
-  kind: 'folder',
-  about: 'A parent',
-  key: ['folder'],
-  fields: {},
-  cascade: true,
-} as const;
-const FILE = {
-  kind: 'file',
-  about: 'A child',
-  key: ['folder', 'name'],
-  fields: {},
-  parent: { kind: 'folder', by: ['folder'], required: true },
-} as const;
 const DISK = {
   kind: 'disk',
   about: 'A future referrer',
@@ -118,16 +104,10 @@ async function timeCascade(
   metad: MetadClient,
   children: number,
 ): Promise<Figure> {
-  const [folders, folder] = [metad.kind(FOLDER), `f${children}`];
-  await folders.put({ folder });
-  await fillInBatches(metad, 'PutFile', children, (batch, at) => ({
-    folder,
-    name: `n${batch}-${at}`,
-  }));
+  await fillFolder(metad, children);
   await servers.settled?.();
   const startedAt = performance.now();
-  await folders.delete(folder);
-  while (await folders.find(folder)) await sleep(20);
+  await deleteFolder(metad, children);
   const seconds = (performance.now() - startedAt) / 1_000;
   await readRecords(metad.kind(FILE), 0);
   console.log(`  cascade over ${children} children: ${seconds.toFixed(1)} s`);

@@ -6,31 +6,24 @@ import type { VersusOptions } from '../measures/versus.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
-import { fillInBatches, recordsPerBatch, sumOfTerms, timeKindChange } from './filled-kinds.js';
+import { checkExpandedDisks, DISK, EXPANDED_DISK, putDisks } from './disks.js';
+import { recordsPerBatch, sumOfTerms, timeKindChange } from './filled-kinds.js';
+import { measureIdleJobs } from './idle-jobs.js';
 import { PLAN, startFilledLoad } from './load.js';
 
 const otherRecords = 2_000;
 
-const diskKind = (fields: object) => ({
-  kind: 'disk',
-  about: 'A disk',
-  key: ['rack', 'slot'],
-  fields,
-});
-const BEFORE = diskKind({ sizeGb: { type: 'integer' } });
-const EXPANDED = diskKind({
-  sizeGb: { type: 'integer', from: 'self.sizeMb / 1024' },
-  sizeMb: { type: 'integer', from: 'self.sizeGb * 1024' },
-});
-
-/** Adds a computed field to a filled kind, while another kind is written at the highest rate. */
+/**
+ * Adds a computed field to a filled kind, while another kind is written at the highest rate. Without
+ * an argument, it first measures every job that touches all records on an idle cluster.
+ */
 export async function kindChange(options: VersusOptions, argument: string): Promise<FigureReport> {
   const sizes = (argument || (options.quick ? '10000' : '100000,1000000')).split(',').map(Number);
   assert(
     sizes.every((size) => size > 0 && size % recordsPerBatch === 0),
     `the numbers of records must be positive multiples of ${recordsPerBatch}`,
   );
-  const rows: FigureReport['rows'][number][] = [];
+  const rows = argument === '' ? await measureIdleJobs(options) : [];
   for (const records of sizes) {
     const directory = ensureFolder(options, `metad-${records}`);
     const servers = await startMetad({ ...options, directory });
@@ -43,6 +36,13 @@ export async function kindChange(options: VersusOptions, argument: string): Prom
   }
   const note = `256 outstanding puts to another kind; ${options.projections ? 'with' : 'no'} tables`;
   return { what: 'kind-change', machine: describeMachine(), note, rows };
+}
+
+/** Measures only the idle cluster. `jobs` is a list of names with commas, or empty for all jobs. */
+export async function idleJobs(options: VersusOptions, jobs: string): Promise<FigureReport> {
+  const rows = await measureIdleJobs(options, jobs === '' ? undefined : jobs.split(','));
+  const note = `no other load; ${options.projections ? 'with' : 'no'} tables`;
+  return { what: 'idle-jobs', machine: describeMachine(), note, rows };
 }
 
 async function measure(
@@ -58,21 +58,17 @@ async function measure(
   const settings = { kind: 'item', namespace: 'bench', records: otherRecords } as const;
   const load = await startFilledLoad(servers, directory, settings);
   try {
-    await metad.admin('kind.apply', { written: BEFORE });
-    await fillInBatches(metad, 'PutDisk', records, (rack, slot) => ({
-      rack: `r${rack}`,
-      slot: `s${slot}`,
-      sizeGb: slot,
-    }));
+    await metad.admin('kind.apply', { written: DISK });
+    await putDisks(metad, records);
     await servers.settled?.();
     await writeRateDuring(load, sleep(3_000));
     const before = await writeRateDuring(load, sleep(5_000));
     const terms = await sumOfTerms(servers);
-    const changed = timeKindChange(metad, EXPANDED);
+    const changed = timeKindChange(metad, EXPANDED_DISK);
     const during = await writeRateDuring(load, changed);
     const seconds = await changed;
     const elections = (await sumOfTerms(servers)) - terms;
-    await checkSample(metad, records);
+    await checkExpandedDisks(metad, records);
     return [
       { name: 'duration', unit: 's', value: Number(seconds.toFixed(1)) },
       { name: 'speed', unit: 'records/s', value: Math.round(records / seconds) },
@@ -106,16 +102,4 @@ async function writeRateDuring(load: SystemUnderTest, work: Promise<unknown>): P
     sum.seconds += seconds;
   }
   return sum.completed / sum.seconds;
-}
-
-/** Checks that 100 evenly spread records store the computed field. */
-async function checkSample(metad: MetadClient, records: number): Promise<void> {
-  for (let slot = 0; slot < recordsPerBatch; slot += 1) {
-    const key = {
-      rack: `r${Math.floor((slot * records) / recordsPerBatch ** 2)}`,
-      slot: `s${slot}`,
-    };
-    const { item } = await metad.query<string>('GetDisk', key, { consistency: 'linearizable' });
-    assert.deepEqual(item?.['data'], { ...key, sizeGb: slot, sizeMb: slot * 1024 });
-  }
 }

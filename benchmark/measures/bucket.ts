@@ -125,7 +125,7 @@ async function measureFill(
     const before = await observe(servers, wait);
     const during = await observe(servers, () => fillBucket(servers));
     // A live bucket takes some CPU time too, which must not lower the baseline.
-    await ask(servers, 'bucket', 'remove', { name });
+    await removeBucket(servers);
     return { before, during, after: await observe(servers, wait) };
   };
   const [{ before, during, after }] = await Promise.all([
@@ -144,13 +144,12 @@ async function measureFill(
   ];
 }
 
-async function fillBucket(servers: MetadServers): Promise<void> {
-  await ask(servers, 'bucket', 'set', {
-    name,
-    namespace,
-    kind: placementKind.kind,
-    takeOver: true,
-  });
+/** Declares the cluster's only bucket, and waits until it has all records of the kind. */
+export async function fillBucket(
+  servers: MetadServers,
+  kind: string = placementKind.kind,
+): Promise<void> {
+  await ask(servers, 'bucket', 'set', { name, namespace, kind, takeOver: true });
   for (const endsAt = performance.now() + operationMsMax; ; await sleep(pollMs)) {
     const [found] = (await ask<{ items: BucketReply[] }>(servers, 'bucket', 'list')).items;
     if (found?.state === 'live') return;
@@ -158,6 +157,9 @@ async function fillBucket(servers: MetadServers): Promise<void> {
       throw new Error(`the bucket was not filled: ${JSON.stringify(found)}`);
   }
 }
+
+export const removeBucket = (servers: MetadServers): Promise<unknown> =>
+  ask(servers, 'bucket', 'remove', { name });
 
 /** Changes a different record each time, so that no change is merged with another. */
 async function measureDelay(

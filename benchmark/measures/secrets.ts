@@ -106,7 +106,7 @@ export async function secrets(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
-const appendKey = (file: string): void =>
+export const appendKey = (file: string): void =>
   appendFileSync(file, `${randomBytes(32).toString('base64')}\n`, { mode: 0o600 });
 
 const rounded = (value: number): number => Math.round(value * 100) / 100;
@@ -187,7 +187,7 @@ async function compareNeighbours(
 }
 
 /** Throws unless metactl has rotated every record. */
-async function timeRotation(
+export async function timeRotation(
   options: VersusOptions,
   servers: MetadServers,
   records: number,
