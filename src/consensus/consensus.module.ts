@@ -27,6 +27,7 @@ import { ConsensusService } from './consensus.service.js';
 import { CascadeRunner } from './kinds/cascade-runner.js';
 import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
 import { FullMemoryReporter } from './full-memory-reporter.js';
+import { ClientLoad } from './kinds/client-load.js';
 import { ClusterHeadroom } from './kinds/cluster-headroom.js';
 import { FieldHistoryTracer } from './kinds/field-history-tracer.js';
 import { HeadroomMeter } from './kinds/headroom-meter.js';
@@ -186,6 +187,7 @@ const exported: Provider[] = [
     TransactionMetrics,
     TransactionSweepTask,
     CascadeRunner,
+    ClientLoad,
     ClusterHeadroom,
     FieldHistoryTracer,
     FullMemoryReporter,

@@ -2,6 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { Counter, Gauge, Registry, type Metric } from 'prom-client';
 import { FixedBucketHistogram } from '@metad/foundation';
 import { registerDefaultMetrics } from './default-metrics.js';
+import { RecentSum } from './recent-sum.js';
 import { RequestOutcomeCounter } from './request-outcome-counter.js';
 
 /**
@@ -37,6 +38,9 @@ interface DefaultLabels {
   readonly cluster: string;
 }
 
+/** A request counts for at least this time, because its duration omits the wait for the event loop. */
+const requestMsMin = 10;
+
 /** Injection token for the `DefaultLabels`. */
 export const DEFAULT_LABELS = Symbol('DefaultLabels');
 
@@ -50,6 +54,7 @@ export class MetricsRegistry {
   readonly registry = new Registry();
   private readonly commands = new RequestOutcomeCounter();
   private readonly queries = new RequestOutcomeCounter();
+  private readonly requestMs = new RecentSum();
   private readonly commandSeconds = new FixedBucketHistogram(
     'metad_command_duration_seconds',
     'Time from the arrival of a command at the leader to its reply.',
@@ -81,12 +86,17 @@ export class MetricsRegistry {
   /** Counts a command and records its duration. `startedAt` is a `performance.now()` value. */
   commandAnswered(command: string, outcome: string, startedAt: number): void {
     this.commands.add(command, outcome);
-    this.commandSeconds.observe((performance.now() - startedAt) / 1_000);
+    this.observe(this.commandSeconds, startedAt);
   }
 
   queryAnswered(query: string, outcome: string, startedAt: number): void {
     this.queries.add(query, outcome);
-    this.querySeconds.observe((performance.now() - startedAt) / 1_000);
+    this.observe(this.querySeconds, startedAt);
+  }
+
+  /** Sums up the durations of the commands and queries that ended in the last half to whole second. */
+  recentRequestMs(): number {
+    return this.requestMs.read(performance.now());
   }
 
   /** Registers metrics whose values a component keeps itself. */
@@ -121,5 +131,11 @@ export class MetricsRegistry {
         },
       });
     }
+  }
+
+  private observe(durations: FixedBucketHistogram, startedAt: number): void {
+    const now = performance.now();
+    durations.observe((now - startedAt) / 1_000);
+    this.requestMs.add(now, Math.max(now - startedAt, requestMsMin));
   }
 }

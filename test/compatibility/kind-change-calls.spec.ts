@@ -52,6 +52,7 @@ async function answer(calls) {
     clock,
     console,
     driver,
+    { measure: () => 1 },
   );
   const changes = new KindChangeCoordinator(consensus, kinds, directory, jobs, null, clock);
   const admin = new KindAdministration(consensus, kinds, null, changes, directory, null, leader);

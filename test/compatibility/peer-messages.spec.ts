@@ -64,7 +64,8 @@ it('keeps the flags that release 0.7 adds to the header of a round frame', async
 it('answers the calls about headroom and forwarded lists', async () => {
   const memory = { isFull: () => false, left: 1_000 };
   const raft = { log: { diskHeadroom: () => 2_000 } };
-  const meter = new HeadroomMeter(memory, raft, { localPartitions: () => [1, 2] });
+  const metrics = { recentRequestMs: () => 3 };
+  const meter = new HeadroomMeter(memory, raft, { localPartitions: () => [1, 2] }, metrics);
   const router = new AdminRouter();
   router.register(new KindOperations(null, null, meter));
   router.register(

@@ -153,6 +153,7 @@ describe('a node that was stalled while a kind changed', () => {
       clock,
       silent,
       driver,
+      { measure: () => 1 },
     );
     const allLocal = {
       runOnReplica: (_id: number, _ask: unknown, local: () => unknown) => local(),

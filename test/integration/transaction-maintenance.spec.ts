@@ -59,6 +59,7 @@ describe('a kind change beside a transaction', () => {
       clock,
       logger,
       driver,
+      { measure: () => 1 },
     );
     const { generation } = log.machine.kinds.find('memo');
     return validator.answer({ kind: 'memo', generation, partitions: [1] });

@@ -9,6 +9,7 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { ClientLoad } from './client-load.js';
 import { InternalWriter } from './internal-writer.js';
 import { KindsPropagator } from './kinds-propagator.js';
 import { Pacer } from './pacer.js';
@@ -31,6 +32,7 @@ export class CascadeRunner implements BackgroundTask {
     private readonly propagator: KindsPropagator,
     private readonly directory: PartitionDirectory,
     private readonly writer: InternalWriter,
+    private readonly load: ClientLoad,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
@@ -69,7 +71,7 @@ export class CascadeRunner implements BackgroundTask {
       this.sweepers.get(machine) ??
       new CascadeSweeper({ clock, driver, newCommandId: randomUUID }, partition, machine);
     this.sweepers.set(machine, sweeper);
-    const pacer = new Pacer(clock, pauseFactor);
+    const pacer = new Pacer(clock, this.load, pauseFactor);
     for await (const _slice of sweeper.sweep()) {
       await pacer.pauseIfDue();
       if (this.isStopped || !this.consensus.serves(partition)) return;

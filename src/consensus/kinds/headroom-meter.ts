@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MemoryPressureDetector } from '../../limits/memory/memory-pressure-detector.js';
+import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { RaftNodeResources } from '../raft-node-resources.js';
 
@@ -9,6 +10,8 @@ export interface Headroom {
   readonly diskBytes: number;
   /** The user partitions of which the node has a replica. */
   readonly partitions: readonly number[];
+  /** See `MetricsRegistry.recentRequestMs`. Nodes of release 0.8 omit it. */
+  readonly recentRequestMs?: number;
 }
 
 /** Measures the headroom of this node. */
@@ -18,6 +21,7 @@ export class HeadroomMeter {
     private readonly memory: MemoryPressureDetector,
     @Inject(RaftNodeResources) private readonly raft: Pick<RaftNodeResources, 'log'>,
     private readonly machines: PartitionStateMachines,
+    @Inject(MetricsRegistry) private readonly metrics: Pick<MetricsRegistry, 'recentRequestMs'>,
   ) {}
 
   read(): Headroom {
@@ -25,6 +29,7 @@ export class HeadroomMeter {
       memoryBytes: this.memory.isFull() ? 0 : Math.floor(this.memory.left),
       diskBytes: Math.min(this.raft.log.diskHeadroom(), Number.MAX_SAFE_INTEGER),
       partitions: this.machines.localPartitions(),
+      recentRequestMs: this.metrics.recentRequestMs(),
     };
   }
 }

@@ -108,6 +108,7 @@ beforeEach(() => {
     clock,
     logger,
     writer,
+    { measure: () => 1 },
   );
   coordinator = new KindChangeCoordinator(
     consensus,

@@ -30,6 +30,7 @@ class Partition {
     { after: () => () => undefined, now: () => this.log.now, monotonic: () => 0 },
     { warn: () => undefined } as never,
     createSinglePartitionDriver(this.log, 3),
+    { measure: () => 1 },
   );
 
   constructor(fields: object, ...records: object[]) {

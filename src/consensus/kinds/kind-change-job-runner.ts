@@ -17,6 +17,7 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { ClientLoad } from './client-load.js';
 import { InternalWriter } from './internal-writer.js';
 import { KindsPropagator } from './kinds-propagator.js';
 import { Pacer } from './pacer.js';
@@ -69,7 +70,7 @@ interface ScheduledJob {
 
 /**
  * Runs the jobs of pending kind changes in the partitions that this node leads. One slice runs at a
- * time, and the pauses grow with the time that slices take, so a busy cluster slows the jobs down.
+ * time, and a busy cluster slows the jobs down.
  * Kinds take turns. The partitions of one kind run one after another.
  */
 @Injectable()
@@ -89,6 +90,7 @@ export class KindChangeJobRunner implements BackgroundTask {
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
     @Inject(InternalWriter) driver: KindChangePorts['driver'],
+    @Inject(ClientLoad) private readonly load: Pick<ClientLoad, 'measure'>,
   ) {
     this.ports = {
       clock,
@@ -180,7 +182,7 @@ export class KindChangeJobRunner implements BackgroundTask {
   }
 
   private async run(): Promise<void> {
-    const pacer = new Pacer(this.clock, pauseFactor);
+    const pacer = new Pacer(this.clock, this.load, pauseFactor);
     while (!this.isStopped) {
       const turns = this.nextJobOfEachKind();
       if (turns.length === 0) return;

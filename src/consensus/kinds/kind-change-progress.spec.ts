@@ -31,6 +31,7 @@ describe('a job that outlasts a request', () => {
       { monotonic, after: (ms, callback) => clock.after(ms, callback) },
       console,
       createSinglePartitionDriver(log, 5),
+      { measure: () => 1 },
     );
   });
 

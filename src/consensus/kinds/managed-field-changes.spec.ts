@@ -46,6 +46,7 @@ function start(kinds: RawKindDeclaration[], registry = BUILT_IN_KINDS): void {
     { after: () => () => undefined, now: () => log.now, monotonic: () => log.now },
     { warn: (about: object) => warnings.push(about) } as never,
     createSinglePartitionDriver(log, 4),
+    { measure: () => 1 },
   );
   kinds.forEach(begin);
   expect([send('PutMachine', { cpu: 8 }), send('PutJob', { name: 'a', cpu: 3 })]).toEqual([
