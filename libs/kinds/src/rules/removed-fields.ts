@@ -16,9 +16,15 @@ export const withoutRemovedDefaults = (
   data: JsonRecordData,
   before: KindDeclaration,
   after: KindDeclaration,
-): JsonRecordData => pruneObject(data, after.fields, before.fields);
+): JsonRecordData =>
+  mayRemoveFields(before.fields, after.fields)
+    ? pruneObject(data, after.fields, before.fields)
+    : { ...data };
 
 const hasObjects = someField(({ type }) => type === 'object');
+
+const mayRemoveFields = (before: Fields, after: Fields): boolean =>
+  hasObjects(before) || Object.keys(before).some((name) => after[name] === undefined);
 
 /** Returns a record's data without the nested fields that its kind no longer declares. */
 export function withoutUndeclaredNestedFields(
