@@ -429,8 +429,8 @@ function kindRows(): Row[] {
     ['Kinds applied at run time', count(kinds), error('TOO_LARGE', 'kindsMax')],
     [
       'Commands in flight for a change to a kind, per node',
-      `${count(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'commandsPerSliceMax'))}, or ${bytes(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'bytesPerSliceMax'))} of records`,
-      'The job waits for them, and then pauses',
+      `${count(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'commandsPerSliceMax'))}, or ${bytes(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'bytesPerSliceMax'))} of records; ${sourceConstant('src/consensus/kinds/kind-change-job-runner.ts', 'slicesAtOnceMax')} times that if idle`,
+      'The job waits for them, and then pauses if the cluster is busy',
     ],
     ['Name of a kind', '40 characters', INVALID],
     ['Name of a field', '30 characters; 63 for a nested field', INVALID],

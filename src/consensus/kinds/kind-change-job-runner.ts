@@ -25,6 +25,9 @@ import { Pacer } from './pacer.js';
 /** How long a request waits for its jobs before the node replies with their progress. */
 const answerMs = 500;
 const pauseFactor = 1.5;
+/** Below this result of `ClientLoad.measure`, the slices of several jobs run together. */
+const quietLoadMax = 0.25;
+const slicesAtOnceMax = 4;
 export const reportedNamespacesMax = 10;
 /** Interval at which jobs that nobody polls are resumed, or discarded if they are obsolete. */
 const sweepMs = 1_000;
@@ -69,14 +72,16 @@ interface ScheduledJob {
 }
 
 /**
- * Runs the jobs of pending kind changes in the partitions that this node leads. One slice runs at a
- * time, and a busy cluster slows the jobs down.
- * Kinds take turns. The partitions of one kind run one after another.
+ * Runs the jobs of pending kind changes in the partitions that this node leads. Kinds take turns. On a
+ * busy cluster, one slice runs at a time and is followed by a pause. On a quiet one, the slices of
+ * several partitions run together, so that the followers apply one while the leader prepares another.
  */
 @Injectable()
 @RunsInBackground()
 export class KindChangeJobRunner implements BackgroundTask {
   private readonly jobs = new Map<string, ScheduledJob>();
+  /** The slices that are in progress, by the names of their jobs. */
+  private readonly slices = new Map<string, Promise<void>>();
   private readonly ports: KindChangePorts;
   private running: Promise<void> | null = null;
   private cancelSweep: (() => void) | null = null;
@@ -182,27 +187,44 @@ export class KindChangeJobRunner implements BackgroundTask {
   }
 
   private async run(): Promise<void> {
+    const { slices } = this;
     const pacer = new Pacer(this.clock, this.load, pauseFactor);
     while (!this.isStopped) {
-      const turns = this.nextJobOfEachKind();
-      if (turns.length === 0) return;
+      const turns = this.nextJobsOfEachKind();
+      if (turns.length === 0 && slices.size === 0) return;
+      if (turns.length === 0) await Promise.race(slices.values());
       for (const [name, scheduled] of turns) {
         await pacer.pauseIfDue();
-        scheduled.state = await this.advance(scheduled);
-        if (scheduled.state !== 'obsolete') continue;
-        this.jobs.delete(name);
-        await scheduled.job.close();
+        slices.set(
+          name,
+          this.runSlice(name, scheduled).finally(() => slices.delete(name)),
+        );
+        while (slices.size >= this.slicesAtOnce()) await Promise.race(slices.values());
       }
     }
   }
 
-  private nextJobOfEachKind(): [string, ScheduledJob][] {
-    const next = new Map<string, [string, ScheduledJob]>();
-    for (const entry of this.jobs) {
-      const [, { job, state }] = entry;
-      if (state === 'running' && !next.has(job.target.kind)) next.set(job.target.kind, entry);
-    }
-    return [...next.values()];
+  private slicesAtOnce(): number {
+    return this.load.measure() < quietLoadMax ? slicesAtOnceMax : 1;
+  }
+
+  /** Returns the first running jobs of each kind, without those that are in the middle of a slice. */
+  private nextJobsOfEachKind(): [string, ScheduledJob][] {
+    const jobsMax = this.slicesAtOnce();
+    const counts = new Map<string, number>();
+    return [...this.jobs].filter(([name, { job, state }]) => {
+      if (state !== 'running') return false;
+      const earlier = counts.get(job.target.kind) ?? 0;
+      counts.set(job.target.kind, earlier + 1);
+      return earlier < jobsMax && !this.slices.has(name);
+    });
+  }
+
+  private async runSlice(name: string, scheduled: ScheduledJob): Promise<void> {
+    scheduled.state = await this.advance(scheduled);
+    if (scheduled.state !== 'obsolete') return;
+    this.jobs.delete(name);
+    await scheduled.job.close();
   }
 
   private async advance({ job, term }: ScheduledJob): Promise<KindChangeJobState> {
