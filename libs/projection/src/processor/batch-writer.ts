@@ -86,6 +86,8 @@ export interface BatchWriterDependencies {
   readonly incarnation: string;
   /** True if the tables are the live ones, which other nodes may write or replace. */
   readonly isShared?: boolean;
+  /** Returns true if another node has become the writer of one of the batch's partitions. */
+  readonly isHandedOver?: () => boolean;
 }
 
 /**
@@ -93,18 +95,22 @@ export interface BatchWriterDependencies {
  * each table's deletions and upserts, stores the dead letters, runs the batch's step of an erasure,
  * and runs the callback `also`.
  *
- * Rejects with `FencedError` if another writer has already advanced one of the checkpoints. Nothing
- * is written then, because the rest of the batch might show a part of a transaction. Rejects with
- * `TableFailure` if a table is locked or missing.
+ * Rejects with `FencedError` if another node has taken over one of the partitions, or has already
+ * advanced one of the checkpoints. Nothing is written then, because the rest of the batch might show
+ * a part of a transaction. Rejects with `TableFailure` if a table is locked or missing.
  */
 export async function writeBatch(
-  { database, incarnation, isShared }: BatchWriterDependencies,
+  { database, incarnation, isShared, isHandedOver }: BatchWriterDependencies,
   { batch, moves }: RowBatchReadyToWrite,
   also?: (session: SqlSession) => Promise<void>,
 ): Promise<void> {
   let afterCommit = (): void => undefined;
   await database.transaction(
     async (session) => {
+      // On a slow node, seconds may have passed since the batch was collected, and the new writer
+      // would wait for the locks just as long.
+      if (isHandedOver?.() === true)
+        throw new FencedError('another node has taken over a partition of the batch');
       if (isShared) await lockCheckpoints(session, moves);
       await compareAndSetCheckpoints(session, incarnation, moves, isShared);
       for (const buffer of batch.tables()) await writeRows(session, buffer);

@@ -84,6 +84,9 @@ class Database implements SqlDatabase {
   index = '0';
   /** Delays queries while the processor loads its checkpoints. */
   isSlow = false;
+  /** The number of times that a transaction has locked the checkpoints. */
+  locks = 0;
+  onBegin: () => void = () => undefined;
 
   constructor(private readonly clock: Clock) {}
 
@@ -93,6 +96,7 @@ class Database implements SqlDatabase {
       // Simulates a query that starts before any checkpoint exists and returns after one does.
       if (name === 'read cursors') return { rows: [], count: 0 };
     }
+    if (name === 'lock checkpoints') this.locks += 1;
     if (name === 'move checkpoints') {
       this.writtenAt.push(this.clock.now());
       const count = this.answer();
@@ -118,6 +122,7 @@ class Database implements SqlDatabase {
   };
 
   transaction<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
+    this.onBegin();
     return work(this);
   }
 
@@ -243,6 +248,42 @@ describe('a processor that asks for a sole writer', () => {
     database.index = '2';
     await clock.advance(1_200);
     expect(processor.watermark('thing')?.at(one)).toBe(2);
+  });
+});
+
+describe('a processor whose partition passes to another node', () => {
+  let isWriter: boolean;
+
+  async function beginAsWriter(): Promise<void> {
+    isWriter = true;
+    begin(() => 1, false, { writes: () => isWriter });
+    await clock.advance(200);
+    expect([database.locks, database.index]).toEqual([1, '1']);
+  }
+
+  it('takes no lock for a batch that it has collected, and writes it if the partition returns', async () => {
+    await beginAsWriter();
+    database.onBegin = () => void (isWriter = false);
+    await underLoad(200);
+    expect([database.locks, database.index, troubles]).toEqual([1, '1', []]);
+    database.onBegin = () => undefined;
+    isWriter = true;
+    await clock.advance(1_200);
+    expect(database.index).toBe(String(log.head()));
+  });
+
+  it("does not repeat a batch that has failed, and follows the new writer's checkpoints", async () => {
+    await beginAsWriter();
+    database.answer = () => {
+      isWriter = false;
+      throw Object.assign(new Error('terminating connection'), { code: '57P01' });
+    };
+    log.append();
+    await clock.advance(200);
+    database.index = '2';
+    await clock.advance(1_200);
+    expect([database.locks, processor.watermark('thing')?.at(one)]).toEqual([2, 2]);
+    expect([processor.state, processor.reason]).toEqual(['running', null]);
   });
 });
 

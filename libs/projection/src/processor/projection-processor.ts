@@ -419,17 +419,16 @@ export class ProjectionProcessor {
   private async write(batch: ProjectionBatch): Promise<void> {
     if (batch.isEmpty) return;
     const sealed = prepareRowBatchForWrite(batch);
-    // A retry would lock the checkpoints that the partitions' new writer needs.
-    const isHandedOver = (): boolean =>
-      sealed.moves.every(({ cursor }) => this.ports.writes?.(cursor.partition) === false);
     await writeBatchWithRetry(
       {
         ...this.ports,
         isShared: true,
+        isHandedOver: () =>
+          sealed.moves.some(({ cursor }) => this.ports.writes?.(cursor.partition) === false),
         backOff: this.options.backOff,
         makesOthers: true,
         isSmallest: this.collector.isSmallest,
-        isStopped: () => this.stopped || this.exclusives.length > 0 || isHandedOver(),
+        isStopped: () => this.stopped || this.exclusives.length > 0,
         onWaiting: (reason) => {
           if (reason && this.state === 'running') this.ports.onTrouble?.(reason, null);
           this.state = reason ? 'waiting' : 'running';
