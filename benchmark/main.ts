@@ -38,6 +38,7 @@ import { largeNamespace } from './measures/lifecycle/large-namespace.js';
 import { members } from './measures/lifecycle/members.js';
 import { secrets } from './measures/secrets.js';
 import { silence } from './measures/silence.js';
+import { slowLeader } from './measures/slow-leader.js';
 import { tenants } from './measures/tenants.js';
 import { transactions } from './measures/transactions.js';
 import { wholeReads } from './measures/whole-reads.js';
@@ -64,6 +65,7 @@ const usage = `usage: npm run bench -- <what> [options]
                           a build of 300,000 rows (large); a single part is not saved
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
   silence                 slow calls while a node or a zone is frozen, cut off or slow
+  slow-leader             slow calls while the leader gets a twentieth of the CPU time, in ten runs
   cut-link                slow calls while the link between two of three zones is cut
   cache-failover          time until 100 caches are current after a node is killed or frozen
   cache-loading [part]    caches that load placements; the parts are one (Node, Go and etcd), million,
@@ -123,7 +125,7 @@ options
   --partitions N          user partitions of metad (8)
   --rounds N              rounds in versus (5), coordination, placement, rebuild and overload (3), trimming (2),
                           in transactions (5), partitions (8) and baseline (40),
-                          kills in failover (20)
+                          kills in failover (20), runs in slow-leader (10)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
@@ -154,6 +156,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
     part ? nothing(readModel(options, part).then(printFigures)) : readModel(options, part),
   failover,
   silence,
+  'slow-leader': slowLeader,
   'cut-link': cutLink,
   idle,
   growth,
