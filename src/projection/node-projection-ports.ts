@@ -109,6 +109,10 @@ export class NodeProjectionPorts {
       erasures: (partition) => this.readErasures(partition),
       mayDeferIndexes: () => directory.cluster().featureLevel >= LEVEL_OF.deferredIndexes,
       canTakeOver: () => this.canTakeOver(),
+      // A node of an earlier release would leave the rows to a slow node that leaves them to it.
+      mayLead: (one) =>
+        directory.cluster().featureLevel < LEVEL_OF.rankedStandIns ||
+        consensus.node.mayLead(asNodeName(one)),
       wholeReads: {
         isEnabled: () =>
           this.configuration.hasWholeReads &&

@@ -79,6 +79,7 @@ export class ProjectionComponentFactory {
       onLost: opening.onLost,
       isWithdrawn: opening.isWithdrawn,
       canTakeOver: () => ports.canTakeOver?.() !== false,
+      mayLead: (node) => ports.mayLead?.(node) !== false,
       onWritersChanged: () => factory?.processor?.followWriters(),
       onSoleWriterRequested: () => ports.hints?.publish({ what: 'linked', partitions: [] }),
       onTrouble: (reason, error) => ports.onTrouble(reason, error),

@@ -86,6 +86,11 @@ export interface ProjectionEngineDependencies {
    * in service and receives new entries. Defaults to true.
    */
   readonly canTakeOver?: () => boolean;
+  /**
+   * Returns true if a node, which may be this one, is not known to be down, draining or slow. Defaults
+   * to true.
+   */
+  readonly mayLead?: (node: string) => boolean;
   /** The bus through which committed events reach the projections. */
   readonly eventBus: ProjectionEventBus;
   /** Sends admin requests to any node, including this one, for jobs that run on all nodes. */

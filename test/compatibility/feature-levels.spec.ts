@@ -47,6 +47,7 @@ const GOLDEN_FILE_OF = {
   closedReaders: 'reader-rules',
   keptReaders: 'reader-rules',
   readerFailures: 'reader-rules',
+  rankedStandIns: 'stand-ins',
 };
 
 const featuresUpTo = (last: number) =>

@@ -89,6 +89,12 @@ describe('a slow node', () => {
     await slowDown(ms);
     expect(causes()).toEqual(['disk', null, null]);
     expect(cluster.names.map((name) => nodeOf(name).isAvoided())).toEqual([true, false, false]);
+    for (const observer of cluster.names)
+      expect(cluster.names.map((name) => nodeOf(observer).mayLead(name))).toEqual([
+        false,
+        true,
+        true,
+      ]);
     const before = terms();
     await load(5_000);
     expect(terms()).toEqual(before);

@@ -149,4 +149,6 @@ export const LEVEL_OF = {
   keptReaders: 9,
   /** Every node passes on the failures that readers report, so a wait may have `requireSuccess`. */
   readerFailures: 9,
+  /** A node that is slow, draining or down is the last choice to write rows in place of a leader. */
+  rankedStandIns: 9,
 } as const;

@@ -11,6 +11,7 @@ import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
 import { AvailableWriters } from './available-writers.js';
+import { chooseStandIn } from './choose-stand-in.js';
 import { DatabaseDistances } from './database-distances.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
 import { newerReleaseRequiredBySchema } from './read-model-schema.js';
@@ -72,6 +73,8 @@ interface RegisterPorts {
   isWithdrawn(): boolean;
   /** Returns true if this node can do the work of a distant node. */
   canTakeOver(): boolean;
+  /** Returns true if a node, which may be this one, is not known to be down, draining or slow. */
+  mayLead(node: string): boolean;
   /** Called when this node may have gained or lost partitions to write. */
   onWritersChanged(): void;
   /** Called once this node's request for a sole writer can be read by the other nodes. */
@@ -102,7 +105,7 @@ const soleWriterMs = 30_000;
  * paused. Every node writes its heartbeat and reads this state once per second.
  *
  * The state determines which node should write a partition's rows. That is the partition's leader
- * if the leader is an available writer of this schema, and otherwise the first available writer that
+ * if the leader is an available writer of this schema, and otherwise an available writer that
  * holds a replica. Nodes may disagree briefly. That is safe, because the compare-and-set on the
  * checkpoints admits only one writer. A writer that becomes unavailable may have locked checkpoints,
  * so the other nodes end its transactions.
@@ -293,12 +296,12 @@ export class SchemaMembership {
       ? !this.ports.isWithdrawn()
       : this.others.get(node) === this.fits && this.writers.has(node);
 
-  /** Returns a partition's leader or else its first stand-in, among the nodes that can write. */
+  /** Returns a partition's leader or else its best stand-in, among the nodes that can write. */
   private findWriter(partition: PartitionId): string | undefined {
     const leader = this.ports.leaderOf(partition);
     return leader !== null && this.canWrite(leader)
       ? leader
-      : this.standIns(partition).find(this.canWrite);
+      : chooseStandIn(this.standIns(partition).filter(this.canWrite), this.ports);
   }
 
   private standIns(partition: PartitionId): readonly string[] {
@@ -351,7 +354,9 @@ export class SchemaMembership {
           fits: this.fits,
           projections: [...ports.brings],
           seenAt: currentDatabaseTimeSql,
-          roundTripMs: distances.roundTripToPublish(() => ports.canTakeOver()),
+          roundTripMs: distances.roundTripToPublish(
+            () => ports.canTakeOver() && ports.mayLead(ports.node),
+          ),
           measuredAt: currentDatabaseTimeSql,
           ...(requests > 0 && { linkedAt: currentDatabaseTimeSql }),
         },

@@ -124,6 +124,10 @@ class RaftDriver implements RaftNode {
     return this.engine.peers.isAlive(peer);
   }
 
+  mayLead(node: NodeName): boolean {
+    return this.engine.peers.mayLead(node);
+  }
+
   resourcesOf(node: NodeName): NodeResources | null {
     return this.engine.peers.resourcesOf(node);
   }

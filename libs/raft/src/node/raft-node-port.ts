@@ -117,6 +117,8 @@ export interface RaftNode {
   memoryShortage(partition: PartitionId): readonly NodeName[] | null;
   /** Returns true if the peer is responding. A peer that was never heard from is not alive. */
   isPeerAlive(peer: NodeName): boolean;
+  /** Returns true if the node, which may be this one, is not known to be down, draining or slow. */
+  mayLead(node: NodeName): boolean;
   /** Returns the latest report of a peer or of this node, or null if there was none for a minute. */
   resourcesOf(node: NodeName): NodeResources | null;
   /** Counts a peer's memory as full for three seconds. Release 0.6 omits it from its heartbeats. */

@@ -24,6 +24,7 @@ let link: LinkProxy;
 let near: ProjectedNode;
 let far: ProjectedNode;
 let canTakeOver = true;
+let isNearSlow = false;
 /** The node that has written the last transaction. */
 let writer: string | null = null;
 let transactions = 0;
@@ -31,6 +32,7 @@ let transactions = 0;
 function begin(node: string, url: string, schema?: string): ProjectedNode {
   const override = () => ({
     canTakeOver: () => canTakeOver,
+    mayLead: (one) => one !== 'near' || !isNearSlow,
     wholeReads: {
       isEnabled: () => true,
       setHold: () => undefined,
@@ -86,6 +88,14 @@ it('the near node is the sole writer for as long as it can take over', async () 
   canTakeOver = true;
   await becomesNearer('near');
   expect(await writerOfTransaction()).toBe('near');
+});
+
+it('the near node takes over nothing while it is slow', async () => {
+  isNearSlow = true;
+  await becomesNearer(undefined);
+  expect(await writerOfTransaction()).toBe('far');
+  isNearSlow = false;
+  await becomesNearer('near');
 });
 
 it('the distant node takes no lock to find that the near node is building the tables', async () => {

@@ -123,6 +123,59 @@ describe('nodes that share a schema', () => {
   });
 });
 
+describe('a slow node that is the first by name', () => {
+  let slow: string[];
+  /** The nodes that have written rows. */
+  let writers: Set<string>;
+  let leader: string | null;
+
+  beforeEach(async () => {
+    [slow, writers, leader] = [['n1'], new Set(), 'n3'];
+    for (const node of ['n1', 'n2', 'n3']) {
+      const override = () => ({
+        mayLead: (one: string) => !slow.includes(one),
+        onWritten: () => writers.add(node),
+      });
+      begin(node, { leaderOf: () => leader, override });
+    }
+    await Promise.all(nodes.map((node) => node.settled()));
+    await eventually('every node knows the others', () =>
+      nodes.every((node) => node.projections.schema().nodes.length === 3),
+    );
+  });
+
+  /**
+   * Appends entries until `node` alone writes their rows. One attempt is not enough, because the nodes
+   * may disagree while a heartbeat is late.
+   */
+  const becomesOnlyWriter = (node: string) =>
+    eventually(`${node} is the only writer`, async () => {
+      writers.clear();
+      appendWorkload(log, log.head(log.partitions[0]), 30);
+      for (const one of nodes) one.catchUp();
+      await Promise.all(nodes.map((one) => one.settled()));
+      expect([...writers]).toEqual([node]);
+      return true;
+    });
+
+  it.each([
+    ['there is no leader, as during a transfer', null],
+    ['the leader does not write the schema', 'absent'],
+  ])('leaves the rows to another node if %s', async (_, next) => {
+    leader = next;
+    await becomesOnlyWriter('n2');
+    slow = [];
+    await becomesOnlyWriter('n1');
+  });
+
+  it('writes the rows if it leads, or if all nodes are slow', async () => {
+    leader = 'n1';
+    await becomesOnlyWriter('n1');
+    [leader, slow] = [null, ['n1', 'n2', 'n3']];
+    await becomesOnlyWriter('n1');
+  });
+});
+
 describe('a schema that another cluster adopts', () => {
   it('is no longer used by the cluster that owned it', async () => {
     const first = begin('n1');

@@ -210,15 +210,14 @@ export class PeerLinks {
     return alive.length > members.length / 2 && alive.some((peer) => this.mayLead(peer));
   }
 
-  /** Returns true if the peer is not known to be down, draining or slow. */
-  mayLead(peer: NodeName): boolean {
-    return this.acceptsLeadership(peer) && !this.isSlow(peer);
+  /** Returns true if the node, which may be this one, is not known to be down, draining or slow. */
+  mayLead(node: NodeName): boolean {
+    return this.acceptsLeadership(node) && !this.isSlow(node);
   }
 
-  /** Returns true if the peer is neither known to be down nor draining. It may be slow. */
-  acceptsLeadership(peer: NodeName): boolean {
-    const liveness = this.links.get(peer)?.liveness;
-    return liveness?.isDown !== true && liveness?.beat?.draining !== true;
+  /** Returns true if the node is neither known to be down nor draining. It may be slow. */
+  acceptsLeadership(node: NodeName): boolean {
+    return this.links.get(node)?.liveness.isDown !== true && this.beatOf(node)?.draining !== true;
   }
 
   /** Returns true if the peer is unresponsive, but not known to be gone or draining. */
