@@ -125,6 +125,12 @@ describe('a slow node', () => {
     expect([leads(slow), causes()]).toEqual([0, ['eventLoop', null, null]]);
   });
 
+  it('hands over as early if its event loop runs too rarely to take every sample', async () => {
+    await start();
+    await load(stepDownMs, starving(800, slow));
+    expect([leads(slow), causes()]).toEqual([0, ['eventLoop', null, null]]);
+  });
+
   it('hands over if its network is slow', async () => {
     await start();
     hub.route = (from, to) => [from === slow || to === slow ? 150 : 0];
@@ -179,6 +185,12 @@ describe('a slow node', () => {
     it('if its event loop is late because of many writes', async () => {
       await start();
       await expectNoMove(() => load(4_000, { ...starving(300, slow), writes: 200 }));
+    });
+
+    it('after two long stalls of its event loop', async () => {
+      await start();
+      await expectNoMove(() => load(1_600, starving(800, slow)));
+      await expectNoMove(() => load(3_000));
     });
 
     it('after one stall of its disk', async () => {

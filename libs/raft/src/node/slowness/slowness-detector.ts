@@ -25,14 +25,21 @@ import { WriteTimer } from './write-timer.js';
 interface Sample extends Pick<Slowness, 'cause' | 'delayMs'> {
   /** True if the disk and the network were both measured. */
   readonly isComplete: boolean;
+  /** The number of sampling intervals that the sample covers, at most `intervalsPerSampleMax`. */
+  readonly intervals: number;
 }
 
 /** The time between two samples, as a multiple of `slowMs`. */
 const sampleFactor = 1.25;
 /** Number of samples that are kept. A survey also lasts this many samples beyond its last reason. */
 const samplesMax = 8;
-/** Number of the kept samples that must show a delay, so that a single stall moves no leader. */
-const slowSamplesMin = 6;
+/** Number of the kept samples' intervals that must show a delay. */
+const slowIntervalsMin = 6;
+/**
+ * A starved event loop takes its samples late, so each covers several intervals. They count only up
+ * to this number, so that one or two stalls move no leader, however long they are.
+ */
+const intervalsPerSampleMax = 2;
 /** Number of recent samples whose median a node reports to its peers. */
 const reportedSamples = 3;
 /** A slow node's delay is at least this multiple of its peers' delay. */
@@ -115,6 +122,8 @@ export class SlownessDetector {
     const { host, lateMsMax } = this;
     const proposals = host.proposals();
     const perSecond = (1_000 * (proposals - this.proposalsBefore)) / (now - this.sampledAt);
+    const covered = Math.floor((now - this.sampledAt) / (this.limits.slowMs * sampleFactor));
+    const intervals = Math.min(covered, intervalsPerSampleMax);
     const weight = perSecond >= busyProposalsPerSecond ? 0.5 : 1;
     this.proposalsBefore = proposals;
     this.sampledAt = now;
@@ -136,7 +145,7 @@ export class SlownessDetector {
           ? 'disk'
           : 'network';
     const isComplete = (writeMs ?? probeMs) !== null && roundTripMs !== null;
-    return { cause, delayMs: Math.max(...Object.values(delays)), isComplete };
+    return { cause, delayMs: Math.max(...Object.values(delays)), isComplete, intervals };
   }
 
   private judge(latest: Sample, now: number): void {
@@ -144,7 +153,8 @@ export class SlownessDetector {
     const peerDelayMs = this.survey?.peerDelayMs ?? null;
     const limitMs = Math.max(slowMs, slowRatio * (peerDelayMs ?? 0));
     const isDelayed = ({ delayMs }: Sample): boolean => delayMs >= limitMs;
-    const hasLasted = isDelayed(latest) && this.samples.filter(isDelayed).length >= slowSamplesMin;
+    const delayed = this.samples.filter(isDelayed).reduce((sum, one) => sum + one.intervals, 0);
+    const hasLasted = isDelayed(latest) && delayed >= slowIntervalsMin;
     if (hasLasted && peerDelayMs !== null) {
       if (this.slowness === null) {
         this.returnFactor = nextReturnFactor(
