@@ -419,16 +419,17 @@ export class ProjectionProcessor {
   private async write(batch: ProjectionBatch): Promise<void> {
     if (batch.isEmpty) return;
     const sealed = prepareRowBatchForWrite(batch);
+    const isHandedOver = (): boolean =>
+      sealed.moves.some(({ cursor }) => this.ports.writes?.(cursor.partition) === false);
     await writeBatchWithRetry(
       {
         ...this.ports,
         isShared: true,
-        isHandedOver: () =>
-          sealed.moves.some(({ cursor }) => this.ports.writes?.(cursor.partition) === false),
+        isHandedOver,
         backOff: this.options.backOff,
         makesOthers: true,
         isSmallest: this.collector.isSmallest,
-        isStopped: () => this.stopped || this.exclusives.length > 0,
+        isStopped: () => this.stopped || this.exclusives.length > 0 || isHandedOver(),
         onWaiting: (reason) => {
           if (reason && this.state === 'running') this.ports.onTrouble?.(reason, null);
           this.state = reason ? 'waiting' : 'running';
