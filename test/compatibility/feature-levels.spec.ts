@@ -48,6 +48,7 @@ const GOLDEN_FILE_OF = {
   keptReaders: 'reader-rules',
   readerFailures: 'reader-rules',
   rankedStandIns: 'stand-ins',
+  sharedRewrites: 'shared-rewrites',
 };
 
 const featuresUpTo = (last: number) =>

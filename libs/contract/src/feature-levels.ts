@@ -151,4 +151,6 @@ export const LEVEL_OF = {
   readerFailures: 9,
   /** A node that is slow, draining or down is the last choice to write rows in place of a leader. */
   rankedStandIns: 9,
+  /** A change to a kind rewrites several records in one entry. */
+  sharedRewrites: 9,
 } as const;

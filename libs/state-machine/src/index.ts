@@ -230,6 +230,7 @@ export { KindChangeJob, kindChangeStepOf } from './kind-change/kind-change-job.j
 export type { KindChangeJobState } from './kind-change/kind-change-job.js';
 export type { KindChangePorts } from './kind-change/kind-change-ports.js';
 export type { KindChangeGrowth } from './kind-change/growth-estimate.js';
+export { reportedNameOf } from './kind-change/rewrite-command.js';
 export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';
 export type { UnparsedRecord } from './records/stored-record.js';
 export type { TranscriptBase } from './transcript/transcript.js';

@@ -30,6 +30,7 @@ import type { CarriedSnapshot } from './carried/carried-entry.js';
 import { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 import { CommandRunner } from './command-runner.js';
 import { FEATURE_LEVELS, UnreadableEntry, type FeatureLevels } from './feature-level.js';
+import { reportedNameOf } from './kind-change/rewrite-command.js';
 import { applyKindsFragment } from './kinds-fragments.js';
 import { LogClock, type InheritedAge } from './log-clock.js';
 import {
@@ -598,7 +599,14 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       execution,
     );
     if (result.status !== undefined) this.dispatch(NOTHING_DONE);
-    else this.dispatchAnswer(command, request, provedBy, result, execution);
+    else
+      this.dispatchAnswer(
+        reportedNameOf(command, request.data),
+        request,
+        provedBy,
+        result,
+        execution,
+      );
     return result;
   }
 

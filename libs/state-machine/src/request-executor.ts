@@ -1,5 +1,5 @@
 import { isExplicitRenewal, LEVEL_OF } from '@metad/contract';
-import type { JsonRecordData, Rejection } from '@metad/eventsourcing';
+import { rejection, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
 import { hasSteps, isResealing } from '@metad/kinds/rules';
 import { checkCommandDeadline } from './checks/deadline.js';
@@ -13,6 +13,11 @@ import {
   type DeduplicatedRequest,
   type NamespacedCommandRequest,
 } from './deduplication/repeated-command.js';
+import {
+  REWRITE_COMMAND_NAME,
+  stepsOfRewrite,
+  type RewriteData,
+} from './kind-change/rewrite-command.js';
 import { managedGrowthOf, withParentFirst } from './managed/dry-run.js';
 import type {
   AcceptedCommandOutcome,
@@ -248,6 +253,8 @@ export class RequestExecutor {
       );
       return accepted(execution, false, [], null);
     }
+    if (command === REWRITE_COMMAND_NAME && execution.context.level >= LEVEL_OF.sharedRewrites)
+      return this.runRewrite(namespace, request.data as RewriteData, execution);
     const expect = (request.expect as JsonRecordData | undefined) ?? null;
     const { data, knownFields, ifExists } = request;
     const runnable = {
@@ -260,6 +267,24 @@ export class RequestExecutor {
       isResealing: isResealing(request),
     };
     return this.commandRunner.run(runnable, execution);
+  }
+
+  private runRewrite(
+    namespace: string,
+    data: RewriteData,
+    execution: EntryExecution,
+  ): CommandOutcome {
+    const commands = stepsOfRewrite(data);
+    const positions = commands.map((_, at) => at);
+    const outcome = this.commandRunner.runPart(namespace, { commands, positions }, execution);
+    if (!outcome.accepted) return outcome;
+    // The reply has no records, so that it displaces no client's from the deduplication table.
+    execution.recordBytes = 0;
+    if (!needsOtherPartitions(this.foreignEffectsOf(namespace, execution)))
+      return accepted(execution, outcome.changed, [], null);
+    this.commandRunner.undo(execution);
+    const message = 'a rewrite that changes a unique value or a reference needs its own command';
+    return refused(rejection('RULE_VIOLATED', 'rewrite-alone', message), null, execution);
   }
 
   private runPart(payload: PrepareEntryPayload, execution: EntryExecution): CommandOutcome {

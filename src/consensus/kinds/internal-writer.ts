@@ -2,6 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { recordHash, type StoredRecord } from '@metad/eventsourcing';
 import {
+  reportedNameOf,
   SYNC_CLAIMS_COMMAND_NAME,
   TransactionDriver,
   type ApplyResult,
@@ -51,7 +52,8 @@ export class InternalWriter {
       // A claim can belong to any partition.
       return claiming.length > 0 ? (await this.headroom.shortagesOf(null))[0] : undefined;
     }
-    if (registry.command(command)?.definition.grows !== true) return undefined;
+    const registered = registry.command(reportedNameOf(command, request.data));
+    if (registered?.definition.grows !== true) return undefined;
     const shortages = await this.headroom.shortagesOf(partition);
     return shortages.find(({ limit }) => limit === 'disk' || this.enlargesRecord(driven));
   }

@@ -72,7 +72,8 @@ async function runUntil(isDone) {
 describe('the rewrite of a kind', () => {
   let entriesBefore, finished, lastReply;
   const newEntries = () => logs.flatMap((log) => log.applied.slice(entriesBefore.get(log)));
-  const rewritten = () => newEntries().filter(({ changes }) => changes.length > 0);
+  const rewritten = () =>
+    newEntries().flatMap((entry) => entry.changes.map(({ key }) => ({ ...entry, key })));
   const finish = () => runUntil(() => finished.size === partitions.length);
 
   /** Polls as the coordinator does. */
@@ -90,19 +91,16 @@ describe('the rewrite of a kind', () => {
     await clock.advance(commitMs / 2);
   }
 
-  /** Readers tell a rewrite from an edit by these properties, and undo groups by the command. */
+  /** Readers tell a rewrite from an edit by these properties, and undo groups no patches. */
   function expectOneRewriteOfEachRecord() {
     const entries = rewritten();
-    const causes = entries.map(({ command, commandId, actor, reason, changes }) =>
-      [command, commandId.slice(0, 15), actor ?? 'no actor', reason, changes.length].join(', '),
+    const causes = entries.map(({ command, commandId, actor, reason }) =>
+      [command, commandId.slice(0, 15), actor ?? 'no actor', reason].join(', '),
     );
     expect(new Set(causes)).toEqual(
-      new Set(['PatchDisk, 6d657461-6400-8, no actor, the kind disk was changed, 1']),
+      new Set(['PatchDisk, 6d657461-6400-8, no actor, the kind disk was changed']),
     );
-    expect([entries.length, new Set(entries.map(({ commandId }) => commandId)).size]).toEqual([
-      total,
-      total,
-    ]);
+    expect([entries.length, new Set(entries.map(({ key }) => key)).size]).toEqual([total, total]);
     const stored = logs.flatMap((log) => [...log.machine.records.records('disk')]);
     expect(stored.filter(({ value }) => value.mb === value.gb * 1024)).toHaveLength(total);
   }

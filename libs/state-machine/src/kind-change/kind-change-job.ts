@@ -1,5 +1,4 @@
-import { MetadError, type KindChangeProgress, LEVEL_OF } from '@metad/contract';
-import { keyFieldsOf } from '@metad/kinds';
+import { MetadError, type KindChangeProgress } from '@metad/contract';
 import {
   hasChecks,
   isInFinalRewrite,
@@ -9,7 +8,6 @@ import {
   type DynamicKind,
   type KindDefinition,
   type RecordBlockingKindChange,
-  toRewriteCommandId,
 } from '@metad/kinds/rules';
 import {
   findBlockingRecords,
@@ -21,9 +19,10 @@ import {
 import { needsClaimSync, recordsPerCommandMax, syncClaims } from '../transactions/claim-sync.js';
 import { partsDelayingKindCheck } from '../transactions/read-waits.js';
 import { AddedReferences } from './added-references.js';
-import { BlockingRecords, reportedRecordsMax } from './blocking-records.js';
+import { BlockingRecords } from './blocking-records.js';
 import { GrowthEstimate } from './growth-estimate.js';
-import type { KindChangePorts, KindChangeTarget, RejectedCommands } from './kind-change-ports.js';
+import type { KindChangePorts, KindChangeTarget } from './kind-change-ports.js';
+import { RecordCommands } from './record-commands.js';
 import { findRecordsToRewrite, type RecordName } from './records-to-rewrite.js';
 
 const readsPerSliceMax = 16;
@@ -226,44 +225,20 @@ export class KindChangeJob {
     return this.reads % this.readsPerSlice === 0;
   }
 
-  /**
-   * Deletes or rewrites records with the kind's ordinary commands, so that history, projections and
-   * watchers see the changes. Returns false if a command was rejected.
-   */
+  /** Deletes or rewrites the records that a scan finds. Returns false if a command was rejected. */
   private async *sendForEach(
     { kind, declaration }: KindDefinition,
     scan: Scan,
     verb: 'delete' | 'patch',
     reason: string,
   ): Slices<boolean> {
-    const { partition, machine } = this.target;
-    const [command = ''] =
-      Object.entries(declaration.commands).find(([, one]) => one === verb) ?? [];
-    const isMarked = verb === 'patch' && this.ports.featureLevel() >= LEVEL_OF.markedRewrites;
-    const rejected: RejectedCommands['records'][number][] = [];
-    const send = async ({ namespace, id }: RecordName): Promise<void> => {
-      const owner =
-        verb === 'delete' ? machine.lookup(kind, namespace, id)?.ownership?.owner : undefined;
-      const commandId = this.ports.newCommandId();
-      const request = {
-        commandId: isMarked ? toRewriteCommandId(commandId) : commandId,
-        data: keyFieldsOf(declaration, id) ?? {},
-        ...(owner !== undefined && { expect: { owner } }),
-        meta: { reason },
-      };
-      const { outcome } = await this.ports.driver.execute({
-        partition,
-        namespace,
-        command,
-        request,
-      });
-      // A record that was deleted since the scan needs no command.
-      if (outcome.accepted || outcome.rejection.code === 'NOT_FOUND') return;
-      const { rule } = outcome.rejection;
-      if (rejected.length < reportedRecordsMax) rejected.push({ namespace, id, rule });
-    };
-    for (const batch of this.inBatches(kind, scan)) yield* this.sendUntilCommitted(batch, send);
-    if (rejected.length > 0) this.ports.onRejected({ partition, kind, records: rejected });
+    const { ports, target } = this;
+    const commands = new RecordCommands(ports, target, declaration, verb, reason);
+    for (const batch of this.inBatches(kind, scan))
+      yield* this.sendUntilCommitted(await commands.sendTogether(batch), commands.sendAlone);
+    const { rejected } = commands;
+    if (rejected.length > 0)
+      ports.onRejected({ partition: target.partition, kind, records: rejected });
     return rejected.length === 0;
   }
 

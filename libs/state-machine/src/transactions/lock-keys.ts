@@ -11,6 +11,11 @@ import {
   type KindRegistry,
   type RequestStep,
 } from '@metad/kinds/rules';
+import {
+  REWRITE_COMMAND_NAME,
+  stepsOfRewrite,
+  type RewriteData,
+} from '../kind-change/rewrite-command.js';
 import { claimRouting, SYNC_CLAIMS_COMMAND_NAME, type SyncClaimsData } from './claims.js';
 import type { PrepareEntryPayload } from './transaction-entries.js';
 
@@ -36,6 +41,8 @@ export function lockKeysOfCommand(
     const { kind, ids } = data as SyncClaimsData;
     return [...new Set(ids.flatMap((id) => lockKeyOfRecord(registry, kind, namespace, id) ?? []))];
   }
+  if (command === REWRITE_COMMAND_NAME)
+    return lockKeysOfSteps(registry, namespace, stepsOfRewrite(data as RewriteData));
   const steps = hasSteps(registry, command)
     ? (data['commands'] as RequestStep[])
     : [{ command, data }];
