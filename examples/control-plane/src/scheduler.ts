@@ -15,7 +15,7 @@ const fits = ({ data: { cpu, memory } }: Workload, { data }: Machine): boolean =
 @Reconciler(WorkloadKind, {
   name: 'scheduler',
   finalizer: 'placement',
-  concurrency: 128,
+  concurrency: 512,
   ttlMs: 5_000,
   freeze: true, // Each call reads all machines, which would otherwise be copied.
   indexes: { phase: ({ data }) => data.status?.phase, machine: ({ data }) => data.status?.machine },
