@@ -83,7 +83,7 @@ export class RecordCommands {
     const { transactions } = this.target.machine;
     if (transactions.openPartCount === 0) return false;
     const key = partitionKeyOf(this.declaration, namespace, this.keyOf(id));
-    return transactions.partLocking(namespace, key) !== null;
+    return key !== null && transactions.partLocking(namespace, key) !== null;
   }
 
   private async rewrite(group: readonly RecordName[]): Promise<boolean> {
