@@ -29,7 +29,8 @@ const external = (url: string): RunningServer => ({ url, stop: async () => undef
 
 /**
  * Starts a NATS broker and a database, unless the environment names existing ones. Tells the user
- * through `onNotice` which servers are used.
+ * through `onNotice` which servers are used. The launcher installs neither nats-server nor
+ * PostgreSQL, because their copies on npm come from third parties.
  */
 export async function startBrokerAndDatabase(
   options: LaunchOptions,

@@ -68,7 +68,9 @@ const MAINTAINER_APPLICATION = 'metad maintenance';
 /**
  * Shares PGlite's single session among many connections, as PgBouncer does in transaction mode. A
  * client has exclusive use of the session from its first message until the server reports that no
- * transaction is open.
+ * transaction is open. A user's transaction has a time limit, so that no node times out meanwhile.
+ * PGlite handles neither connections nor timers during a statement, so a client's cancel request
+ * and `statement_timeout` have no effect.
  *
  * The pglite-socket package splits each connection's bytes into protocol messages. This class
  * replaces that package's query queue, which reserves the session only between BEGIN and COMMIT.
