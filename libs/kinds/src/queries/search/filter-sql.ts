@@ -46,6 +46,9 @@ export function createFilterSqlBuilder(kind: KindDeclaration) {
 /**
  * Builds the condition for one label requirement from the operators that a GIN index serves. No
  * index serves a negated requirement, which must also match if the column is null.
+ *
+ * PostgreSQL either reads all matching rows from that index, or reads the table in list order until
+ * the page is full. A selector is therefore fastest if it matches very few or very many records.
  */
 function labelSql(
   column: string,
