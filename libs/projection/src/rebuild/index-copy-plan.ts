@@ -6,6 +6,9 @@
  * therefore has a *spare name* until the switch, which gives it the name of the original and gives
  * the original a spare name. A spare name follows from the table and the original, so a resumed job
  * finds its copies, and a rollback finds the originals, without any stored state.
+ *
+ * The copy of a unique index or an exclusion constraint is a plain index, because a constraint
+ * rejects no command and would only stop the projection.
  */
 import { createHash } from 'node:crypto';
 import { quoteIdentifier } from '../table/statements.js';

@@ -3,6 +3,8 @@
  * targets, and the entries that arrive meanwhile form the next pass. The passes therefore shrink if
  * the rebuild is faster than the writers. The last remainder is applied during the switch, which
  * blocks the writers of the live tables for about as long as a pass takes.
+ *
+ * An automatic rebuild switches however long that takes, because lists need its tables.
  */
 
 /** The new tables are nearly up to date once a pass has at most this many entries. */
