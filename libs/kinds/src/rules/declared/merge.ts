@@ -7,13 +7,31 @@ import { isObject } from '@metad/foundation';
  */
 export function applyMergePatch(target: JsonRecordData, change: JsonRecordData): JsonRecordData {
   if (isWhole(target, change)) return change;
-  const kept = Object.entries(target).filter(([name]) => !Object.hasOwn(change, name));
-  const named = Object.entries(change).filter(([, value]) => value !== null);
-  const merged = named.map(([name, value]): [string, unknown] => [
-    name,
-    isObject(value) ? applyMergePatch(objectIn(target, name), value) : value,
-  ]);
-  return Object.fromEntries([...kept, ...merged]);
+  const merged: Record<string, unknown> = {};
+  for (const name of Object.keys(target))
+    if (!Object.hasOwn(change, name)) addProperty(merged, name, target[name]);
+  for (const name of Object.keys(change)) {
+    const value = change[name];
+    if (value === null) continue;
+    addProperty(
+      merged,
+      name,
+      isObject(value) ? applyMergePatch(objectIn(target, name), value) : value,
+    );
+  }
+  return merged;
+}
+
+/** An assignment is several times faster than `Object.fromEntries`, but could set the prototype. */
+function addProperty(data: Record<string, unknown>, name: string, value: unknown): void {
+  if (name !== '__proto__') data[name] = value;
+  else
+    Object.defineProperty(data, name, {
+      value,
+      enumerable: true,
+      writable: true,
+      configurable: true,
+    });
 }
 
 /** Returns true if the patch overwrites every field of the target and removes none. */

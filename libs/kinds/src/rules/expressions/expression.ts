@@ -49,5 +49,47 @@ export function compileExpression(
       `is too costly: even a very small record takes more than ${trial.exceededMax} units of work`,
     );
   }
-  return { inputs, evaluate };
+  const signature = JSON.stringify([source, selfType, resultType], (_name, part: unknown) =>
+    part instanceof Map ? [...part] : part,
+  );
+  return { inputs, evaluate: withLastResult(evaluate, signature, inputs) };
+}
+
+interface RememberedEvaluation {
+  readonly signature: string;
+  readonly values: readonly unknown[];
+  readonly units: number;
+  readonly result: Evaluation;
+}
+
+let last: RememberedEvaluation | null = null;
+
+const isScalar = (value: unknown): boolean => typeof value !== 'object' || value === null;
+
+/**
+ * While a kind changes, a write computes a field under one declaration and checks it under the other,
+ * so equal expressions get the same inputs twice in a row. The repetition is charged like the first
+ * evaluation, because the amount of work is a replicated rule.
+ */
+function withLastResult(
+  evaluate: Expression['evaluate'],
+  signature: string,
+  inputs: readonly string[],
+): Expression['evaluate'] {
+  return (data, budget) => {
+    const values = inputs.map((name) => data[name]);
+    if (
+      last?.signature === signature &&
+      last.values.every((value, at) => value === values[at]) &&
+      budget.covers(last.units)
+    ) {
+      budget.charge(last.units);
+      return last.result;
+    }
+    const { spent } = budget;
+    const result = evaluate(data, budget);
+    if ('value' in result && isScalar(result.value) && values.every(isScalar))
+      last = { signature, values, units: budget.spent - spent, result };
+    return result;
+  };
 }
