@@ -43,10 +43,8 @@ import { tenants } from './measures/tenants.js';
 import { transactions } from './measures/transactions.js';
 import { wholeReads } from './measures/whole-reads.js';
 import { versus } from './measures/versus.js';
-import { lists } from './projection/lists.js';
 import { selectors } from './projection/selectors.js';
 import type { VersusOptions } from './measures/versus.js';
-import { watch } from './measures/watch.js';
 import { assertCurrentEtcd, assertInstalled, CannotStart } from './peers/packages.js';
 import { readModel } from './read-model/read-model.js';
 import { README_TABLE } from './report/headlines.js';
@@ -57,7 +55,7 @@ import { argumentsOf } from './report/saved-results.js';
 import { writePages } from './report/write-pages.js';
 
 const usage = `usage: npm run bench -- <what> [options]
-  watch | projection | failover | idle | growth
+  projection | failover | idle | growth
   rebuild                 metactl's rebuilds and verifications of a real log, beside PostgreSQL's copies
   rebuild age             the jobs with --current after 300,000 and 900,000 moves
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
@@ -76,7 +74,6 @@ const usage = `usage: npm run bench -- <what> [options]
   bucket                  commands while a KV bucket of 100,000 keys is filled, and the delay of changes
   idle-watches            CPU time and messages of 1,000 idle watches
   idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000
-  lists                   indexed list queries through the client, compared with a plain SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
   restart                 CPU time of a restart with a million records
@@ -112,8 +109,8 @@ const usage = `usage: npm run bench -- <what> [options]
                           accepts a commit, a built checkout or its dist/src/main.js
   instructions [path]     machine instructions per write, counted by Valgrind; the paths are apply,
                           leader and rows, and the first two with -transactions or -moves appended;
-                          a single path is not saved
-  consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
+                          nothing is saved
+  consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions; nothing is saved
   profile [outstanding]   a CPU profile of the metad nodes under commands
   profile-reads [outstanding]  the same under linearizable reads
   page                    regenerate the figures in the README and docs/benchmarks.md
@@ -131,7 +128,6 @@ options
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
 
 const MEASURES: Readonly<Record<string, Measure>> = {
-  watch,
   'cache-failover': cacheFailover,
   'cache-loading': (options, part) =>
     part ? nothing(cacheLoading(options, part).then(printFigures)) : cacheLoading(options, part),
@@ -140,11 +136,9 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   bucket,
   'idle-watches': idleWatches,
   'idle-bounded-caches': idleBoundedCaches,
-  instructions: (options, path) =>
-    path ? nothing(instructions(options, path).then(printFigures)) : instructions(options, path),
-  consensus,
+  instructions: (options, path) => nothing(instructions(options, path).then(printFigures)),
+  consensus: (options) => nothing(consensus(options).then(printFigures)),
   projection,
-  lists,
   selectors,
   rebuild: (options, load) => {
     const count = /^load-(\d+)$/.exec(load)?.[1];

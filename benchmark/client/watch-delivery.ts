@@ -3,7 +3,6 @@ import { MetadClient } from '@metad/client';
 import { Watchers, type Arrivals } from './watchers.js';
 
 const tickMs = 10;
-const secondsDefault = 10;
 /** Warm-up time for the watcher process, so that its JIT pauses do not count as node latency. */
 const warmUpSeconds = 3;
 const namespace = 'bench-watch';
@@ -16,10 +15,6 @@ export interface Delivery extends Arrivals {
 export interface DeliveryLoad {
   readonly watchers: number;
   readonly eventsPerSecond: number;
-  /** Duration of the measurement. Defaults to 10 seconds. */
-  readonly seconds?: number;
-  /** Called when the warm-up ends and the measurement begins. */
-  readonly onBegin?: () => void;
 }
 
 /** Writes events at a steady rate and measures their delivery to the watchers of one namespace. */
@@ -67,11 +62,4 @@ export class DeliveryMeter {
     await Promise.all(underWay);
     return underWay.length;
   }
-}
-
-/** Takes one measurement with new watches. */
-export async function measureDelivery(servers: string, load: DeliveryLoad): Promise<Delivery> {
-  const meter = await DeliveryMeter.open(servers, load);
-  load.onBegin?.();
-  return meter.measure(load.seconds ?? secondsDefault).finally(() => meter.close());
 }

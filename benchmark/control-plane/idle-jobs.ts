@@ -97,18 +97,13 @@ async function compareWithBatches(bench: Bench, names: readonly string[]): Promi
   await putDisks(metad, records, 1);
   const terms = await sumOfTerms(servers);
   const batches = await measureCost(bench, () => putDisks(metad, records));
-  const rows = figuresOf('batches', batches);
+  const rows = figuresOf('batches', batches, batches);
   for (const [name, job] of Object.entries(JOBS)) {
     if (!names.includes(name)) continue;
     await job(bench, async (work) => {
       const cost = await measureCost(bench, work);
       console.error(`  ${name}: ${Math.round(cost.perSecond)} records/s`);
-      const value = Number((cost.perSecond / batches.perSecond).toFixed(2));
-      rows.push(...figuresOf(name, cost), {
-        name: `idle ${name}, of batches`,
-        unit: 'ratio',
-        value,
-      });
+      rows.push(...figuresOf(name, cost, batches));
     });
   }
   const elections = (await sumOfTerms(servers)) - terms;
@@ -134,9 +129,14 @@ async function measureCost(
   return { perSecond: records / seconds, cpuMicros: (cpuSeconds * 1e6) / records };
 }
 
-const figuresOf = (name: string, { perSecond, cpuMicros }: Cost): Figure[] => [
-  { name: `idle ${name}`, unit: 'records/s', value: Math.round(perSecond) },
-  { name: `idle ${name}, CPU time of the nodes`, unit: 'µs/record', value: Math.round(cpuMicros) },
+const figuresOf = (name: string, { perSecond, cpuMicros }: Cost, batches: Cost): Figure[] => [
+  { name: `${name}: rate`, unit: 'records/s', value: Math.round(perSecond) },
+  {
+    name: `${name}: relative rate`,
+    unit: 'ratio',
+    value: Number((perSecond / batches.perSecond).toFixed(2)),
+  },
+  { name: `${name}: CPU time`, unit: 'µs/record', value: Math.round(cpuMicros) },
 ];
 
 async function removeWithRecords(metad: MetadClient, kind: string): Promise<void> {

@@ -68,6 +68,8 @@ async function measure(
     const during = await writeRateDuring(load, changed);
     const seconds = await changed;
     const elections = (await sumOfTerms(servers)) - terms;
+    await servers.settled?.();
+    const after = await writeRateDuring(load, sleep(20_000));
     await checkExpandedDisks(metad, records);
     return [
       { name: 'duration', unit: 's', value: Number(seconds.toFixed(1)) },
@@ -78,6 +80,12 @@ async function measure(
         name: 'other writes during, of before',
         unit: 'ratio',
         value: Number((during / before).toFixed(2)),
+      },
+      // The load slows a cluster down by itself, as its history and deduplication table grow.
+      {
+        name: 'other writes during, of after',
+        unit: 'ratio',
+        value: Number((during / after).toFixed(2)),
       },
     ];
   } finally {

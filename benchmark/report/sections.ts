@@ -25,7 +25,6 @@ export const GROUPS = {
   administration: 'Administration',
   faults: 'Faults and overload',
   sizing: 'Memory and scale',
-  internals: 'Internals',
 };
 
 type NameAndLabel = readonly [name: string, label: string];
@@ -74,6 +73,18 @@ export const SECTIONS: readonly Section[] = [
       ['lost-database, leader', "The leader's packets to PostgreSQL vanish", '%'],
       ['frozen-zone, leader', "The leader's zone is frozen", '%'],
       ['cut-off-zone, leader', "The leader's zone is cut off", '%'],
+    ],
+  },
+  {
+    what: 'slow-leader',
+    group: 'faults',
+    title: 'A leader without CPU time',
+    method:
+      'The leader of a new cluster with shared tables is stopped for 760 of every 800 ms. Plain NATS clients ' +
+      'call as above. The calls from 10 to 25 seconds after the fault count.',
+    figures: [
+      ['runs with slow calls', 'Runs with a slow call', 'of 10'],
+      ['worst run', 'Slow calls in the worst run', '%'],
     ],
   },
   {
@@ -184,7 +195,7 @@ export const SECTIONS: readonly Section[] = [
       'Two clusters without tables take eight turns of 3 s, with 256 updates outstanding. The ' +
       'relative throughput is the median of the ratios of the turns.\n\n' +
       'With 1,024 partitions, few of the outstanding updates share a partition. Almost every update ' +
-      'therefore takes its own Raft append, log record and apply step, as in [Raft alone](#raft-alone).',
+      'therefore takes its own Raft append, log record and apply step.',
     figures: [
       ['relative rate', 'Throughput with 1,024 partitions, relative to 8', ''],
       ['8 partitions: CPU', 'CPU time per write, 8 partitions', 'µs'],
@@ -226,8 +237,24 @@ export const SECTIONS: readonly Section[] = [
     group: 'writes',
     title: 'Changing a kind that has records',
     method:
-      'A computed field is added to a kind, which checks and rewrites every record. Meanwhile another ' +
-      'kind receives puts at the highest rate.',
+      'A computed field is added to a kind, which checks and rewrites every record. The first table compares ' +
+      'this and the other jobs with a client that sends batches of 100, on an idle cluster with 50,000 records. ' +
+      'Its times last until the tables have all changes. In the second, another kind receives puts at the highest rate.',
+    grid: {
+      subjects: [
+        ['batches', "A client's batches"],
+        ['change', 'A change to the kind'],
+        ['remove', '`kind remove` with the records'],
+        ['cascade', 'A cascade'],
+        ['bucket', 'Filling a bucket'],
+        ['rotation', '`secret rotate`'],
+      ],
+      figures: [
+        ['rate', 'Records per second'],
+        ['relative rate', 'Relative to the batches'],
+        ['CPU time', "The nodes' CPU time per record, µs"],
+      ],
+    },
     figures: [100_000, 1_000_000].flatMap((records) => {
       const size = `${records.toLocaleString('en-US')} records`;
       return [
@@ -413,17 +440,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'lists',
-    group: 'reads',
-    title: 'Lists',
-    method: 'Each of 64 outstanding queries reads 50 of 100,000 rows through an index.',
-    figures: [
-      ['a bare select', '`SELECT` sent directly to PostgreSQL', 'per second'],
-      ['the client, any', 'Through metad, consistency `any`', 'per second'],
-      ['the client, linearizable', 'Through metad, consistency `linearizable`', 'per second'],
-    ],
-  },
-  {
     what: 'selectors',
     group: 'reads',
     title: 'Selectors, ranges and sorting',
@@ -437,19 +453,6 @@ export const SECTIONS: readonly Section[] = [
       ['selector =, 60 match, of equality', 'Selector `=`, 60 records match', ''],
       ['range, 25% match, of equality', 'Time range, 25% match', ''],
       ['sort, descending, of equality', 'Sorted by time, descending', ''],
-    ],
-  },
-  {
-    what: 'watch',
-    group: 'reads',
-    title: 'Watches',
-    method:
-      'Each of 1,000 changes per second goes to 100 watchers. Latency runs from the timestamp of ' +
-      'the log entry to its arrival.',
-    figures: [
-      [/^changes delivered/, 'Changes delivered', '%'],
-      ['from log time to arrival, p50', 'Latency, p50', 'ms'],
-      ['from log time to arrival, p99', 'Latency, p99', 'ms'],
     ],
   },
   {
@@ -829,36 +832,6 @@ export const SECTIONS: readonly Section[] = [
         '16 outstanding, no quota: both together, relative to the flood alone',
         '',
       ],
-    ],
-  },
-  {
-    what: 'instructions',
-    group: 'internals',
-    title: 'Instructions per write',
-    method:
-      'Cachegrind counts the machine instructions of a path that runs in memory, after a warm-up. ' +
-      'The count includes garbage collection, but not the kernel, and ignores cache misses. Unlike ' +
-      'a rate, it repeats on a busy machine.',
-    figures: [
-      ['apply', 'Applying an entry, on each replica', ''],
-      ['leader', 'From request to reply and event, on the leader', ''],
-      ['rows', 'Turning an event into rows', ''],
-    ],
-  },
-  {
-    what: 'consensus',
-    group: 'internals',
-    title: 'Raft alone',
-    method:
-      'Three processes run only `libs/raft`, with a map as the state machine. They generate the ' +
-      'load themselves and keep 256 proposals outstanding.',
-    figures: [
-      ['8 partitions', '8 partitions', 'commits per second'],
-      [/replaced by nothing$/, '8 partitions, without writing the log', 'commits per second'],
-      ['1024 active partitions', '1,024 partitions', 'commits per second'],
-      ['10000 idle partitions, a node', '10,000 idle partitions, CPU per node', '% of a core'],
-      [/messages sent by a node$/, '10,000 idle partitions, messages per node', 'per second'],
-      [/memory of a replica$/, '10,000 idle partitions, memory per replica', 'bytes'],
     ],
   },
 ];
