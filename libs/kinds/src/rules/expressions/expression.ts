@@ -5,7 +5,7 @@ import { ExpressionChecker } from './expression-checker.js';
 import { ExpressionError } from './expression-error.js';
 import { meteredInput, planMetered } from './metering.js';
 import { parseExpression } from './parse-expression.js';
-import { typeOfField, withOnlyMembers } from './value-types.js';
+import { typeOfField, withOnlyMembers, type ValueType } from './value-types.js';
 import { sampleValue, toJsonValue } from './values.js';
 import { WorkBudget } from './work-budget.js';
 
@@ -49,11 +49,16 @@ export function compileExpression(
       `is too costly: even a very small record takes more than ${trial.exceededMax} units of work`,
     );
   }
-  const signature = JSON.stringify([source, selfType, resultType], (_name, part: unknown) =>
-    part instanceof Map ? [...part] : part,
-  );
+  const signature = JSON.stringify([source, shapeOf(selfType), shapeOf(resultType)]);
   return { inputs, evaluate: withLastResult(evaluate, signature, inputs) };
 }
+
+/** Returns the parts of a type on which an evaluation depends, in a form that JSON can represent. */
+const shapeOf = ({ name, item, members }: ValueType): unknown[] => [
+  name,
+  item && shapeOf(item),
+  members && [...members].map(([member, type]) => [member, shapeOf(type)]),
+];
 
 interface RememberedEvaluation {
   readonly signature: string;
