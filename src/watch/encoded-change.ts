@@ -1,4 +1,5 @@
 import {
+  commandIdOf,
   formatIsoTime,
   keyToJson,
   stringifyJsonCached,
@@ -101,7 +102,8 @@ export class EncodedChange {
         ? `,"computed":${JSON.stringify({ record: record?.computed, before: previous?.computed })}`
         : '';
     const actor = entry.actor === null ? 'null' : JSON.stringify(entry.actor);
-    const commandId = entry.commandId === null ? 'null' : `"${entry.commandId}"`;
+    const id = commandIdOf(change, entry);
+    const commandId = id === null ? 'null' : `"${id}"`;
     const when = `"position":"${this.position}","time":"${formatIsoTime(entry.time)}"`;
     const proof = entry.provedBy === null ? '' : `,"provedBy":${JSON.stringify(entry.provedBy)}`;
     const reason = entry.reason === null ? '' : `,"reason":${JSON.stringify(entry.reason)}`;

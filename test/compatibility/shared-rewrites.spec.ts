@@ -17,7 +17,7 @@ it('keeps the entries that rewrite several records, and their results', async ()
     results: log.applied.map(({ command, rejected, changes }) => [
       command,
       rejected,
-      changes.map(({ kind, version }) => `${kind} ${version}`),
+      changes.map(({ kind, version, commandId }) => [kind, version, commandId].join(' ').trim()),
     ]),
     digest: log.replay().digest(),
   };

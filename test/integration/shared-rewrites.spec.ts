@@ -1,5 +1,6 @@
 // @covers libs/state-machine
 import { beforeEach, expect, it } from '@jest/globals';
+import { createEvent } from '@metad/eventsourcing';
 import { validateCommand } from '@metad/kinds/rules';
 import { ChangingSites, text } from '../fixtures/changing-constraints.js';
 
@@ -49,6 +50,27 @@ it('reports the same changes as with an entry for each record', async () => {
   expect(await reported(9)).toEqual(alone);
   expect(sizes()).toEqual([64, 36, 64, 36]);
   expect(sites.log.replay().digest()).toEqual(sites.log.machine.digest());
+  expect((await sites.log.restored()).digest()).toEqual(sites.log.machine.digest());
+});
+
+it('gives each rewrite a command id of its own, which marks it as a rewrite', async () => {
+  await fill(9, 100);
+  await sites.change(renamed);
+  const ids = rewrites().flatMap((entry) =>
+    entry.changes.map((change) => createEvent(change, entry).commandId),
+  );
+  expect([sizes(), new Set(ids).size]).toEqual([[64, 36], 100]);
+  for (const id of ids) expect(id).toMatch(/^6d657461-6400-8[\da-f]{3}-[\da-f]{4}-[\da-f]{12}$/);
+  expect([ids[0], ids[64]]).toEqual(rewrites().map(({ commandId }) => commandId));
+});
+
+it('rewrites records that each grow by a large default', async () => {
+  await fill(9, 64);
+  const notes = { type: 'text', maxLength: 4_000, default: 'n'.repeat(4_000) };
+  expect(await sites.change({ fields: { ...renamed.fields, notes } })).toEqual([]);
+  expect(sites.recordsOf('site').map(({ value }) => value.notes)).toEqual(
+    Array(64).fill(notes.default),
+  );
   expect((await sites.log.restored()).digest()).toEqual(sites.log.machine.digest());
 });
 

@@ -40,6 +40,10 @@ export interface AppliedEntry {
   readonly link?: EntryLink;
 }
 
+/** Returns the id of the command that made one of the entry's changes. */
+export const commandIdOf = (change: RecordChange, entry: AppliedEntry): string | null =>
+  change.commandId ?? entry.commandId;
+
 interface LogPlace {
   readonly partition: PartitionId;
   readonly index: LogIndex;

@@ -1,4 +1,4 @@
-import type { AppliedEntry } from './applied-entry.js';
+import { commandIdOf, type AppliedEntry } from './applied-entry.js';
 import type { RecordChange, StoredRecord, JsonRecordData } from './record.js';
 
 /**
@@ -63,7 +63,7 @@ export class CommittedEvent<Data = JsonRecordData> {
     this.step = entry.changes.indexOf(change);
     this.time = entry.time;
     this.command = entry.command;
-    this.commandId = entry.commandId;
+    this.commandId = commandIdOf(change, entry);
     this.actor = entry.actor;
     this.provedBy = entry.provedBy;
     this.reason = entry.reason;

@@ -14,6 +14,7 @@ export type {
   RecordChange,
 } from './record.js';
 export { LEASE_PROLONGED_EVENT_TYPE } from './record.js';
+export { commandIdOf } from './applied-entry.js';
 export type { AppliedEntry, EntryLink, ErasureScope } from './applied-entry.js';
 export { accept, acceptAndRenewLease, reject, rejection, ABSENT_RECORD_STATE } from './decider.js';
 export type {

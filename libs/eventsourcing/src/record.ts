@@ -87,6 +87,8 @@ export interface RecordChange {
   readonly after: StoredRecord | null;
   /** Set if the record's kind had `history: false` when the change was applied. */
   readonly hasNoHistory?: true;
+  /** Set if the change has its own command id, because its entry carries several commands. */
+  readonly commandId?: string;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { isExplicitRenewal, LEVEL_OF } from '@metad/contract';
 import { rejection, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
-import { hasSteps, isResealing } from '@metad/kinds/rules';
+import { hasSteps, isResealing, rewriteCommandIdAt } from '@metad/kinds/rules';
 import { checkCommandDeadline } from './checks/deadline.js';
 import type { LogEntryHeaderFields } from './command-codec.js';
 import { accepted, refused, type CommandRunner } from './command-runner.js';
@@ -254,7 +254,7 @@ export class RequestExecutor {
       return accepted(execution, false, [], null);
     }
     if (command === REWRITE_COMMAND_NAME && execution.context.level >= LEVEL_OF.sharedRewrites)
-      return this.runRewrite(namespace, request.data as RewriteData, execution);
+      return this.runRewrite(namespace, request, execution);
     const expect = (request.expect as JsonRecordData | undefined) ?? null;
     const { data, knownFields, ifExists } = request;
     const runnable = {
@@ -271,20 +271,24 @@ export class RequestExecutor {
 
   private runRewrite(
     namespace: string,
-    data: RewriteData,
+    { commandId, data }: NamespacedCommandRequest['request'],
     execution: EntryExecution,
   ): CommandOutcome {
-    const commands = stepsOfRewrite(data);
+    const commands = stepsOfRewrite(data as RewriteData);
     const positions = commands.map((_, at) => at);
     const outcome = this.commandRunner.runPart(namespace, { commands, positions }, execution);
     if (!outcome.accepted) return outcome;
     // The reply has no records, so that it displaces no client's from the deduplication table.
     execution.recordBytes = 0;
-    if (!needsOtherPartitions(this.foreignEffectsOf(namespace, execution)))
-      return accepted(execution, outcome.changed, [], null);
-    this.commandRunner.undo(execution);
-    const message = 'a rewrite that changes a unique value or a reference needs its own command';
-    return refused(rejection('RULE_VIOLATED', 'rewrite-alone', message), null, execution);
+    if (needsOtherPartitions(this.foreignEffectsOf(namespace, execution))) {
+      this.commandRunner.undo(execution);
+      const message = 'a rewrite that changes a unique value or a reference needs its own command';
+      return refused(rejection('RULE_VIOLATED', 'rewrite-alone', message), null, execution);
+    }
+    const { changes, positions: steps } = execution;
+    for (const [at, change] of changes.entries())
+      changes[at] = { ...change, commandId: rewriteCommandIdAt(commandId, steps[at] as number) };
+    return accepted(execution, outcome.changed, [], null);
   }
 
   private runPart(payload: PrepareEntryPayload, execution: EntryExecution): CommandOutcome {

@@ -165,7 +165,7 @@ export {
   targetsOf,
   type ReferenceTarget,
 } from './references/targets.js';
-export { toRewriteCommandId } from './dynamic/rewrites.js';
+export { rewriteCommandIdAt, toRewriteCommandId } from './dynamic/rewrites.js';
 export { FIELD_KEY_BYTES, FieldKey } from './secrets/field-key.js';
 export { createTemporaryKeyRing } from './secrets/key-ring.js';
 export type { KeyRing } from './secrets/key-ring.js';

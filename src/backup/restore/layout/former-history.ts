@@ -1,4 +1,9 @@
-import type { AppliedEntry, ErasureScope, StoredRecord } from '@metad/eventsourcing';
+import {
+  commandIdOf,
+  type AppliedEntry,
+  type ErasureScope,
+  type StoredRecord,
+} from '@metad/eventsourcing';
 import { asLogIndex, asRaftTerm, type LogTime, type PartitionId } from '@metad/foundation';
 import { CLAIM_KIND, type KindRegistry } from '@metad/kinds/rules';
 import { replayLog, type LogEntryArchive } from '@metad/raft';
@@ -116,17 +121,28 @@ export class FormerHistory {
   }
 
   private add(entry: AppliedEntry, generation: number): void {
-    const { index, time, commandId, command, actor, provedBy, reason, erased } = entry;
+    const { index, time, command, actor, provedBy, reason, erased } = entry;
     if (erased !== undefined) this.erasures.set(nameOf(erased), index);
-    const cause = { commandId, command, actor, provedBy, reason };
-    const all = entry.changes.map((change) => ({
-      change: transcribeChange(change, this.registry),
-      replaces: change.before?.version ?? null,
-    }));
-    for (const changes of all.length === 1 ? [all] : splitByLength(all)) {
-      this.write({ index, time, generation, cause, changes });
-      this.earliestTime = Math.min(this.earliestTime, time);
+    for (const [commandId, all] of this.changesByCommand(entry)) {
+      const cause = { commandId, command, actor, provedBy, reason };
+      for (const changes of all.length === 1 ? [all] : splitByLength(all)) {
+        this.write({ index, time, generation, cause, changes });
+        this.earliestTime = Math.min(this.earliestTime, time);
+      }
     }
+  }
+
+  /** A `transcribed` entry has one command id, but the rewrites in a shared entry have one each. */
+  private changesByCommand(entry: AppliedEntry): Map<string | null, FormerChange[]> {
+    const commands = new Map<string | null, FormerChange[]>();
+    for (const change of entry.changes) {
+      const commandId = commandIdOf(change, entry);
+      const changes = commands.get(commandId) ?? [];
+      const replaces = change.before?.version ?? null;
+      changes.push({ change: transcribeChange(change, this.registry), replaces });
+      commands.set(commandId, changes);
+    }
+    return commands;
   }
 
   private *withoutErased(base: Iterable<StoredRecord>): Generator<StoredRecord> {

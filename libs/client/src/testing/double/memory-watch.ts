@@ -1,5 +1,10 @@
 import { formatLogPosition, formatMultiPartitionPosition } from '@metad/contract';
-import { formatIsoTime, type AppliedEntry, type StoredRecord } from '@metad/eventsourcing';
+import {
+  commandIdOf,
+  formatIsoTime,
+  type AppliedEntry,
+  type StoredRecord,
+} from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
   changeLeavesFilter,
@@ -130,7 +135,7 @@ export class MemoryWatch {
   }
 
   private sendChanges(entry: AppliedEntry): void {
-    const { partition, index, time, commandId, actor, provedBy, reason } = entry;
+    const { partition, index, time, actor, provedBy, reason } = entry;
     const { incarnation } = this.partitions;
     const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
     if (passing.length === 0 && this.previous.has(partition)) this.scheduleProgress();
@@ -155,7 +160,7 @@ export class MemoryWatch {
         ...((computed.record ?? computed.before) && { computed }),
         position: formatLogPosition(incarnation, partition, index),
         time: formatIsoTime(time),
-        commandId,
+        commandId: commandIdOf(change, entry),
         actor,
         ...(provedBy !== null && { provedBy }),
         ...(reason !== null && { reason }),

@@ -1,6 +1,11 @@
 import type { RecordBody } from '@metad/contract';
 import { toApiRecordBody } from '@metad/state-machine';
-import { formatIsoTime, type RecordChange, type StoredRecord } from '@metad/eventsourcing';
+import {
+  commandIdOf,
+  formatIsoTime,
+  type RecordChange,
+  type StoredRecord,
+} from '@metad/eventsourcing';
 import {
   awaitedWorkOf,
   buildFieldReader,
@@ -150,12 +155,12 @@ const history =
         const next = past.find(
           (one) => one.change.namespace === namespace && one.change.version > change.version,
         );
-        const { index, time, command, commandId, actor, provedBy, reason } = entry;
+        const { index, time, command, actor, provedBy, reason } = entry;
         const span = {
           validFrom: formatIsoTime(time),
           validTo: next === undefined ? null : formatIsoTime(next.entry.time),
         };
-        const whose = { command, commandId, actor, provedBy, reason };
+        const whose = { command, commandId: commandIdOf(change, entry), actor, provedBy, reason };
         const known = Object.entries(whose).filter(([, value]) => value !== null);
         const record: RecordBody | null = after && toApiRecordBody(after);
         return {

@@ -8,6 +8,16 @@ export const toRewriteCommandId = (uuid: string): string =>
   REWRITE_ID_PREFIX + uuid.slice(REWRITE_ID_PREFIX.length);
 
 /**
+ * Returns the command id of the rewrite at `step` in an entry that several rewrites share. The three
+ * digits after the prefix count the steps, so the first rewrite has the entry's own id.
+ */
+export function rewriteCommandIdAt(entryId: string, step: number): string {
+  const start = REWRITE_ID_PREFIX.length;
+  const counter = (Number.parseInt(entryId.slice(start, start + 3), 16) + step) & 0xfff;
+  return entryId.slice(0, start) + counter.toString(16).padStart(3, '0') + entryId.slice(start + 3);
+}
+
+/**
  * A condition that is true if the history row `c` is a rewrite by a kind change. Below feature level 7,
  * only its reason shows that.
  */
