@@ -262,7 +262,12 @@ export const SECTIONS: readonly Section[] = [
         [`elections, ${records} records`, `Elections, ${size}`, ''],
         [
           `other writes during, of before, ${records} records`,
-          `Relative rate of the other writes, ${size}`,
+          `Other writes, relative to before, ${size}`,
+          '',
+        ],
+        [
+          `other writes during, of after, ${records} records`,
+          `Other writes, relative to afterwards, ${size}`,
           '',
         ],
       ] as const;
