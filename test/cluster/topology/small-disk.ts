@@ -18,7 +18,7 @@ export class SmallDisk {
       return null;
     }
     const disk = new SmallDisk(folder);
-    process.once('exit', () => disk.unmount());
+    process.once('exit', disk.unmount);
     return disk;
   }
 
@@ -40,11 +40,12 @@ export class SmallDisk {
   }
 
   /** Unmounts the disk. Idempotent, because it is also called when the process exits. */
-  unmount(): void {
+  readonly unmount = (): void => {
     if (!this.mounted) return;
     this.mounted = false;
+    process.off('exit', this.unmount);
     execFileSync('umount', ['-l', this.folder], { stdio: 'ignore' });
-  }
+  };
 
   /** Appends blocks to the file until the disk is full. */
   private append(file: number, block: Buffer): void {
