@@ -239,7 +239,8 @@ export const SECTIONS: readonly Section[] = [
     method:
       'A computed field is added to a kind, which checks and rewrites every record. The first table compares ' +
       'this and the other jobs with a client that sends batches of 100, on an idle cluster with 50,000 records. ' +
-      'Its times last until the tables have all changes. In the second, another kind receives puts at the highest rate.',
+      'Its times last until the tables have all changes. In the second, another kind receives puts at the highest rate. ' +
+      'Their rate is compared with the 5 s before the change and the 20 s after it. After many minutes of this load, it is lower even without a change.',
     grid: {
       subjects: [
         ['batches', "A client's batches"],
