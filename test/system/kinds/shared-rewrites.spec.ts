@@ -100,7 +100,7 @@ function testChange(...computed) {
 
   it('writes the rewritten records to the bucket', () =>
     eventually('the bucket has the field', async () => {
-      const values = Object.values(await brokers.values('disks')) as any[];
+      const values = Object.values<any>(await brokers.values('disks'));
       return values.filter(({ data }) => data[field] === data.gb * 2).length === disks.length;
     }));
 }
