@@ -89,6 +89,17 @@ export default defineConfig(
     },
   },
   {
+    // The client runs in an application's process, where `JSON.parse` is not repaired.
+    files: ['libs/client/src/**/*.ts'],
+    ignores: [...TESTS, 'libs/client/src/testing/**'],
+    rules: {
+      'no-restricted-properties': [
+        'error',
+        { object: 'JSON', property: 'parse', message: 'Use parseJson of @metad/foundation.' },
+      ],
+    },
+  },
+  {
     // The metadata of a decorated method refers to its parameter types by name. `Request` and
     // `Response` would then be the global classes, which make Node load its HTTP client at startup.
     files: ['src/**/*.controller.ts'],

@@ -1,3 +1,5 @@
+import { parseJson } from '@metad/foundation';
+
 /** Matches JSON strings and numbers. Strings are matched so that digits inside them are skipped. */
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const LONG_INTEGER = /^-?\d{16,}$/;
@@ -14,7 +16,7 @@ export const replaceInexactIntegers = (json: string): string =>
 
 /** Parses user input like `JSON.parse`, but also throws if an integer would lose precision. */
 export function parseJsonLosslessly(json: string): unknown {
-  const value: unknown = JSON.parse(json);
+  const value = parseJson(json);
   if (replaceInexactIntegers(json) === json) return value;
   throw new SyntaxError('a number is too large to be stored exactly; write it as a string');
 }

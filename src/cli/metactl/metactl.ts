@@ -1,3 +1,4 @@
+import { repairJsonParse } from '@metad/foundation';
 import { CommanderError, type Command } from 'commander';
 import { createMetactlProgram, printArgumentHelp } from './program.js';
 
@@ -18,6 +19,7 @@ export function main(): Promise<void> {
  * The exit codes in `errors.ts` are part of the public interface.
  */
 export async function metactl(): Promise<void> {
+  repairJsonParse();
   const [first, ...rest] = process.argv.slice(2);
   const words = first === 'help' ? [...rest, '--help'] : process.argv.slice(2);
   const root = createMetactlProgram();

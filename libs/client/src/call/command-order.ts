@@ -11,7 +11,7 @@ import {
   MetadError,
   type FieldError,
 } from '@metad/contract';
-import type { Clock } from '@metad/foundation';
+import { parseJson, type Clock } from '@metad/foundation';
 import type { OrderedCommand, SerializedRequest } from './call.js';
 import type { OrderSupport } from './order-support.js';
 import { isReadAsJson, type NamedRecords, type RecordKeys } from './record-keys.js';
@@ -231,7 +231,7 @@ export class CommandOrder {
   }
 
   private recordsOf({ call: { namespace, name, payload } }: Place): NamedRecords {
-    return this.keys.find(namespace, name, (JSON.parse(payload) as { data: unknown }).data);
+    return this.keys.find(namespace, name, (parseJson(payload) as { data: unknown }).data);
   }
 
   private open(namespace: string): Namespace {

@@ -1,4 +1,4 @@
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import type { KindKeys } from '@metad/contract';
 import { isLockKind, keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
 import type { PartitionKeyHashResolver } from '../routing/partition-key-hash-resolver.js';
@@ -88,7 +88,7 @@ function recordOf({ kind, key }: Kind, fields: Fields): string | null {
   for (const name of key) {
     const given = fields[name];
     // An id may be an object with `toJSON`, such as a `Date`.
-    const value: unknown = typeof given === 'object' ? JSON.parse(JSON.stringify(given)) : given;
+    const value: unknown = typeof given === 'object' ? parseJson(JSON.stringify(given)) : given;
     if (typeof value !== 'string' && typeof value !== 'number') return null;
     record += `/${value}`;
   }

@@ -1,5 +1,6 @@
 import { invalidFieldError, type CommandWarning } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
+import { parseJson } from '@metad/foundation';
 import { isPlainObject } from '../copy.js';
 import { checkJsonValues, type FieldPath, type UnsupportedValue } from './json-value.js';
 
@@ -46,12 +47,12 @@ export class RequestSerializer {
 
   /** Returns a copy of a watch filter as the server receives it, which a cache must apply too. */
   normalizeFilter<Filter>(name: string, filter: Filter): Filter {
-    return (JSON.parse(this.serialize(name, { filter })) as { filter: Filter }).filter;
+    return (parseJson(this.serialize(name, { filter })) as { filter: Filter }).filter;
   }
 
   /** Returns a copy of a command's data as the server receives it. */
   normalizeData<Data>(name: string, data: Data): Data {
-    return (JSON.parse(this.serialize(name, { data })) as { data: Data }).data;
+    return (parseJson(this.serialize(name, { data })) as { data: Data }).data;
   }
 
   private check(name: string, body: object): void {

@@ -1,5 +1,6 @@
 import { MetadError, type FieldError } from '@metad/contract';
 import { isComparison } from '@metad/kinds';
+import { parseJson } from '@metad/foundation';
 
 interface Request {
   readonly expect?: Readonly<Record<string, unknown>>;
@@ -14,7 +15,7 @@ const CONDITION_PATH = /^(?:data\.commands\.(\d+)\.)?expect\.(.+)$/;
  */
 export function withComparisonHint(error: unknown, payload: string): unknown {
   if (!(error instanceof MetadError) || !Array.isArray(error.details['faults'])) return error;
-  const request = JSON.parse(payload) as Request;
+  const request = parseJson(payload) as Request;
   const namesComparison = (error.details['faults'] as FieldError[]).some(({ field }) => {
     const [, at, path = ''] = CONDITION_PATH.exec(field) ?? [];
     const step = at === undefined ? request : request.data.commands?.[Number(at)];

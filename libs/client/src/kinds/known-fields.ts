@@ -11,7 +11,7 @@ import {
   type CommandReply,
   type FieldError,
 } from '@metad/contract';
-import { canonicalJson, isObject } from '@metad/foundation';
+import { canonicalJson, isObject, parseJson } from '@metad/foundation';
 import type { SerializedRequest } from '../call/call.js';
 import type { ClientCore } from '../client-core.js';
 import { copyData } from '../copy.js';
@@ -96,7 +96,7 @@ async function sendWithFallback(
       else if (last.code !== 'COMMAND_ID_REUSED') throw error;
     }
   }
-  const request = JSON.parse(call.payload) as Put;
+  const request = parseJson(call.payload) as Put;
   for (const [at, step] of stepsOf(call, request).entries()) {
     if (omitted[at] === undefined) continue;
     Object.assign(step.data, omitted[at].fields);

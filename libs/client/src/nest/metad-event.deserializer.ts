@@ -1,4 +1,4 @@
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import type { ChangeMessage } from '../watch/watch-types.js';
 
 /** A message of the event feed. It lacks the fields that only a watch has. */
@@ -26,7 +26,7 @@ const UTF8 = new TextDecoder();
  */
 export class MetadEventDeserializer {
   deserialize(input: NatsInput, options?: { readonly channel?: string }): Packet {
-    const body: unknown = JSON.parse(UTF8.decode(ArrayBuffer.isView(input) ? input : input.data));
+    const body = parseJson(UTF8.decode(ArrayBuffer.isView(input) ? input : input.data));
     return isPacket(body) ? body : { pattern: options?.channel, data: body };
   }
 }

@@ -1,4 +1,5 @@
 import type { EntityManager } from 'typeorm';
+import { parseJson } from '@metad/foundation';
 import { PostgresTransactions } from '../typeorm/postgres-transactions.js';
 import {
   createModelState,
@@ -23,7 +24,7 @@ type Rows = readonly { readonly name: RowName; readonly state: string }[];
 
 const parseRows = (rows: Rows): ModelState =>
   Object.fromEntries(
-    rows.map(({ name, state }) => [name, JSON.parse(state) as unknown]),
+    rows.map(({ name, state }) => [name, parseJson(state)]),
   ) as unknown as ModelState;
 
 /** Creates the schemas of one version of a read model, and reads and writes its `ModelState`. */

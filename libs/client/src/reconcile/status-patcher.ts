@@ -1,4 +1,4 @@
-import { canonicalJson, isObject } from '@metad/foundation';
+import { canonicalJson, isObject, parseJson } from '@metad/foundation';
 import {
   buildFieldConverter,
   createMergePatch,
@@ -40,7 +40,7 @@ export class StatusPatcher {
     checkJsonValues({ status: returned });
     const known = (status: unknown): unknown =>
       this.keepsUnknown ? withoutUnknownMembers(this.field, status, stored) : status;
-    const sent = known(withoutNulls(JSON.parse(JSON.stringify(returned))));
+    const sent = known(withoutNulls(parseJson(JSON.stringify(returned))));
     this.checkOwnFields(sent);
     const before = this.ownPart(known(stored));
     const after = this.ownPart(this.normalize?.(sent) ?? sent);

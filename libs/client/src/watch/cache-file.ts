@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { invalidFieldError, type RecordBody } from '@metad/contract';
-import { canonicalJson } from '@metad/foundation';
+import { canonicalJson, parseJson } from '@metad/foundation';
 import { addRecordGetters } from '../compat/record-getters.js';
 import type { DefaultsVersion } from './watch-types.js';
 
@@ -120,7 +120,7 @@ export class CacheFile {
 function* parseLines(bytes: Buffer): Generator<unknown, void, void> {
   let start = 0;
   for (let end = bytes.indexOf(LINE_FEED); end >= 0; end = bytes.indexOf(LINE_FEED, start)) {
-    yield JSON.parse(bytes.toString('utf8', start, end));
+    yield parseJson(bytes.toString('utf8', start, end));
     start = end + 1;
   }
 }

@@ -1,12 +1,12 @@
 import type { RecordBody } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { buildRecordPredicate, type FieldDeclaration, type KindDeclaration } from '@metad/kinds';
 import { hasId, kindOf } from '../compat/record-identity.js';
 import type { RecordFilter } from './watch-types.js';
 
 /** Copies a filter, so that a later change to the caller's object does not affect a watch. */
 export const copyFilter = (filter: RecordFilter): RecordFilter =>
-  JSON.parse(JSON.stringify(filter)) as RecordFilter;
+  parseJson(JSON.stringify(filter)) as RecordFilter;
 
 /**
  * Builds a test of whether a record matches a watch filter. A cache needs it for nodes before 0.5,

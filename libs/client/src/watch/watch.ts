@@ -5,6 +5,7 @@ import {
   type ReadModelIdentity,
 } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
+import { parseJson } from '@metad/foundation';
 import { addRecordGetters } from '../compat/record-getters.js';
 import { copyData } from '../copy.js';
 import { AcknowledgementMonitor } from './acknowledgement-monitor.js';
@@ -797,7 +798,7 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
 
 function parseWire(data: Uint8Array): Wire {
   try {
-    return JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.length).toString()) as Wire;
+    return parseJson(Buffer.from(data.buffer, data.byteOffset, data.length).toString()) as Wire;
   } catch {
     return { event: 'unreadable' };
   }

@@ -1,5 +1,5 @@
 import { ERROR_CODES, MetadError, type ErrorCode } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { addRecordGetters } from '../compat/record-getters.js';
 
 export type ParsedReplyBody = Readonly<Record<string, unknown>>;
@@ -11,7 +11,7 @@ export function readReply(data: Uint8Array): ParsedReplyBody | MetadError {
   const text = UTF8.decode(data);
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch {
     return unreadable();
   }

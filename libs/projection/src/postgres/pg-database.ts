@@ -1,5 +1,6 @@
-import { Client, Pool, types } from 'pg';
+import { Client, Pool, TypeOverrides, types } from 'pg';
 import type { ClientConfig, CustomTypesConfig, DatabaseError, PoolClient, QueryResult } from 'pg';
+import { parseJson } from '@metad/foundation';
 import { CopyFromStdinQuery } from './copy-from-stdin-query.js';
 import { quoteIdentifier } from '../table/statements.js';
 import {
@@ -121,7 +122,7 @@ export class PgDatabase implements SqlDatabase {
       max: options.connectionsMax,
       ...pgClientTimeoutOptions(options),
       application_name: options.applicationName,
-      ...(options.timesAsText === true && { types: TIMES_AS_TEXT }),
+      types: typeParsers(options.timesAsText === true),
     });
     // The pool replaces an idle connection that breaks. If the server is still down, the next
     // caller gets the error.
@@ -317,11 +318,14 @@ export class PgDatabase implements SqlDatabase {
 /** Sets the isolation level of the statements that run outside an explicit transaction. */
 const READ_COMMITTED_BY_DEFAULT = "default_transaction_isolation = 'read committed'";
 
-const TIME: number = types.builtins.TIMESTAMPTZ;
-const TIMES_AS_TEXT: CustomTypesConfig = {
-  getTypeParser: (type: number, format) =>
-    type === TIME ? String : (types.getTypeParser(type, format) as (text: string) => unknown),
-};
+function typeParsers(timesAsText: boolean): CustomTypesConfig {
+  const parsers = new TypeOverrides();
+  // `pg` keeps the `JSON.parse` that it found when it was imported, before `repairJsonParse`.
+  parsers.setTypeParser(types.builtins.JSON, parseJson);
+  parsers.setTypeParser(types.builtins.JSONB, parseJson);
+  if (timesAsText) parsers.setTypeParser(types.builtins.TIMESTAMPTZ, String);
+  return parsers;
+}
 
 /**
  * Disables PostgreSQL's idle-in-transaction timeout for read-only snapshot transactions. Table

@@ -4,6 +4,7 @@
 // compared and copied through text.
 
 import type { EntityManager } from 'typeorm';
+import { parseJson } from '@metad/foundation';
 import { hasRows, quoteName, quoteNames, quoteText, withAllRows } from './sql.js';
 import { createMissing, findExisting } from './table-creation.js';
 import type { ColumnDefinition, TableDefinition } from './table-definition.js';
@@ -178,7 +179,7 @@ function report({ live, built, isEmpty }: Comparison): string {
 }
 
 function parseDifference(table: TableDefinition, json: string): RowDifference {
-  const [type, columns, ...values] = JSON.parse(json) as [
+  const [type, columns, ...values] = parseJson(json) as [
     RowDifference['type'],
     string[] | null,
     ...unknown[],

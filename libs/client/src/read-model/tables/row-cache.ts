@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import type { Cell } from './row-codec.js';
 
 /** The heap that an entry takes besides its characters: its slot in the map, and two string headers. */
@@ -24,7 +25,7 @@ export class RowCache {
   get(id: string): Cell[] | null | undefined {
     const entry = this.entries.get(id);
     if (entry === undefined) return this.isComplete ? null : undefined;
-    return entry === UNKNOWN ? undefined : (JSON.parse(entry) as Cell[] | null);
+    return entry === UNKNOWN ? undefined : (parseJson(entry) as Cell[] | null);
   }
 
   /** Takes the value that `get` is to return. */

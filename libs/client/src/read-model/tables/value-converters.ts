@@ -2,6 +2,7 @@
 // spellings of valid values. For anything else it returns undefined, and the database decides.
 
 import { isDate } from 'node:util/types';
+import { parseJson } from '@metad/foundation';
 import {
   formatArray,
   formatBytes,
@@ -225,7 +226,7 @@ function formatTimestamp(date: Date, zone: string): string {
 
 function convertJsonb(text: string): string | undefined {
   if (NOT_STORABLE_IN_JSON.test(text)) return undefined;
-  const value: unknown = JSON.parse(text);
+  const value = parseJson(text);
   // The result is also what gets stored, so parsing must not lose the digits of `JSON.rawJSON`.
   return JSON.stringify(value) === text ? formatJsonb(value) : undefined;
 }
