@@ -1,3 +1,4 @@
+// @covers libs/client/src/call
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { MemoryBroker } from '@metad/client/testing';
