@@ -88,7 +88,17 @@ function setGatewayUser(edit = (entry) => entry) {
   return reloadBroker(readBrokerFile().replace(/\{ user: "app".*?\} \}/s, withGateway));
 }
 
-async function reloadBroker(text = readBrokerFile()) {
+/** Reloads the broker with a user `old-jobs`, which has the permissions of the jobs in release 0.8. */
+function addOldJobsUser() {
+  const subject = '"metad.v1.admin.*.read-model.list",';
+  const text = readBrokerFile();
+  const jobs = text.match(/\{ nkey: .*?\} \}/gs).find((entry) => entry.includes(subject));
+  const login = 'user: "old-jobs", password: "old-jobs"';
+  const oldJobs = jobs.replace(/nkey: "\w+"/, login).replace(subject, '');
+  return reloadBroker(text.replace(jobs, `${jobs}\n${oldJobs}`));
+}
+
+async function reloadBroker(text) {
   const readLog = () => readFileSync(join(home, 'nats.log'), 'utf8');
   const { length } = readLog();
   writeInHome('metad.conf', text);
@@ -115,7 +125,8 @@ const readTable = async (table) =>
   );
 
 /** Runs a command that must exit with `code`, and returns its output. */
-const typeFailing = (code, command) => type(`${command} && exit 1 || test $? = ${code}`);
+const typeFailing = (code, command, variables) =>
+  type(`${command} && exit 1 || test $? = ${code}`, variables);
 
 const modelsShow = (pattern) =>
   eventually(`the list of read models matches ${pattern}`, async () => {
@@ -245,7 +256,8 @@ describeWith(missing, 'the set-up of metad init', () => {
   });
 
   it('runs two versions of a read model with the permissions of release 0.8', async () => {
-    await reloadBroker();
+    // The broker is reloaded before the service starts, because a reload can deny an acknowledgement.
+    await addOldJobsUser();
     const account = readBrokerFile().split('"APPS": {')[1];
     const subjects = new Set(account.match(/(?<=")(metad\.|_INBOX|\$[A-Z])[^"]+/g));
     expect([...subjects].sort()).toEqual(APPLICATION_SUBJECTS);
@@ -294,11 +306,10 @@ describeWith(missing, 'the set-up of metad init', () => {
       /^\w+\{namespace="prod",model="search",version="1",problem="failing".*\} 1\n$/,
     );
 
-    await reloadBroker(readBrokerFile().replace('"metad.v1.admin.*.read-model.list",', ''));
-    const counted = await typeFailing(7, 'metactl check health --strict --context metad-jobs');
+    const NATS_URL = application.NATS_URL.replace(/\/\/.*@/, '//old-jobs:old-jobs@');
+    const counted = await typeFailing(7, 'metactl check health --strict', { NATS_URL });
     expect(counted).toContain('1 read model has been failing, waiting, behind or missing');
     expect(counted).not.toContain('search');
-    await reloadBroker();
   });
 
   it('lets only the operator skip its entry, mend its table and drop an old version', async () => {
