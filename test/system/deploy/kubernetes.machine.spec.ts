@@ -72,7 +72,7 @@ async function step(action: () => Promise<unknown>) {
 
 describeWith(missing, 'the chart with the values of metad init', () => {
   beforeAll(async () => {
-    image = await buildImage(repository, `${IMAGE}:0.9.0`);
+    image = await buildImage(repository, `${IMAGE}:0.10.0`);
     const rules = await buildImage(join(import.meta.dirname, 'kubernetes'), `${IMAGE}:rules-2`);
     platform = await Platform.open(4, [image, rules]);
     const install = await platform.prepare();
@@ -318,7 +318,7 @@ describeWith(missing ?? missingHistory(commit), 'the chart and the image of rele
     const { root } = await buildRelease(commit);
     const images = [
       await buildImage(root, `${IMAGE}:0.8.0`),
-      await buildImage(repository, `${IMAGE}:0.9.0`),
+      await buildImage(repository, `${IMAGE}:0.10.0`),
     ];
     platform = await Platform.open(3, images);
     await type(await platform.prepare(root));
@@ -336,7 +336,7 @@ describeWith(missing ?? missingHistory(commit), 'the chart and the image of rele
       // A node of 0.8 closes its port at once.
       await traffic.forgive('http-reader');
       const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
-      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.9.0`));
+      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.10.0`));
       await Promise.all(['backup', 'verify'].map((job) => runJob(job, `metad-${job}`)));
       await waitUntilHealthy();
     }));
