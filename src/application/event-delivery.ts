@@ -34,7 +34,7 @@ import { ApplicationHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { LostEventCounter } from '../events/lost-event-counter.js';
-import { ProjectionService, type ConnectedReadModel } from '../projection/projection.service.js';
+import { ProjectionService, type ProjectionSession } from '../projection/projection.service.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { eventDeliveryMetrics } from './event-delivery-metrics.js';
 import { EventCursors, eventDeliveryCursorLeaseMs } from './event-cursors.js';
@@ -65,7 +65,7 @@ export class EventDelivery implements OnApplicationBootstrap {
   private readonly indexAtStart = new Map<PartitionId, number>();
   /** The last log index whose events this node has delivered, for each partition assigned to it. */
   private readonly delivered = new Map<PartitionId, number>();
-  private opened: { session: ConnectedReadModel; cursors: EventCursors } | null = null;
+  private opened: { session: ProjectionSession; cursors: EventCursors } | null = null;
   /**
    * For each partition, the event delivery position that this node last read from PostgreSQL. It is
    * kept in memory so that the position can be restored if the cursor table is dropped.
@@ -160,7 +160,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     this.failure = null;
   }
 
-  private async observe(session: ConnectedReadModel): Promise<void> {
+  private async observe(session: ProjectionSession): Promise<void> {
     if (this.clock.monotonic() < this.observedAt + observeMs) return;
     const cursors = await this.cursorsOf(session);
     for (const { partition, index } of await cursors.list()) {
@@ -171,7 +171,7 @@ export class EventDelivery implements OnApplicationBootstrap {
 
   /** Delivers a partition's events up to log index `last`, stopping early after `turnMs`. */
   private async deliver(
-    session: ConnectedReadModel,
+    session: ProjectionSession,
     partition: PartitionId,
     last: number,
   ): Promise<void> {
@@ -257,7 +257,7 @@ export class EventDelivery implements OnApplicationBootstrap {
 
   /** Creates and leases a partition's cursor. Returns null if that is another node's task. */
   private async acquireMissingCursor(
-    session: ConnectedReadModel,
+    session: ProjectionSession,
     partition: PartitionId,
   ): Promise<number | null> {
     const cursors = await this.cursorsOf(session);
@@ -349,7 +349,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     return index;
   }
 
-  private async cursorsOf(session: ConnectedReadModel): Promise<EventCursors> {
+  private async cursorsOf(session: ProjectionSession): Promise<EventCursors> {
     if (this.opened?.session !== session) {
       const { database, incarnation } = session;
       const cursors = await EventCursors.open(database, incarnation, this.raft.node.self);

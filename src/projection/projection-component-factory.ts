@@ -24,7 +24,7 @@ import {
   ProjectionSupervisor,
   tablesMatchDeclarations,
 } from './projection-supervisor.js';
-import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
+import { isMissingSchemaObjectError } from './schema/projection-schema.js';
 import { SchemaMembership, type ClusterLogIdentity } from './schema/schema-membership.js';
 
 /** The schema that this node is opening, and the log from which its tables are written. */

@@ -12,7 +12,7 @@ import type {
   WholeReadPorts,
 } from '@metad/projection';
 import type { DatabaseLinkPeers } from './database-link-monitor.js';
-import type { ReadModelAdapter } from './read-model-adapter.js';
+import type { ProjectionAdapter } from './projection-adapter.js';
 import type { ClusterLogIdentity } from './schema/schema-membership.js';
 
 /** The current set of projections. The same object is returned until the set changes. */
@@ -41,7 +41,7 @@ export interface ReplicaPlacementView {
   standIns(partition: PartitionId): readonly string[] | null;
 }
 
-/** The services that the read model needs from its node. */
+/** The services that the projections need from its node. */
 export interface ProjectionEngineDependencies {
   /** The entries and records of every partition, from a local replica or from another node. */
   readonly source: ProjectionLogEntrySource & RebuildRecordSource;
@@ -118,7 +118,7 @@ export interface PeerNodeAdminClient {
 
 export type ProjectionSettings = Omit<PgDatabaseOptions, 'connectionsMax' | 'applicationName'> & {
   readonly queryConnectionsMax: number;
-  readonly adapter?: ReadModelAdapter | undefined;
+  readonly adapter?: ProjectionAdapter | undefined;
 };
 
 export const defaultProjectionSettings = { queryConnectionsMax: 8, statementTimeoutMs: 30_000 };

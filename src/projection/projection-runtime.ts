@@ -6,7 +6,7 @@ import type { KindTableSynchronizer } from './kind-table-synchronizer.js';
 import { ProjectionComponentFactory } from './projection-component-factory.js';
 import type { ProjectionSet, ProjectionEngineDependencies } from './projection-ports.js';
 import type { ProjectionSupervisor } from './projection-supervisor.js';
-import type { ReadModelPools } from './read-model-connection.js';
+import type { ProjectionPools } from './projection-connection.js';
 import type { SchemaMembership, ClusterLogIdentity } from './schema/schema-membership.js';
 
 /**
@@ -41,7 +41,7 @@ export class ProjectionRuntime {
     private readonly loss: ReopenSignal,
   ) {}
 
-  /** Resolves with a reason when the database has changed and the read model must be reopened. */
+  /** Resolves with a reason when the database has changed and the projections must be reopened. */
   get lost(): Promise<string> {
     return this.loss.found;
   }
@@ -81,7 +81,7 @@ export class ProjectionRuntime {
    * caller must then still close the connection pools in `open`.
    */
   static async begin(
-    open: ReadModelPools,
+    open: ProjectionPools,
     schema: string,
     history: ClusterLogIdentity,
     projected: () => ProjectionSet,

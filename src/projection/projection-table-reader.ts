@@ -23,7 +23,7 @@ import {
   type SqlSession,
 } from '@metad/projection';
 import { isCompiledInProjection } from './projection-supervisor.js';
-import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
+import { isMissingSchemaObjectError } from './schema/projection-schema.js';
 
 /** The resources that queries use while the database is open. */
 export interface TableReaderDependencies {

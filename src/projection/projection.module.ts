@@ -18,7 +18,7 @@ import {
 import { defaultProjectionSettings } from './projection-ports.js';
 import { ProjectionService } from './projection.service.js';
 import { ProjectionTableReader } from './projection-table-reader.js';
-import { READ_MODEL_ADAPTER, type ReadModelAdapter } from './read-model-adapter.js';
+import { PROJECTION_ADAPTER, type ProjectionAdapter } from './projection-adapter.js';
 import { ExistingTablesCheck } from './schema/existing-tables-check.js';
 
 function createProjectionService(
@@ -28,7 +28,7 @@ function createProjectionService(
   program: CompiledInKinds,
   known: KnownKinds,
   directory: PartitionDirectory,
-  adapter?: ReadModelAdapter,
+  adapter?: ProjectionAdapter,
 ): ProjectionService | null {
   if (database === null) return null;
   const { url, schema } = database;
@@ -78,7 +78,7 @@ function createProjectionService(
         COMPILED_RECORD_KINDS_TOKEN,
         KnownKinds,
         PartitionDirectory,
-        { token: READ_MODEL_ADAPTER, optional: true },
+        { token: PROJECTION_ADAPTER, optional: true },
       ],
       useFactory: createProjectionService,
     },

@@ -23,7 +23,11 @@ import {
   getProjectionStatus,
   type ProjectionStatus,
 } from './projection-status.js';
-import { connectReadModel, createProbePool, type ReadModelPools } from './read-model-connection.js';
+import {
+  connectToProjections,
+  createProbePool,
+  type ProjectionPools,
+} from './projection-connection.js';
 import { ProjectionRuntime } from './projection-runtime.js';
 import { adoptSchema, type ClusterLogIdentity } from './schema/schema-membership.js';
 import { readSchemaId } from './schema/schema-id.js';
@@ -39,10 +43,10 @@ interface SchemaStatus {
 }
 
 /**
- * The state of the read model for as long as its database stays open. A new object is created each
+ * The state of the projections for as long as their database stays open. A new object is created each
  * time the database is reopened.
  */
-export interface ConnectedReadModel {
+export interface ProjectionSession {
   readonly database: SqlDatabase;
   readonly incarnation: string;
   /** Returns true if this node is the one that delivers the partition's events. */
@@ -64,11 +68,11 @@ const caughtUpLagMsMax = 1_000;
 const NO_PEERS: DatabaseLinkPeers = { names: () => [], checkLink: async () => false };
 
 /**
- * Manages this node's read model: it connects to the database, keeps the tables up to date with the
+ * Manages this node's projections: it connects to the database, keeps the tables up to date with the
  * log, and runs jobs on them.
  *
  * Invariants:
- * - The read model never blocks consensus or commands. It retries for as long as the database is
+ * - Projections never block consensus or commands. The service retries for as long as the database is
  *   unreachable.
  * - If the database turns out to have changed (after a crash, a restore, a dropped schema or a
  *   switch of tables), all cached state is discarded and the database is opened as at startup.
@@ -77,12 +81,12 @@ export class ProjectionService {
   /** The tables that queries read. Queries fail with RESTORING until the database is reached. */
   readonly tables = new ProjectionTableReader();
   /** The open database and the state that belongs to it, or null while the database is not open. */
-  session: ConnectedReadModel | null = null;
+  session: ProjectionSession | null = null;
   /** Identifies the schema that this node opened last. See `readSchemaId`. */
   schemaId: string | null = null;
   readonly link: DatabaseLinkMonitor;
   private readonly probePool: PgDatabase;
-  private pools: ReadModelPools | null = null;
+  private pools: ProjectionPools | null = null;
   private running: ProjectionRuntime | null = null;
   private erasures: ErasureCleaner | null = null;
   private ended: Promise<void> = Promise.resolve();
@@ -114,7 +118,7 @@ export class ProjectionService {
     this.link.onChange(() => this.running?.processor.followWriters());
   }
 
-  /** Starts the read model in the background and returns immediately. */
+  /** Starts the projections in the background and returns immediately. */
   start(): void {
     this.tables.beginOpening(this.ports.clock);
     this.ended = this.run().catch((error: unknown) => this.reportFailure(error));
@@ -420,7 +424,7 @@ export class ProjectionService {
     if (history !== null)
       this.reason = 'this node is still connecting to PostgreSQL and preparing its tables';
     for (let attempt = 0; history !== null && !this.stopped; attempt += 1) {
-      const open = await connectReadModel(
+      const open = await connectToProjections(
         this.settings,
         this.ports,
         () => this.stopped,
@@ -445,7 +449,7 @@ export class ProjectionService {
   }
 
   /** Runs the projections until the node stops or the database must be reopened. */
-  private async serve(open: ReadModelPools, history: ClusterLogIdentity): Promise<void> {
+  private async serve(open: ProjectionPools, history: ClusterLogIdentity): Promise<void> {
     const { projected, ports } = this;
     const { schema } = this.settings;
     const isWithdrawn = (): boolean => this.link.reason !== null;

@@ -4,7 +4,7 @@ import type { CursorOrigin, HistoryScope, SqlRow } from '@metad/kinds/queries';
 import { horizonDetails } from '../events/horizon-details.js';
 import type { RetentionHorizon } from '../events/replay-ports.js';
 import type { QueryRowsWithPartitionCheckpoints } from '../projection/projection-table-reader.js';
-import type { ReadBarrier, ReadModel } from './query-ports.js';
+import type { ReadBarrier, ProjectionTables } from './query-ports.js';
 
 interface PartitionHorizon extends RetentionHorizon {
   readonly partition: PartitionId;
@@ -25,20 +25,20 @@ const withHorizons = (text: string): string =>
  * retention horizon. Each statement reads the horizons together with its rows, so no trim or switch
  * of tables can come between the check and the read.
  */
-export class HistoryReader implements Pick<ReadModel, 'select'> {
+export class HistoryReader implements Pick<ProjectionTables, 'select'> {
   /** The horizons of the request's partitions at the last statement, the latest in time first. */
   private horizons: readonly PartitionHorizon[] = [];
 
   constructor(
-    private readonly model: Pick<ReadModel, 'select'>,
+    private readonly tables: Pick<ProjectionTables, 'select'>,
     private readonly scope: HistoryScope,
     private readonly partitions: readonly PartitionId[],
     private readonly logs: Pick<ReadBarrier, 'incarnation' | 'sharesEntry'>,
   ) {}
 
-  /** Returns a reader for the same request that runs its statements with `model`. */
-  using(model: Pick<ReadModel, 'select'>): HistoryReader {
-    return new HistoryReader(model, this.scope, this.partitions, this.logs);
+  /** Returns a reader for the same request that runs its statements on `tables`. */
+  using(tables: Pick<ProjectionTables, 'select'>): HistoryReader {
+    return new HistoryReader(tables, this.scope, this.partitions, this.logs);
   }
 
   async select(
@@ -46,7 +46,7 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
     text: string,
     values: readonly unknown[],
   ): Promise<QueryRowsWithPartitionCheckpoints> {
-    const { rows, ...state } = await this.model.select(projection, withHorizons(text), values);
+    const { rows, ...state } = await this.tables.select(projection, withHorizons(text), values);
     const all = JSON.parse((rows[0]?.[HORIZONS] ?? '[]') as string) as PartitionHorizon[];
     this.horizons = all
       .filter(({ partition }) => this.partitions.includes(partition))

@@ -6,7 +6,7 @@ import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/ap
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { createQueryService } from './testing/create-query-service.js';
-import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
+import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.js';
 import { spreadMap } from './testing/spread-map.js';
 
 const known = new KnownKinds();
@@ -66,7 +66,7 @@ describe('a query about a dynamic kind', () => {
     lagMs: () => 0,
   } as unknown as ReadBarrier;
   const statements: string[] = [];
-  const model = {
+  const tables = {
     select: async (projection, text) => {
       statements.push(`${projection}: ${text.replace(/\s+/g, ' ')}`);
       throw new Error('enough');
@@ -75,12 +75,12 @@ describe('a query about a dynamic kind', () => {
     awaitAbsorbed: async () => undefined,
     writtenIndex: () => 0,
     lagMs: () => 0,
-  } as ReadModel;
+  } as ProjectionTables;
   const service = createQueryService(
     known,
     lookup,
     { ...barrier, appliedIndex: () => 1, incarnation: () => 'aa' } as unknown as ReadBarrier,
-    model,
+    tables,
   );
   const ask = (name: string, params: object) =>
     service

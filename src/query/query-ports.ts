@@ -10,7 +10,7 @@ export type RecordLookup = Pick<InMemoryRecordLookup, keyof InMemoryRecordLookup
 /** Measures how fresh this node's state is, and waits until it is fresh enough for a read. */
 export type ReadBarrier = Pick<LocalReadBarrier, keyof LocalReadBarrier>;
 /** The operations on the PostgreSQL tables that queries use. */
-export type ReadModel = Pick<
+export type ProjectionTables = Pick<
   ProjectionTableReader,
   'waitUntilOpened' | 'select' | 'frozen' | 'awaitAbsorbed' | 'writtenIndex' | 'lagMs'
 >;

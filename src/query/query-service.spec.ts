@@ -5,7 +5,7 @@ import { hashQueryForPageCursor } from '@metad/kinds/queries';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { encodeJson } from '../transport/pre-encoded-json-reply.js';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
-import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
+import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.js';
 import { createQueryService } from './testing/create-query-service.js';
 import { spreadMap } from './testing/spread-map.js';
 
@@ -21,7 +21,7 @@ const barrier = {
   },
   lagMs: () => 0,
 } as Partial<ReadBarrier> as ReadBarrier;
-const model: ReadModel = {
+const tables: ProjectionTables = {
   select: async () => ({ rows: [], at: tables }),
   waitUntilOpened: () => undefined,
   awaitAbsorbed: async () => undefined,
@@ -32,7 +32,7 @@ const model: ReadModel = {
 const lookup = {
   map: spreadMap((key) => asPartitionId(key.includes('acme') ? 2 : 1)),
 } as Partial<RecordLookup> as RecordLookup;
-const service = createQueryService(new KnownKinds(), lookup, barrier, model);
+const service = createQueryService(new KnownKinds(), lookup, barrier, tables);
 
 const answerTo = (name: string, request: QueryRequest) =>
   service.execute('prod', name, request).then(
@@ -78,7 +78,7 @@ it('encodes the items of a page once, and gives HTTP the same reply as NATS', as
     instances: { toJSON },
   }));
   const select = async () => ({ rows, at: tables });
-  const service = createQueryService(new KnownKinds(), lookup, barrier, { ...model, select });
+  const service = createQueryService(new KnownKinds(), lookup, barrier, { ...tables, select });
   const reply = await service.execute('prod', 'ListServices', { limit: 2, consistency: 'any' });
   const text = encodeJson(reply);
   expect(toJSON).toHaveBeenCalledTimes(2);
@@ -110,7 +110,7 @@ describe('a cursor from another incarnation', () => {
       new KnownKinds(),
       lookup,
       { ...barrier, ...logs },
-      { ...model, select },
+      { ...tables, select },
     );
     const reply = await node.execute('prod', name, {
       params,

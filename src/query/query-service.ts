@@ -48,7 +48,7 @@ import {
 import { mayLackFieldDefaults, withFieldDefaults } from '@metad/kinds/rules';
 import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import type { QueryAnswer } from './queries.js';
-import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
+import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.js';
 import { RemoteReplicaReader } from './remote-replica-reader.js';
 
 /** Injects the maximum time that a query waits for the node to reach the requested consistency. */
@@ -76,7 +76,7 @@ export class QueryService {
     /**
      * The PostgreSQL tables that list queries read, or null if the node runs without a database.
      */
-    @Inject(ProjectionTableReader) private readonly model: ReadModel | null,
+    @Inject(ProjectionTableReader) private readonly tables: ProjectionTables | null,
     limits: NamespaceLimiters,
     @Inject(CONSISTENCY_WAIT_MS) private readonly waitMs: number,
     private readonly broker: BrokerLimits,
@@ -280,19 +280,19 @@ export class QueryService {
   }
 
   private async readList(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryAnswer> {
-    const model = this.requireReadModel();
-    const demand = await this.waitForTables(model, query, request);
-    const history = this.historyReader(model, query, demand);
+    const tables = this.requireTables();
+    const demand = await this.waitForTables(tables, query, request);
+    const history = this.historyReader(tables, query, demand);
     const { namespace, params, limit = DEFAULT_API_LIMITS.pageItemsMax, cursor } = request;
     const page = await this.connections.during(namespace, () =>
       readPage(
-        model,
+        tables,
         query,
         { namespace, params, limit, cursor, bytesMax: this.broker.pageBytesMax },
         history,
       ),
     );
-    const { position, lagMs } = this.freshness.checkResult(model, demand, page.at);
+    const { position, lagMs } = this.freshness.checkResult(tables, demand, page.at);
     const rest = {
       ...(page.cursor !== null && { cursor: page.cursor }),
       position,
@@ -307,15 +307,15 @@ export class QueryService {
     query: SingleRowSqlQuery,
     request: ValidatedQueryRequest,
   ): Promise<QueryReply> {
-    const model = this.requireReadModel();
+    const tables = this.requireTables();
     checkQueryNamespaceScope(request.namespace, query.name);
-    const demand = await this.waitForTables(model, query, request);
+    const demand = await this.waitForTables(tables, query, request);
     const { text, values } = buildPageStatement(query, request, null, 1);
-    const reader = this.historyReader(model, query, demand) ?? model;
+    const reader = this.historyReader(tables, query, demand) ?? tables;
     const { rows, at } = await this.connections.during(request.namespace, () =>
       reader.select(demand.projection, text, values),
     );
-    const positionAndLag = this.freshness.checkResult(model, demand, at);
+    const positionAndLag = this.freshness.checkResult(tables, demand, at);
     const [row] = rows;
     const item = row ? query.toItem(row, request.params as never) : null;
     if (!item) throw new MetadError('NOT_FOUND', `nothing was found in ${request.namespace}`, {});
@@ -324,14 +324,14 @@ export class QueryService {
 
   /** Returns the reader for a query of the history, or null for any other query. */
   private historyReader(
-    model: ReadModel,
+    tables: ProjectionTables,
     query: ListQuery | SingleRowSqlQuery,
     { request, applied }: SqlReadConsistencyRequirements,
   ): HistoryReader | null {
     const scope = query.historyScope?.(request.params as never);
     if (scope === undefined) return null;
     requireKindWithHistory(scope);
-    return new HistoryReader(model, scope, [...applied.keys()], this.barrier);
+    return new HistoryReader(tables, scope, [...applied.keys()], this.barrier);
   }
 
   /**
@@ -339,7 +339,7 @@ export class QueryService {
    * matching rows are waited for.
    */
   private async waitForTables(
-    model: ReadModel,
+    tables: ProjectionTables,
     query: ListQuery | SingleRowSqlQuery,
     request: ValidatedQueryRequest,
   ): Promise<SqlReadConsistencyRequirements> {
@@ -350,10 +350,10 @@ export class QueryService {
     const partitions =
       this.lookup.map().partitionsOf(partitionKeys, spanned) ?? this.barrier.partitions();
     this.freshness.checkMoments(query, request, partitions);
-    const opened = model.waitUntilOpened(query.projection);
+    const opened = tables.waitUntilOpened(query.projection);
     if (opened !== undefined) await opened;
     if (request.consistency !== 'linearizable') {
-      return this.freshness.waitForTables(model, query.projection, request, partitions);
+      return this.freshness.waitForTables(tables, query.projection, request, partitions);
     }
     const selects = query.selects?.(params as never) ?? null;
     const scope = {
@@ -363,7 +363,7 @@ export class QueryService {
     };
     const affects = selects && changeTestOf(selects, namespace);
     return this.freshness.waitForTables(
-      model,
+      tables,
       query.projection,
       request,
       partitions,
@@ -393,8 +393,8 @@ export class QueryService {
     return unknownNameError('UNKNOWN_QUERY', name, this.catalog.names());
   }
 
-  private requireReadModel(): ReadModel {
-    if (this.model) return this.model;
+  private requireTables(): ProjectionTables {
+    if (this.tables) return this.tables;
     const message =
       'this node has no projection database, so it serves only look-ups by key; set DATABASE_URL to enable lists';
     throw new MetadError('RULE_VIOLATED', message, { rule: 'projection-database' });

@@ -6,7 +6,7 @@ import type { ConsensusService } from '../consensus/consensus.service.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ReadConsistencyEnforcer } from './read-consistency-enforcer.js';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
-import type { ReadModel } from './query-ports.js';
+import type { ProjectionTables } from './query-ports.js';
 import { noBufferedChanges, noRemoteReplicas } from './testing/create-query-service.js';
 
 const one = asPartitionId(1);
@@ -37,13 +37,13 @@ function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: numb
     {} as never,
   );
   const fresh = new ReadConsistencyEnforcer(barrier, 100, noRemoteReplicas, noBufferedChanges);
-  const model = { lagMs: () => behindMs } as Partial<ReadModel> as ReadModel;
+  const tables = { lagMs: () => behindMs } as Partial<ProjectionTables> as ProjectionTables;
   return {
     fresh,
     /** Reads as a table query does: the checkpoint that comes with the rows decides the result. */
     read: async (request: ValidatedQueryRequest): Promise<void> => {
-      const demand = await fresh.waitForTables(model, 'tenant', request, [one]);
-      fresh.checkResult(model, demand, new Map([[one, asLogIndex(absorbed)]]));
+      const demand = await fresh.waitForTables(tables, 'tenant', request, [one]);
+      fresh.checkResult(tables, demand, new Map([[one, asLogIndex(absorbed)]]));
     },
     pass: (ms: number) => void (now += ms),
   };
@@ -115,13 +115,13 @@ describe('a list query on a partition that another node holds', () => {
       },
       noBufferedChanges,
     );
-    const model = {
+    const tables = {
       lagMs: () => 0,
       writtenIndex: () => 0,
       awaitAbsorbed: async () => undefined,
     } as never;
-    const demand = await fresh.waitForTables(model, 'tenant', request as never, [one]);
-    return fresh.checkResult(model, demand, new Map([[one, asLogIndex(absorbed)]])).lagMs;
+    const demand = await fresh.waitForTables(tables, 'tenant', request as never, [one]);
+    return fresh.checkResult(tables, demand, new Map([[one, asLogIndex(absorbed)]])).lagMs;
   }
 
   it("reports the replica's lag, and adds that of the tables if they are behind", async () => {

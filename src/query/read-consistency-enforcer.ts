@@ -15,7 +15,11 @@ import type { ListScope } from '@metad/state-machine';
 import { noLocalReplicaError } from '../consensus/placement/replica-requests.js';
 import type { PartSelector } from '../consensus/transactions/transaction-barrier.js';
 import type { ChangeTest, UnwrittenChanges } from './local/unwritten-changes.js';
-import type { ProjectionCheckpointsByPartition, ReadBarrier, ReadModel } from './query-ports.js';
+import type {
+  ProjectionCheckpointsByPartition,
+  ReadBarrier,
+  ProjectionTables,
+} from './query-ports.js';
 import type { RemoteReplicaReader, RemoteTablesHead } from './remote-replica-reader.js';
 
 type RemoteReader = Pick<RemoteReplicaReader, 'isRemote' | 'bound' | 'estimate'>;
@@ -105,7 +109,7 @@ export class ReadConsistencyEnforcer {
    * that pass this test. `scope` limits the open transactions for which it waits.
    */
   async waitForTables(
-    model: ReadModel,
+    tables: ProjectionTables,
     projection: string,
     request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
@@ -117,25 +121,25 @@ export class ReadConsistencyEnforcer {
     const wanted = await this.wantedOf(request, partitions, scope);
     const unchangedUntil = new Map<PartitionId, LogIndex>();
     const unreached = [...wanted].filter(
-      ([one, index]) => model.writtenIndex(projection, one) < index,
+      ([one, index]) => tables.writtenIndex(projection, one) < index,
     );
     const waits = unreached.map(async ([partition, index]) => {
       let needed = index;
       if (affects !== null && !isRemote(partition)) {
-        const written = model.writtenIndex(projection, partition);
+        const written = tables.writtenIndex(projection, partition);
         needed = await unwritten.lowestEquivalentIndex(partition, written, index, affects);
         wanted.set(partition, needed);
         unchangedUntil.set(partition, index);
       }
-      await model.awaitAbsorbed(projection, partition, needed, waitMs);
+      await tables.awaitAbsorbed(projection, partition, needed, waitMs);
     });
     await Promise.all(waits);
     const local = partitions.filter((one) => !isRemote(one));
     const enoughMs =
-      request.consistency === 'bounded' ? (request.maxLagMs ?? 0) - model.lagMs(projection) : null;
+      request.consistency === 'bounded' ? (request.maxLagMs ?? 0) - tables.lagMs(projection) : null;
     const [boundMs, remote] = await Promise.all([
       enoughMs === null ? 0 : this.nodeBoundMs(local, enoughMs),
-      this.remoteHeads(model, projection, request, partitions.filter(isRemote), wanted, enoughMs),
+      this.remoteHeads(tables, projection, request, partitions.filter(isRemote), wanted, enoughMs),
     ]);
     // The applied index of a replica that has just left this node would hide the lag of the tables.
     const left = local.find(isRemote);
@@ -143,7 +147,7 @@ export class ReadConsistencyEnforcer {
     const applied = new Map(
       partitions.map((one) => [one, remote.get(one)?.index ?? barrier.appliedIndex(one)]),
     );
-    const behindMs = local.length === 0 ? 0 : model.lagMs(projection);
+    const behindMs = local.length === 0 ? 0 : tables.lagMs(projection);
     return { projection, request, wanted, unchangedUntil, applied, remote, boundMs, behindMs };
   }
 
@@ -153,7 +157,7 @@ export class ReadConsistencyEnforcer {
    * that index to `wanted`.
    */
   private async remoteHeads(
-    model: ReadModel,
+    tables: ProjectionTables,
     projection: string,
     request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
@@ -172,7 +176,7 @@ export class ReadConsistencyEnforcer {
       if (enoughMs !== null) this.mustBeWithin(head.lagMs, request);
       if (head.index > given) {
         wanted.set(partition, head.index);
-        await model.awaitAbsorbed(projection, partition, head.index, this.waitMs);
+        await tables.awaitAbsorbed(projection, partition, head.index, this.waitMs);
       }
       // `checkResult` rejects the query if the tables have not reached a wanted index.
       return [partition, { ...head, tablesLagMs: () => 0 }] as const;
@@ -186,7 +190,7 @@ export class ReadConsistencyEnforcer {
    * the log position and lag to report in the reply.
    */
   checkResult(
-    model: ReadModel,
+    tables: ProjectionTables,
     demand: SqlReadConsistencyRequirements,
     at: ProjectionCheckpointsByPartition,
   ): Pick<QueryReply, 'position' | 'lagMs'> {
@@ -203,7 +207,7 @@ export class ReadConsistencyEnforcer {
     // of at least 1 ms.
     const local = [...applied].filter(([partition]) => !remote.has(partition));
     const isLevel = local.every(([partition, index]) => held(partition) >= index);
-    const behindMs = isLevel ? 0 : Math.max(1, demand.behindMs, model.lagMs(projection));
+    const behindMs = isLevel ? 0 : Math.max(1, demand.behindMs, tables.lagMs(projection));
     if (request.consistency === 'bounded') this.mustBeWithin(behindMs + demand.boundMs, request);
     const incarnation = this.barrier.incarnation();
     const partitions = [...applied.keys()];

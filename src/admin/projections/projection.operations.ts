@@ -10,7 +10,7 @@ import { listProjectionDefinitions } from '../../projection/projection-definitio
 import type { ProjectionJobOptions } from '../../projection/jobs/job-store.js';
 import type { ProjectionJobRunner } from '../../projection/jobs/projection-job-runner.js';
 import { ProjectionService } from '../../projection/projection.service.js';
-import { READ_MODEL_ADAPTER, type ReadModelAdapter } from '../../projection/read-model-adapter.js';
+import { PROJECTION_ADAPTER, type ProjectionAdapter } from '../../projection/projection-adapter.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
@@ -77,7 +77,7 @@ export class ProjectionOperations {
     private readonly kinds: KnownKinds,
     private readonly peers: PeerAdminClient,
     @Inject(CLOCK) private readonly clock: Clock,
-    @Optional() @Inject(READ_MODEL_ADAPTER) private readonly adapter?: ReadModelAdapter,
+    @Optional() @Inject(PROJECTION_ADAPTER) private readonly adapter?: ProjectionAdapter,
   ) {}
 
   @ReadOnlyAdminOperation('projection.list', listBody)

@@ -363,7 +363,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'projection',
-    'manage projections (SQL read models); the name of a kind selects its projection',
+    "manage projections (metad's own SQL tables); the name of a kind selects its projection",
     [
       [
         'list',

@@ -1,11 +1,11 @@
 import { Global, Module } from '@nestjs/common';
-import { READ_MODEL_ADAPTER } from '../../projection/read-model-adapter.js';
+import { PROJECTION_ADAPTER } from '../../projection/projection-adapter.js';
 import { SqlCompatibility } from './sql-compatibility.js';
 
-/** Provides `READ_MODEL_ADAPTER`. The module is global, because its consumers may not import it. */
+/** Provides `PROJECTION_ADAPTER`. The module is global, because its consumers may not import it. */
 @Global()
 @Module({
-  providers: [{ provide: READ_MODEL_ADAPTER, useClass: SqlCompatibility }],
-  exports: [READ_MODEL_ADAPTER],
+  providers: [{ provide: PROJECTION_ADAPTER, useClass: SqlCompatibility }],
+  exports: [PROJECTION_ADAPTER],
 })
 export class SqlCompatibilityModule {}

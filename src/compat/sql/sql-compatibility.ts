@@ -10,7 +10,7 @@ import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { listProjectionDefinitions } from '../../projection/projection-definition-provider.js';
-import type { ReadModelAdapter } from '../../projection/read-model-adapter.js';
+import type { ProjectionAdapter } from '../../projection/projection-adapter.js';
 import { findFirstReleaseCopies } from './first-release-copies.js';
 import {
   isFirstReleaseSchema,
@@ -19,9 +19,9 @@ import {
 } from './first-release-schema.js';
 import { withFlatViews } from './flat-tables.js';
 
-/** Adapts the read model to the SQL names and the schemas of release 0.1. */
+/** Adapts the projections to the SQL names and the schemas of release 0.1. */
 @Injectable()
-export class SqlCompatibility implements ReadModelAdapter {
+export class SqlCompatibility implements ProjectionAdapter {
   readonly aliases = new Map([['service_instance', 'instance']]);
   readonly publicNames = new Map<string, string>();
   readonly findCopies = findFirstReleaseCopies;

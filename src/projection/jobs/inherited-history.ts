@@ -14,7 +14,7 @@ import {
 } from '@metad/projection';
 import { hasFormerLayout, readTableOrigin } from '../history/former-layouts.js';
 import { publishSnapshotHorizon } from '../history/snapshot-horizon.js';
-import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
+import { isMissingSchemaObjectError } from '../schema/projection-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 
 /**

@@ -14,7 +14,7 @@ import {
 import { verifyErasures } from '../erasure/missed-erasures.js';
 import type { Lineage } from '../history/former-layouts.js';
 import { publishSnapshotHorizons } from '../history/snapshot-horizon.js';
-import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
+import { isMissingSchemaObjectError } from '../schema/projection-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 
 const pollIntervalMs = 500;

@@ -3,7 +3,7 @@ import { PgDatabase, quoteIdentifier, type SqlSession } from '@metad/projection'
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { defaultDatabaseSchema, type Configuration } from '../../config/configuration.js';
 import { FoundingGuard } from '../../consensus/membership/founding-guard.js';
-import { READ_MODEL_ADAPTER, type ReadModelAdapter } from '../read-model-adapter.js';
+import { PROJECTION_ADAPTER, type ProjectionAdapter } from '../projection-adapter.js';
 import { describeTablesOfAnother } from './schema-membership.js';
 import type { SchemaOwnerEntity } from './schema-owner.entity.js';
 
@@ -34,7 +34,7 @@ export class ExistingTablesCheck implements OnModuleInit {
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Settings,
     @Inject(FoundingGuard) private readonly guard: Pick<FoundingGuard, 'useCheck'>,
-    @Optional() @Inject(READ_MODEL_ADAPTER) private readonly adapter?: ReadModelAdapter,
+    @Optional() @Inject(PROJECTION_ADAPTER) private readonly adapter?: ProjectionAdapter,
   ) {}
 
   onModuleInit(): void {

@@ -14,7 +14,7 @@ import { AvailableWriters } from './available-writers.js';
 import { chooseStandIn } from './choose-stand-in.js';
 import { DatabaseDistances } from './database-distances.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
-import { newerReleaseRequiredBySchema } from './read-model-schema.js';
+import { newerReleaseRequiredBySchema } from './projection-schema.js';
 import { SchemaNodeEntity } from './schema-node.entity.js';
 import { SchemaOwnerEntity } from './schema-owner.entity.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';

@@ -13,7 +13,7 @@ import type { QueryRunner } from 'typeorm';
 import { UnknownFlagError } from '../../config/command-line.js';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import { CREATE_EVENT_CURSOR_TABLE_SQL } from './event-cursor-table.js';
-import { MIGRATION_LOCK, MIGRATIONS_TABLE } from './read-model-schema.js';
+import { MIGRATION_LOCK, MIGRATIONS_TABLE } from './projection-schema.js';
 
 interface SchemaScriptOptions {
   readonly schema: string;

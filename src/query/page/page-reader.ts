@@ -16,7 +16,7 @@ import {
   resolveListOrder,
 } from '@metad/kinds/queries';
 import type { HistoryReader } from '../history-reader.js';
-import type { ProjectionCheckpointsByPartition, ReadModel } from '../query-ports.js';
+import type { ProjectionCheckpointsByPartition, ProjectionTables } from '../query-ports.js';
 import { PageBuilder } from './page-builder.js';
 
 interface PageRequest {
@@ -57,14 +57,14 @@ const chunkRows = 250;
  * read again on one snapshot. Most pages need one statement, which is faster without a transaction.
  */
 export async function readPage(
-  model: ReadModel,
+  tables: ProjectionTables,
   query: ListQuery,
   request: PageRequest,
   history: HistoryReader | null = null,
 ): Promise<Page> {
-  const page = await readChunks(model, query, request, history, haveSameCheckpoints);
+  const page = await readChunks(tables, query, request, history, haveSameCheckpoints);
   if (page !== null) return page;
-  return model.frozen(query.projection, query.joinedProjection, async (snapshot) => {
+  return tables.frozen(query.projection, query.joinedProjection, async (snapshot) => {
     const reader = history?.using(snapshot) ?? null;
     return (await readChunks(snapshot, query, request, reader, () => true)) as Page;
   });
@@ -72,7 +72,7 @@ export async function readPage(
 
 /** Returns null as soon as `isSameState` rejects the checkpoints of two statements. */
 async function readChunks(
-  model: Pick<ReadModel, 'select'>,
+  tables: Pick<ProjectionTables, 'select'>,
   query: ListQuery,
   request: PageRequest,
   history: HistoryReader | null,
@@ -92,7 +92,7 @@ async function readChunks(
   for (;;) {
     const wanted = Math.min(chunkRows, request.limit + 1 - page.items.length);
     const { text, values } = buildPageStatement(query, request, after, wanted, order);
-    const read = await (history ?? model).select(
+    const read = await (history ?? tables).select(
       query.projection,
       text,
       values,

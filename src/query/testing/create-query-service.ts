@@ -3,7 +3,7 @@ import type { KnownKinds } from '../../consensus/known-kinds.js';
 import type { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { BrokerLimits } from '../../transport/nats/broker-limits.js';
 import { UnwrittenChanges } from '../local/unwritten-changes.js';
-import type { ReadBarrier, ReadModel, RecordLookup } from '../query-ports.js';
+import type { ReadBarrier, ProjectionTables, RecordLookup } from '../query-ports.js';
 import { QueryService } from '../query-service.js';
 import type { RemoteReplicaReader } from '../remote-replica-reader.js';
 
@@ -26,14 +26,14 @@ export function createQueryService(
   kinds: Pick<KnownKinds, 'now' | 'presented'>,
   lookup: RecordLookup,
   barrier: ReadBarrier,
-  model: ReadModel | null,
+  tables: ProjectionTables | null,
   waitMs = 5_000,
 ): QueryService {
   return new QueryService(
     kinds,
     lookup,
     barrier,
-    model,
+    tables,
     unlimitedNamespaceLimiters,
     waitMs,
     new BrokerLimits(),

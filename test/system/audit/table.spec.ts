@@ -16,7 +16,7 @@ import {
   SOUND,
 } from '../../contract/audit-store.suite.js';
 import { patienceMs } from '../../fixtures/eventually.js';
-import { openTestReadModel } from '../../fixtures/projection/read-model.js';
+import { openTestProjections } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
 let server: TestDatabase;
@@ -29,7 +29,7 @@ const folder = mkdtempSync(join(tmpdir(), 'metad-audit-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 async function begin() {
-  const { queries, database, schema } = await openTestReadModel(server.url);
+  const { queries, database, schema } = await openTestProjections(server.url);
   await queries.destroy();
   const owner = `INSERT INTO schema_owner (cluster, incarnation) VALUES ('test', 'abc')`;
   await database.run({ text: owner });

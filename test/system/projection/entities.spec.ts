@@ -10,17 +10,17 @@ import * as jobStore from '../../../src/projection/jobs/job-store.js';
 import { ProjectionPauseEntity } from '../../../src/projection/schema/projection-pause.entity.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { fromLog } from '../../fixtures/projection/projected-node.js';
-import { openTestReadModel } from '../../fixtures/projection/read-model.js';
+import { openTestProjections } from '../../fixtures/projection/projection-schema.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
 const ROOT = join(import.meta.dirname, '../../..');
 
 let postgres: TestDatabase;
-let model: Awaited<ReturnType<typeof openTestReadModel>>;
+let model: Awaited<ReturnType<typeof openTestProjections>>;
 
 beforeAll(async () => {
   postgres = await openTestDatabase();
-  model = await openTestReadModel(postgres.url);
+  model = await openTestProjections(postgres.url);
   await model.queries.query(CREATE_EVENT_CURSOR_TABLE_SQL);
 });
 afterAll(async () => {

@@ -18,7 +18,7 @@ import {
   ProjectedNode,
   type ProjectedNodeOptions,
 } from '../../fixtures/projection/projected-node.js';
-import { allDefinitions } from '../../fixtures/projection/read-model.js';
+import { allDefinitions } from '../../fixtures/projection/projection-schema.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 

@@ -7,7 +7,7 @@ import { eventually, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { assigned } from '../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../fixtures/projection/projected-node.js';
-import { allDefinitions } from '../../fixtures/projection/read-model.js';
+import { allDefinitions } from '../../fixtures/projection/projection-schema.js';
 
 // PostgreSQL rejects the rows of one projection, or returns from an older copy. The other
 // projections and the operator's commands must keep working.

@@ -13,7 +13,7 @@ import {
   ProjectedNode,
   type ProjectedNodeOptions,
 } from '../../fixtures/projection/projected-node.js';
-import { allDefinitions, schemaName } from '../../fixtures/projection/read-model.js';
+import { allDefinitions, schemaName } from '../../fixtures/projection/projection-schema.js';
 import { testSeed } from '../../fixtures/share.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 

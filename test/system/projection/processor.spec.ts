@@ -16,12 +16,12 @@ import {
   released,
 } from '../../fixtures/projection/applied-log.js';
 import { patienceMs, pause } from '../../fixtures/eventually.js';
-import { openTestReadModel } from '../../fixtures/projection/read-model.js';
+import { openTestProjections } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
-type ReadModel = Awaited<ReturnType<typeof openTestReadModel>>;
+type Projections = Awaited<ReturnType<typeof openTestProjections>>;
 let postgres: TestDatabase;
-let model: ReadModel;
+let model: Projections;
 const troubles: string[] = [];
 
 beforeAll(async () => {
@@ -32,7 +32,7 @@ afterAll(async () => {
 });
 
 async function withProcessor(log: AppliedLog, work: (p: ProjectionProcessor) => Promise<void>) {
-  model = await openTestReadModel(postgres.url);
+  model = await openTestProjections(postgres.url);
   const processor = startProcessor(log, model.database);
   try {
     await work(processor);

@@ -11,7 +11,7 @@ import {
   partitionsUpTo,
 } from '../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../fixtures/projection/projected-node.js';
-import { schemaName } from '../../fixtures/projection/read-model.js';
+import { schemaName } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
 // Node n1 holds no partition, and reads through a source that behaves like a remote replica. Node

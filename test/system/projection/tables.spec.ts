@@ -17,15 +17,15 @@ import {
 import { createTableStatements } from '../../../libs/projection/src/table/table-definition.js';
 import { encodeCopyRow } from '../../../libs/projection/src/table/table-shape.js';
 import { createKindProjectionClass } from '../../../libs/kinds/src/projections/projection.js';
-import { openTestReadModel } from '../../fixtures/projection/read-model.js';
+import { openTestProjections } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
 let postgres: TestDatabase;
-let model: Awaited<ReturnType<typeof openTestReadModel>>;
+let model: Awaited<ReturnType<typeof openTestProjections>>;
 
 beforeAll(async () => {
   postgres = await openTestDatabase();
-  model = await openTestReadModel(postgres.url);
+  model = await openTestProjections(postgres.url);
 });
 afterAll(async () => {
   await model.close();

@@ -3,7 +3,7 @@ import { resourceKindDeclaration } from '@metad/kinds';
 import { queriesForKind, type ListQuery } from '@metad/kinds/queries';
 import { Client } from 'pg';
 import { buildPageStatement } from '../../../src/query/page/page-reader.js';
-import { openTestReadModel } from '../../fixtures/projection/read-model.js';
+import { openTestProjections } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
 // PostgreSQL can find a page of labelled rows by scanning in list order or by using the label
@@ -12,12 +12,12 @@ import { openTestDatabase, type TestDatabase } from '../../fixtures/test-databas
 const rows = 120_000;
 const pageRows = 250;
 let postgres: TestDatabase;
-let model: Awaited<ReturnType<typeof openTestReadModel>>;
+let model: Awaited<ReturnType<typeof openTestProjections>>;
 let client: Client;
 
 beforeAll(async () => {
   postgres = await openTestDatabase();
-  model = await openTestReadModel(postgres.url);
+  model = await openTestProjections(postgres.url);
   const options = `-c search_path=${model.schema}`;
   client = new Client({ connectionString: postgres.url, options });
   await client.connect();

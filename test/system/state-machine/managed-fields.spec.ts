@@ -64,7 +64,7 @@ const command = async (name: string, data: object) =>
 const get = async (kind: string, id: string) => (await metactl('get', kind, id)).item;
 
 const expectEventually = (read: () => Promise<unknown>, expected: Record<string, unknown>[]) =>
-  eventually('the read model has caught up', async () => {
+  eventually('the projections have caught up', async () => {
     expect(await read()).toMatchObject(expected);
     return true;
   });

@@ -4,7 +4,7 @@ import { eventually, patienceMs } from '../../../fixtures/eventually.js';
 import { describeWith } from '../../../fixtures/needs.js';
 import { missingPgBouncer, PgBouncer } from '../../../fixtures/projection/pg-bouncer.js';
 import { fromLog, ProjectedNode } from '../../../fixtures/projection/projected-node.js';
-import { schemaName } from '../../../fixtures/projection/read-model.js';
+import { schemaName } from '../../../fixtures/projection/projection-schema.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 
 // The nodes log in with one role and act as another, which owns the schema.

@@ -32,14 +32,14 @@ import {
   partitionsUpTo,
 } from '../../../fixtures/projection/applied-log.js';
 import { eventually, patienceMs, pause } from '../../../fixtures/eventually.js';
-import { openTestReadModel } from '../../../fixtures/projection/read-model.js';
+import { openTestProjections } from '../../../fixtures/projection/projection-schema.js';
 import { ReplayedLog } from '../../../fixtures/projection/replayed-log.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 
 const incarnation = 'abc';
 const stopped = { kind: 'paused', reason: 'paused by the test' } as const;
 let postgres: TestDatabase;
-let model: Awaited<ReturnType<typeof openTestReadModel>>;
+let model: Awaited<ReturnType<typeof openTestProjections>>;
 let log: AppliedLog;
 let replayed: ReplayedLog;
 let entrySource: LocalEntrySource;
@@ -53,7 +53,7 @@ beforeAll(async () => {
 afterAll(() => postgres.close());
 
 beforeEach(async () => {
-  model = await openTestReadModel(postgres.url);
+  model = await openTestProjections(postgres.url);
   startProcessor(3);
 });
 afterEach(async () => {

@@ -15,7 +15,7 @@ import {
   ProjectedNode,
   type ProjectedNodeOptions,
 } from '../../../fixtures/projection/projected-node.js';
-import { allDefinitions } from '../../../fixtures/projection/read-model.js';
+import { allDefinitions } from '../../../fixtures/projection/projection-schema.js';
 
 // Others can restore, replace, switch or empty the database. The node must then discard what it
 // remembers about the database, even while nothing is being written.

@@ -11,7 +11,7 @@ import {
   placed,
 } from '../../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../../fixtures/projection/projected-node.js';
-import { schemaName } from '../../../fixtures/projection/read-model.js';
+import { schemaName } from '../../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 
 // Two nodes share a schema. The node that leads every partition is far from the database.

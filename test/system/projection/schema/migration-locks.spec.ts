@@ -1,13 +1,13 @@
 // @covers migrations
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { Client } from 'pg';
-import { MIGRATION_LOCK } from '../../../../src/projection/schema/read-model-schema.js';
+import { MIGRATION_LOCK } from '../../../../src/projection/schema/projection-schema.js';
 import { generateSchemaSetupScript } from '../../../../src/projection/schema/schema-script.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { describeWith } from '../../../fixtures/needs.js';
 import { missingPgBouncer, PgBouncer } from '../../../fixtures/projection/pg-bouncer.js';
 import { ProjectedNode } from '../../../fixtures/projection/projected-node.js';
-import { allDefinitions } from '../../../fixtures/projection/read-model.js';
+import { allDefinitions } from '../../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 
 // A migration is due while a backup holds its locks. The node that already runs must keep writing

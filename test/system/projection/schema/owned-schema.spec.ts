@@ -5,7 +5,7 @@ import { generateSchemaSetupScript } from '../../../../src/projection/schema/sch
 import { eventually } from '../../../fixtures/eventually.js';
 import { OwnPostgres } from '../../../fixtures/own-postgres.js';
 import { fromLog, ProjectedNode } from '../../../fixtures/projection/projected-node.js';
-import { allDefinitions, schemaName } from '../../../fixtures/projection/read-model.js';
+import { allDefinitions, schemaName } from '../../../fixtures/projection/projection-schema.js';
 import { execute } from '../../../fixtures/test-database.js';
 
 // A DBA creates the schema. The node's role may read and write it, but not create objects.

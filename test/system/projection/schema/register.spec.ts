@@ -10,7 +10,7 @@ import {
   ProjectedNode,
   type ProjectedNodeOptions,
 } from '../../../fixtures/projection/projected-node.js';
-import { allDefinitions, schemaName } from '../../../fixtures/projection/read-model.js';
+import { allDefinitions, schemaName } from '../../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 
 // Tests how nodes that share a schema coordinate through the schema itself.

@@ -19,7 +19,7 @@ import {
 import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../../../fixtures/eventually.js';
 import { ProjectedNode } from '../../../fixtures/projection/projected-node.js';
-import { schemaName } from '../../../fixtures/projection/read-model.js';
+import { schemaName } from '../../../fixtures/projection/projection-schema.js';
 import { testSeed } from '../../../fixtures/share.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 

@@ -8,7 +8,7 @@ import {
 import { eventually, patienceFor } from '../../../fixtures/eventually.js';
 import { FailingProxy } from '../../../fixtures/projection/failing-proxy.js';
 import { ProjectedNode } from '../../../fixtures/projection/projected-node.js';
-import { schemaName } from '../../../fixtures/projection/read-model.js';
+import { schemaName } from '../../../fixtures/projection/projection-schema.js';
 import { testSeed } from '../../../fixtures/share.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 

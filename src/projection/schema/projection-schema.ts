@@ -17,7 +17,7 @@ import type {
 import type { Pool, PoolClient } from 'pg';
 import type { DataSource, QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
-import type { ReadModelAdapter } from '../read-model-adapter.js';
+import type { ProjectionAdapter } from '../projection-adapter.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
 /**
@@ -58,7 +58,7 @@ export async function newerReleaseRequiredBySchema(
 export const isMissingSchemaObjectError = (error: unknown): boolean =>
   ['42P01', '3F000', '42703', '42883'].includes(sqlStateOf(error) ?? '');
 
-type ReadModelOptions = Omit<PgDatabaseOptions, 'applicationName' | 'connectionsMax'>;
+type MigrationOptions = Omit<PgDatabaseOptions, 'applicationName' | 'connectionsMax'>;
 
 /**
  * Key of the PostgreSQL advisory lock that lets only one node at a time run migrations in a
@@ -89,9 +89,9 @@ export const MIGRATIONS_TABLE = 'schema_migration';
  * not wait for a long reader such as `pg_dump`. It rolls back and rejects with a lock timeout, whose
  * message says what the migration waits for.
  */
-export async function migrateReadModel(
-  options: ReadModelOptions,
-  adapter?: ReadModelAdapter,
+export async function migrateProjectionSchema(
+  options: MigrationOptions,
+  adapter?: ProjectionAdapter,
 ): Promise<void> {
   const { schema } = options;
   const applicationName = 'metad schema';

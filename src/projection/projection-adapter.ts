@@ -1,11 +1,11 @@
 import type { ProjectionDefinition, SqlSession } from '@metad/projection';
 import type { UnversionedCopy } from './erasure/unversioned-copies.js';
 
-/** Injection token of the optional `ReadModelAdapter`. */
-export const READ_MODEL_ADAPTER = Symbol('READ_MODEL_ADAPTER');
+/** Injection token of the optional `ProjectionAdapter`. */
+export const PROJECTION_ADAPTER = Symbol('PROJECTION_ADAPTER');
 
-/** Lets a higher layer change the SQL names of the read model and prepare its schema. */
-export interface ReadModelAdapter {
+/** Lets a higher layer change the SQL names of the projections and prepare their schema. */
+export interface ProjectionAdapter {
   /** Maps alternative names that admin requests may use to the names of projections. */
   readonly aliases: ReadonlyMap<string, string>;
   /** Maps the names of projections to the aliases that admin replies and metrics show instead. */

@@ -6,10 +6,10 @@ import {
   PgDatabase,
 } from '@metad/projection';
 import type { ProjectionEngineDependencies, ProjectionSettings } from './projection-ports.js';
-import { migrateReadModel, SchemaTooNew } from './schema/read-model-schema.js';
+import { migrateProjectionSchema, SchemaTooNew } from './schema/projection-schema.js';
 
-/** Connections to the read model: one pool for the writers, one for queries. */
-export interface ReadModelPools {
+/** Connections to the projections' database: one pool for the writers, one for queries. */
+export interface ProjectionPools {
   readonly database: PgDatabase;
   readonly queries: PgDatabase;
 }
@@ -28,17 +28,17 @@ const quietLockTimeouts = 3;
 const attemptsPerWarning = 20;
 
 /**
- * Connects to the read model, and retries for as long as the database is unreachable or a migration
+ * Connects to the database, and retries for as long as the database is unreachable or a migration
  * lacks a lock. The node serves commands and lookups meanwhile. Returns null if `isStopped` becomes
  * true first. Throws `SchemaTooNew`, which retrying cannot fix. `onWaiting` receives the cause of
  * every failed attempt.
  */
-export async function connectReadModel(
+export async function connectToProjections(
   settings: ProjectionSettings,
   ports: Pick<ProjectionEngineDependencies, 'clock' | 'node' | 'onTrouble'>,
   isStopped: () => boolean,
   onWaiting: (reason: string, isMisconfigured: boolean) => void,
-): Promise<ReadModelPools | null> {
+): Promise<ProjectionPools | null> {
   let lockTimeouts = 0;
   let otherFailures = 0;
   for (let attempt = 0; !isStopped(); attempt += 1) {
@@ -62,9 +62,9 @@ export function createProbePool(settings: ProjectionSettings): PgDatabase {
   return new PgDatabase({ ...settings, connectionsMax: 1, applicationName: 'metad queries' });
 }
 
-async function open(settings: ProjectionSettings, node: string): Promise<ReadModelPools> {
+async function open(settings: ProjectionSettings, node: string): Promise<ProjectionPools> {
   const { queryConnectionsMax, adapter, ...connection } = settings;
-  await migrateReadModel(connection, adapter);
+  await migrateProjectionSchema(connection, adapter);
   const writers = { connectionsMax: writerConnectionsMax, applicationName: 'metad projection' };
   const readers = { connectionsMax: queryConnectionsMax, applicationName: 'metad queries' };
   return {
