@@ -183,6 +183,13 @@ const contractKind = {
   checks: { 'signed-is-final': { rule: '!oldSelf.signed', bindsSecrets: true } },
 };
 
+const queueKind = {
+  kind: 'queue',
+  about: 'Queues, which a change of their kind has rewritten',
+  key: ['name'],
+  fields: { depth: { type: 'integer' } },
+};
+
 const keyFileOf = (cluster: Cluster): string => join(cluster.nodes.folder, 'field-keys');
 const addFieldKey = (cluster: Cluster): void =>
   appendFileSync(keyFileOf(cluster), `${generateFieldKey().line}\n`);
@@ -256,6 +263,7 @@ export async function storeDataSet(
     await cluster.nodes.settled();
     await storeLevel8Records(cluster, release, sendIn('gathered'));
   }
+  if (featureLevel >= 9) await storeLevel9Records(cluster, client.in('gathered'), applyKind);
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
   await storeRecords(prod);
@@ -455,6 +463,25 @@ async function storeLevel8Records(cluster: Cluster, release: Build, send: Send):
   await send('PutContract', { name: 'final', cell: 'full', signed: true });
   await cluster.metactl(release, 'cluster pause-writes');
   await cluster.metactl(release, 'cluster resume-writes');
+}
+
+/** Leaves ordered commands, rewrites that share an entry, and a named reader that has closed. */
+async function storeLevel9Records(
+  cluster: Cluster,
+  client: MetadClient,
+  applyKind: (declaration: object) => Promise<void>,
+): Promise<void> {
+  await applyKind(queueKind);
+  await cluster.nodes.settled();
+  const put = (name: string, depth: number) => client.command('PutQueue', { name, depth });
+  await Promise.all([1, 2, 3].flatMap((depth) => [put('a', depth), put('b', depth)]));
+  const doubled = { type: 'integer', from: 'self.depth * 2' };
+  await applyKind({ ...queueKind, fields: { ...queueKind.fields, doubled } });
+  await cluster.nodes.settled();
+  const cache = client.cache('queue', { reader: 'closed' });
+  await cache.ready();
+  expect([...cache.all()].map(({ data }) => data['doubled'])).toEqual([6, 6]);
+  await cache.close();
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

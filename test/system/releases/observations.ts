@@ -115,6 +115,7 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
     if (namespace === 'gathered') {
       for (const [query, params] of level7Lists) await list(query, params);
       if (data.featureLevel >= 8) await list('ListContracts', {});
+      if (data.featureLevel >= 9) await list('GetHistory', { kind: 'queue', id: 'a' });
       seen['revealed account'] = await client.kind(accountKind).reveal('ann');
       expect(seen['revealed account']).toMatchObject({ data: { email: 'ann@example.com' } });
     }
@@ -131,6 +132,7 @@ export async function observeSql(cluster: Cluster, data: DataSet): Promise<Obser
   if (data.featureLevel >= 6) recordViews.push('disk');
   if (data.featureLevel >= 7) recordViews.push('cell', 'account');
   if (data.featureLevel >= 8) recordViews.push('contract');
+  if (data.featureLevel >= 9) recordViews.push('queue');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
   const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];
