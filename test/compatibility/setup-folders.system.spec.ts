@@ -13,6 +13,10 @@ import { readGoldenJson } from './released-files.js';
 const FOLDERS = JSON.parse(
   readFileSync(join(import.meta.dirname, 'golden/setup-folders-6ef675de.json'), 'utf8'),
 );
+// This one has a folder of release 0.9 with one node, without the same files.
+const FOLDER_OF_0_9 = JSON.parse(
+  readFileSync(join(import.meta.dirname, 'golden/setup-folder-00d3a63ff.json'), 'utf8'),
+);
 
 let folder: TestSetup;
 beforeEach(() => void (folder = new TestSetup()));
@@ -141,6 +145,25 @@ it('does not choose between two keys of the nodes', () => {
   expect(() => folder.run('adopt')).toThrow(
     'nodes/n1/metad/node.nk and nodes/n2/metad/node.nk differ',
   );
+});
+
+it('replaces the scripts of release 0.9 without taking them for edits, and updates its machine', () => {
+  unpack(FOLDER_OF_0_9);
+  folder.install();
+  const { text, changed } = folder.run('rotate node-key');
+  expect(changed).toEqual(expect.arrayContaining(['install-broker.sh', 'nodes/n1/install.sh']));
+  expect(text).not.toMatch(/edits|replaced/);
+  expect(folder.install()).toContain('Updated the files of node n1');
+  expect(folder.readAll('etc/metad')).toMatchObject(folder.readAll('setup/nodes/n1/metad'));
+  expect(folder.run('update').changed).toEqual([]);
+});
+
+it('does not overwrite an edit of a script of release 0.9', () => {
+  unpack(FOLDER_OF_0_9);
+  folder.append('setup/nodes/n1/install.sh', 'echo ours\n');
+  expect(() => folder.run('update')).toThrow('cannot keep your edits of nodes/n1/install.sh,');
+  folder.run('update --overwrite');
+  expect(folder.read('setup/replaced/2/nodes/n1/install.sh')).toContain('echo ours');
 });
 
 it('continues a rotation in a folder of level 9', async () => {

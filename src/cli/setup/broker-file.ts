@@ -9,7 +9,6 @@
  */
 import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
 import { UsageError } from '../errors.js';
-import { renderBrokerInstallScript, stampBrokerFile } from './broker-install-script.js';
 import {
   canonicalize,
   findSetting,
@@ -24,9 +23,12 @@ import {
   nodeRole,
   serviceRole,
   type BrokerRole,
+  SUBJECTS_ADDED_AFTER_0_8,
 } from './broker-roles.js';
+import { stampBrokerFile } from './broker-stamp.js';
 import { block, quote, renderUser } from './broker-syntax.js';
 import { publicFile, secretFile, type SetupFile } from './setup-file.js';
+import { renderShellScript } from './shell-script.js';
 
 /** The forms in which a broker can include its file. The first one is the default. */
 export const BROKER_FORMS = ['accounts', 'nested', 'global'] as const;
@@ -88,8 +90,16 @@ const HEADERS: Readonly<Record<BrokerForm, string>> = {
 /** Returns the files for the brokers. Their names contain `broker`. Throws `UsageError` if the options cannot be used. */
 export const renderBrokerFiles = (options: BrokerOptions): SetupFile[] => [
   secretFile('broker.conf', renderBrokerInclude(options)),
-  publicFile('install-broker.sh', renderBrokerInstallScript(options)),
+  publicFile('install-broker.sh', renderInstallScript(options)),
 ];
+
+const renderInstallScript = ({ root, setupId, form }: BrokerOptions): string =>
+  renderShellScript('install-broker.sh', {
+    ROOT: root,
+    SETUP: setupId,
+    FORM: form,
+    ADDED_SUBJECTS: SUBJECTS_ADDED_AFTER_0_8.join('\n'),
+  });
 
 /** Returns a sentence that tells the operator how to include the file. */
 export const describeBrokerInclude = (form: BrokerForm): string =>

@@ -22,12 +22,7 @@ import { FILE_BYTES_MAX, readTextFile } from '../../files/text-file.js';
 import { parseYamlDocument } from '../../files/yaml-file.js';
 import { formatYaml } from '../../files/yaml-text.js';
 import { UsageError } from '../errors.js';
-import {
-  addBrokerRevision,
-  brokerRevisionOf,
-  removeBrokerRevision,
-} from './broker-install-script.js';
-import { REVISION_FILE } from './install-script.js';
+import { addBrokerRevision, brokerRevisionOf, removeBrokerRevision } from './broker-stamp.js';
 import { publicFile, secretFile, type SetupFile } from './setup-file.js';
 import { descriptionSchema, secretsSchema, type Setup } from './setup.js';
 
@@ -36,6 +31,8 @@ const SECRETS_PATH = 'secrets.yaml';
 const RECORD_PATH = 'written.json';
 const LOCK_PATH = '.lock';
 const BROKER_PATH = 'broker.conf';
+/** The file in a node's folder that counts the changes of the set-up up to the last one of that folder. `install.sh` reads it. */
+const REVISION_FILE = 'revision';
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 };
 const HEADER = '# After an edit, run `metad setup update`. See docs/reference/setup.md.\n';
 

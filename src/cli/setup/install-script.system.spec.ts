@@ -1,4 +1,4 @@
-import { cpSync, statSync } from 'node:fs';
+import { chmodSync, cpSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { TestSetup } from '../../../test/fixtures/cli/setup-folder.js';
@@ -89,6 +89,20 @@ it('drops no field key that only the machine has', () => {
     expect.any(String),
     key,
   ]);
+});
+
+it('takes over a directory for backups only if it is empty', () => {
+  const contents = { 'new $volume': 'lost+found', shared: '.other' };
+  const modes = Object.entries(contents).map(([name, entry]) => {
+    const backup = join(folder.root, name);
+    mkdirSync(join(backup, entry), { recursive: true });
+    chmodSync(backup, 0o755);
+    folder.replace('setup/setup.yaml', /^backup: .*/m, `backup: ${backup}`);
+    folder.run('update');
+    folder.install();
+    return statSync(backup).mode & 0o777;
+  });
+  expect(modes).toEqual([0o700, 0o755]);
 });
 
 it('updates two nodes on one machine', () => {

@@ -5,10 +5,10 @@ import { requiresTls } from '@metad/foundation';
 import { isLoopback } from '../../config/loopback.js';
 import { parseDatabaseUrl, renderDatabaseUrl } from './database.js';
 import { renderEnvironmentFile, type Settings } from './environment-file.js';
-import { renderInstallScript } from './install-script.js';
 import { renderTokensFile } from './secrets.js';
 import { publicFile, secretFile, type SetupFile } from './setup-file.js';
 import { authorityOf, LAYOUT, type Setup, type SetupNode } from './setup.js';
+import { renderShellScript } from './shell-script.js';
 import { renderJobUnits, renderNodeUnit } from './systemd-units.js';
 
 const REFERENCE = 'See docs/reference/configuration.md.';
@@ -18,7 +18,7 @@ const JOBS_COMMENT =
 /** Every node gets the files of the jobs too, so that any machine can take them over. */
 export const renderSystemdFiles = (setup: Setup): SetupFile[] =>
   setup.nodes.flatMap((node) => {
-    const { id: setupId, root } = setup;
+    const { id, root } = setup;
     const derived = deriveNodeFiles(setup, node);
     const settings = { ...derived.settings, ...setup.settings, ...node.settings };
     const jobSettings = { ...derived.jobSettings, ...setup.jobSettings, ...node.jobSettings };
@@ -28,7 +28,14 @@ export const renderSystemdFiles = (setup: Setup): SetupFile[] =>
     return inFolder(`nodes/${node.name}`, [
       publicFile(
         'install.sh',
-        renderInstallScript({ setupId, root, node: node.name, directories }),
+        renderShellScript('install.sh', {
+          NODE: node.name,
+          SETUP: id,
+          SETTINGS: `${root}/etc/metad`,
+          UNITS: `${root}/etc/systemd/system`,
+          SYSTEMD_RUNTIME: `${root}/run/systemd/system`,
+          DIRECTORIES: directories,
+        }),
       ),
       ...inFolder('metad', [
         ...derived.files,

@@ -16,6 +16,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { expectInitWritesScripts } from '../../fixtures/cli/installed-init.js';
 import { patienceFor } from '../../fixtures/eventually.js';
 import { installFromCondaForge } from '../../fixtures/needs.js';
 import { testPort } from '../../fixtures/ports.js';
@@ -177,6 +178,10 @@ describe.each([
       await cluster.stop();
     }
     expect(modificationTimes(modules)).toEqual(before);
+  });
+
+  it('writes the scripts of a set-up', () => {
+    expectInitWritesScripts(join(bin, 'metad'), { PATH });
   });
 
   it('can be imported as the server library, and has its types', async () => {

@@ -6,6 +6,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import semver from 'semver';
+import { expectInitWritesScripts } from '../../fixtures/cli/installed-init.js';
 import { patienceMs } from '../../fixtures/eventually.js';
 import { installServer, installTimeoutMs } from '../../fixtures/packages.js';
 import { testPort } from '../../fixtures/ports.js';
@@ -83,6 +84,10 @@ describe('the packages @metad/server and metactl', () => {
       'src/testing',
     ]);
     expect(paths.filter((path) => /^src\/cli\/(metactl|mirror|undo)$/.test(path))).toEqual([]);
+  });
+
+  it('write the scripts of a set-up', () => {
+    expectInitWritesScripts(join(modules, '.bin/metad'), env);
   });
 
   it('print their version', () => {

@@ -1,51 +1,16 @@
-/**
- * `install-broker.sh`, which installs `broker.conf` on a broker's machine. That machine need not have
- * Node, so the script reads the broker's configuration with awk. `nats-server -t` alone would not do:
- * it accepts an account that is defined twice, and it reads the top-level blocks in random order, so
- * that its verdict on blocks that depend on each other changes from run to run.
- */
-import { createHash } from 'node:crypto';
-import { SUBJECTS_ADDED_AFTER_0_8 } from './broker-roles.js';
-import { quoteValue } from './environment-file.js';
-
-interface ScriptOptions {
-  readonly root: string;
-  readonly setupId: string;
-  readonly form: string;
-}
-
-/** Prefixes a file with the line by which the script recognizes its set-up, and any edit. */
-export function stampBrokerFile(text: string, { setupId, form }: ScriptOptions): string {
-  const digest = createHash('sha256').update(text).digest('hex');
-  return `# set-up ${setupId} form ${form} sha256 ${digest}\n${text}`;
-}
-
-const STAMP = /^(# set-up \S+ form \S+ sha256 \S+)(?: revision (\d+))?/;
-
-/**
- * Adds the set-up's revision to the first line. It is not in a file of its own, as that of a node is,
- * because an operator copies only `broker.conf` and the script.
- */
-export const addBrokerRevision = (text: string, revision: number): string =>
-  text.replace(STAMP, `$1 revision ${revision}`);
-export const removeBrokerRevision = (text: string): string => text.replace(STAMP, '$1');
-export const brokerRevisionOf = (text: string): number => Number(STAMP.exec(text)?.[2] ?? 0);
-
-export const renderBrokerInstallScript = ({ root, setupId, form }: ScriptOptions): string =>
-  `#!/bin/sh
+#!/bin/sh
 # Installs or updates metad's users on a broker's machine. Run it as root, and then reload the broker.
 # usage: sh install-broker.sh [--replace] [the broker's configuration file]
+#
+# The machine need not have Node, so the script reads the broker's configuration with awk. `nats-server -t`
+# alone would not do: it accepts an account that is defined twice, and it reads the top-level blocks in
+# random order, so that its verdict on blocks that depend on each other changes from run to run.
 set -eu
-root=${quoteValue(root)}
-setup=${quoteValue(setupId)}
-form=${form}
-added_subjects=${quoteValue(SUBJECTS_ADDED_AFTER_0_8.join('\n'))}
-${[PREPARE, LIST_SETTINGS, FIND_BROKER, CHECK_CONFIGURATION, CHECK_INSTALLED, INSTALL].join('')}`;
+root=@ROOT@
+setup=@SETUP@
+form=@FORM@
+added_subjects=@ADDED_SUBJECTS@
 
-/** Keeps the backslashes of a script, but for those that hide `${` from TypeScript. */
-const shell = (script: TemplateStringsArray): string => String.raw(script).replaceAll('\\${', '${');
-
-const PREPARE = shell`
 export LC_ALL=C
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 umask 077
@@ -74,13 +39,11 @@ stamp() { awk -v word="$2" '$2 == "set-up" && $4 == "form" { print $word } { exi
 [ -r "$source" ] || fail "Cannot read $source. Copy it together with this script."
 [ "$(stamp "$source" 3) $(stamp "$source" 5)" = "$setup $form" ] ||
   fail "$source does not belong to this script. Copy both files again."
-`;
 
-const LIST_SETTINGS = shell`
 # Prints a configuration with one setting on each line, as in /accounts/A/users/user=ann. The path of
 # a user's other settings has the user's name after an @. Included files are read, except for ours.
 list_settings() {
-  file=$1 ours=$installed awk -v top="\${2-}" '
+  file=$1 ours=$installed awk -v top="${2-}" '
     function normalize(file) {
       while (sub(/\/\.?\//, "/", file) || sub(/\/[^\/]+\/\.\.\//, "/", file)) continue
       return file
@@ -139,10 +102,9 @@ peers_of() { values_of "$1" '/accounts/[^/]+/(imports/[^/]+/account|exports/acco
 # These print the lines of the first text that the second one has too, or lacks.
 among() { printf '%s\n' "$1" | grep . | grep -Fx -- "$2" || true; }
 not_among() { printf '%s\n' "$1" | grep . | grep -Fxv -- "$2" || true; }
+lower_case() { printf %s "$1" | tr '[:upper:]' '[:lower:]'; }
 on_one_line() { printf '%s\n' "$1" | sort -u | paste -s -d ' ' -; }
-`;
 
-const FIND_BROKER = shell`
 # Prints the last value of a setting in the broker's unit and its drop-ins.
 unit_setting() {
   [ -z "$unit" ] || for file in "$unit_file" "$root/etc/systemd/system/$unit.service.d"/*.conf; do
@@ -169,29 +131,29 @@ if [ -z "$config" ]; then
   done
 fi
 [ -n "$config" ] || fail "Cannot find the broker's configuration. Run: sh $0 <configuration file>"
-[ -f "$config" ] && [ -r "$config" ] || fail "Cannot read the file $config."
-config=$(cd "$(dirname "$config")" && pwd)/\${config##*/}
+if [ ! -f "$config" ] || [ ! -r "$config" ]; then fail "Cannot read the file $config."; fi
+config=$(cd "$(dirname "$config")" && pwd)/${config##*/}
 # A unit that names another configuration runs another broker.
+# shellcheck disable=SC3013 # dash, bash and BusyBox have -ef.
 [ ! -f "$unit_config" ] || [ "$unit_config" -ef "$config" ] || unit=
 
 program=$(unit_setting ExecStart | cut -d ' ' -f 1)
 case $program in */nats-server) ;; *) program=nats-server ;; esac
 command -v "$program" >/dev/null || fail "Cannot find $program, which checks the configuration."
 
+# shellcheck disable=SC2012 # Only the owner is read, and POSIX has no stat.
 if [ "$(id -u)" != 0 ]; then owner=$(id -u)
 elif [ -n "$unit" ]; then owner=$(unit_setting User)
 elif id nats >/dev/null 2>&1; then owner=nats
 else owner=$(ls -lLn "$config" | awk '{ print $3 }')
 fi
-owner=\${owner:-root}
+owner=${owner:-root}
 
 own=$(list_settings "$config")
 new=$(list_our_settings "$source")
 old=
 [ ! -e "$installed" ] || old=$(list_our_settings "$installed")
-`;
 
-const CHECK_CONFIGURATION = shell`
 choose_form() { echo "Run \"metad setup update --broker-form $1\", and copy the files again."; }
 
 # The global account has JetStream only while the broker defines no account but the system's.
@@ -201,7 +163,7 @@ check_jetstream() {
   [ -z "$other_accounts" ] || return 0
   store=$(unit_flag 'sd|store_dir')
   [ -n "$store" ] || store=$(values_of "$own" '(/jetstream)?/store(_?dir)?' | tail -n 1)
-  store=\${store:-/tmp/nats}/jetstream/\$G/streams
+  store=${store:-/tmp/nats}/jetstream/\$G/streams
   if has "$old" '^/accounts='; then
     [ -z "$(ls -A "$store" 2>/dev/null)" ] ||
       warn "metad's accounts keep the streams in $store turned off. $(choose_form global)"
@@ -236,27 +198,27 @@ check_authorization() {
 }
 
 check_include() {
-  folder=\${config%/*}
+  folder=${config%/*}
   up=
-  while [ "\${installed#"$folder"/}" = "$installed" ]; do
-    folder=\${folder%/*}
+  while [ "${installed#"$folder"/}" = "$installed" ]; do
+    folder=${folder%/*}
     up=../$up
   done
   # nats-server resolves even an absolute path against the folder of the configuration.
-  line="include $up\${installed#"$folder"/}"
+  line="include $up${installed#"$folder"/}"
   if [ "$form" = nested ]; then
     place='inside the block "accounts { }"' wanted=/accounts/@include
   else
     place='outside of any block' wanted=/@include
   fi
   includes=$(printf '%s\n' "$own" | grep '/@include=.*/metad\.conf$' || true)
-  [ "$(printf %s "$includes" | tr A-Z a-z)" != "$(printf %s "$wanted=$installed" | tr A-Z a-z)" ] || return 0
+  [ "$(lower_case "$includes")" != "$(lower_case "$wanted=$installed")" ] || return 0
   fail "Add this line to $config, $place, and run this script again:" "" "    $line" "" \
-    \${includes:+"It takes the place of the line that includes $(on_one_line "$(printf %s "$includes" | cut -d= -f2-)")."}
+    ${includes:+"It takes the place of the line that includes $(on_one_line "$(printf %s "$includes" | cut -d= -f2-)")."}
 }
 
 system_account=$(values_of "$own" '/system(_account)?')
-other_accounts=$(not_among "$(accounts_of "$own")" "\${system_account:-\$SYS}")
+other_accounts=$(not_among "$(accounts_of "$own")" "${system_account:-\$SYS}")
 ! has "$own" '^/(operators?|roots?|root_operators?|trusted(_keys)?)=' ||
   fail "$config has an operator, so the broker cannot have the users of a file."
 ! has "$own" '^/authorization/(user|username|token)=' ||
@@ -268,10 +230,8 @@ check_include
 block=$(printf '%s\n' "$new" | sed -n '1s,^/\([A-Z]*\)={$,\1,p')
 [ "$form" = nested ] || ! printf '%s\n' "$own" | grep -q "^/$block=" ||
   fail "$config has a block $block too, and nats-server would read only one of them. Write its name in lower case."
-`;
 
-const CHECK_INSTALLED = shell`
-refuse() { fail "$installed $1." \${2:+"$2"} 'To replace the file and keep a copy, run this script with --replace.'; }
+refuse() { fail "$installed $1." ${2:+"$2"} 'To replace the file and keep a copy, run this script with --replace.'; }
 refuse_edit() { refuse "$1" 'To keep the edit, first copy the file over broker.conf in the set-up, and run metad setup update.'; }
 
 # A file of release 0.8 has no checksum. It may be replaced if the new file has all of its settings, and
@@ -303,9 +263,7 @@ if [ -e "$installed" ] && [ -z "$replace" ] && ! cmp -s "$source" "$installed"; 
     *) refuse 'belongs to another set-up' ;;
   esac
 fi
-`;
 
-const INSTALL = shell`
 # Runs the broker's own check as the broker's user, who must be able to read every file.
 test_configuration() (
   folder=$(unit_setting WorkingDirectory)
@@ -322,7 +280,7 @@ put_back() {
 
 kept=
 if ! cmp -s "$source" "$installed"; then
-  (umask 022 && mkdir -p "\${installed%/*}")
+  (umask 022 && mkdir -p "${installed%/*}")
   cp "$source" "$installed.new"
   chmod 600 "$installed.new"
   chown "$owner" "$installed.new"
@@ -340,11 +298,11 @@ if ! verdict=$(test_configuration); then
     *'variable reference'*) hint="Run this script with the broker's environment variables." ;;
     *) hint= ;;
   esac
-  fail 'The broker would not start with the new file:' "$verdict" \${hint:+"$hint"}
+  fail 'The broker would not start with the new file:' "$verdict" ${hint:+"$hint"}
 fi
 trap - EXIT
 [ -z "$kept" ] || chmod 600 "$kept"
-echo "Installed $installed.\${kept:+ The former file is $kept.}"
+echo "Installed $installed.${kept:+ The former file is $kept.}"
 
 # A reload creates a new account without subscribing to the services that it imports, so its requests
 # reach no node. The next reload subscribes. The operator's reload must therefore be the second one.
@@ -367,9 +325,8 @@ if [ -z "$unit" ]; then
   echo "Now restart the broker, or send it SIGHUP$times."
 elif [ -n "$times" ]; then
   echo "Now run: systemctl restart $unit"
-elif command -v "\${reloader:-/}" >/dev/null && [ -n "$reloader" ]; then
+elif command -v "${reloader:-/}" >/dev/null && [ -n "$reloader" ]; then
   echo "Now run: systemctl reload $unit"
 else
   echo "The unit $unit cannot reload. Now run: $hang_up"
 fi
-`;

@@ -1,43 +1,16 @@
-/**
- * The script that installs a node's folder on its machine, or updates the machine. It keeps a copy of what
- * it has installed, so that it can tell a change of the set-up from an edit on the machine.
- */
-import { quoteValue } from './environment-file.js';
-
-interface InstallOptions {
-  readonly setupId: string;
-  readonly root: string;
-  readonly node: string;
-  /** The directories that the node and the jobs write to. */
-  readonly directories: readonly string[];
-}
-
-/** The file in a node's folder that counts the changes of the set-up up to the last one of that folder. */
-export const REVISION_FILE = 'revision';
-
-/** Applies the change from the first file to the second one to the third. With `strict`, a conflict fails. */
-const MERGE_SETTINGS = `merge_settings() {
-  awk -F = -v strict="$4" '
-    FILENAME == ARGV[1] { old[$0]; next }
-    FILENAME == ARGV[2] { new[$0]; if (!($0 in old)) { added[++count] = $0; changed[$1] }; next }
-    ($0 in old) && !($0 in new) { next }
-    !($0 in new) && /^[A-Za-z_]/ && ($1 in changed) { conflict = 1; next }
-    { kept[$0]; print }
-    END {
-      for (at = 1; at <= count; at++) if (!(added[at] in kept)) print added[at]
-      exit (conflict && strict == "true")
-    }' "$1" "$2" "$3"
-}`;
-
-export const renderInstallScript = ({ setupId, root, node, directories }: InstallOptions): string =>
-  `#!/bin/sh
-# Installs or updates the settings and units of node ${node}. Run it as root on that node's machine.
+#!/bin/sh
+# Installs or updates the settings and units of one node. Run it as root on that node's machine.
 # It starts nothing, and can be repeated. With --replace, the set-up's files prevail over edits on this machine.
+# It keeps a copy of what it has installed, so that it can tell a change of the set-up from such an edit.
 set -eu
+node=@NODE@
+setup=@SETUP@
+settings=@SETTINGS@
+units=@UNITS@
+systemd_runtime=@SYSTEMD_RUNTIME@
+
 cd "$(dirname "$0")"
 umask 022
-settings=${root}/etc/metad
-units=${root}/etc/systemd/system
 installed=$settings/.installed
 replaced=$settings/replaced/$(date -u +%Y%m%dT%H%M%SZ)-$$
 case "$*" in
@@ -50,27 +23,39 @@ trap 'rm -rf "$staged"' EXIT
 mkdir "$staged/metad" "$staged/systemd"
 
 refuse() {
-  printf '%s, so nothing was installed%s\\n' "$1" "\${2:+. $2}" >&2
+  printf '%s, so nothing was installed%s\n' "$1" "${2:+. $2}" >&2
   exit 1
 }
 
 target_of() {
   case $1 in
-    metad/*) echo "$settings/\${1##*/}" ;;
-    *) echo "$units/\${1##*/}" ;;
+    metad/*) echo "$settings/${1##*/}" ;;
+    *) echo "$units/${1##*/}" ;;
   esac
 }
 
 # Release 0.8 recorded no id, but no two set-ups have a field key in common.
 is_this_setup() {
   if [ -e "$installed/id" ]; then
-    grep -qx ${setupId} "$installed/id"
+    grep -qx "$setup" "$installed/id"
   else
     grep -qsxFf metad/field-keys "$settings/field-keys"
   fi
 }
 
-${MERGE_SETTINGS}
+# Applies the change from the first file to the second one to the third. If $4 is true, a conflict fails.
+merge_settings() {
+  awk -F = -v strict="$4" '
+    FILENAME == ARGV[1] { old[$0]; next }
+    FILENAME == ARGV[2] { new[$0]; if (!($0 in old)) { added[++count] = $0; changed[$1] }; next }
+    ($0 in old) && !($0 in new) { next }
+    !($0 in new) && /^[A-Za-z_]/ && ($1 in changed) { conflict = 1; next }
+    { kept[$0]; print }
+    END {
+      for (at = 1; at <= count; at++) if (!(added[at] in kept)) print added[at]
+      exit (conflict && strict == "true")
+    }' "$1" "$2" "$3"
+}
 
 # Puts the new contents of a file into $staged, unless the machine's file can stay.
 stage() {
@@ -81,11 +66,11 @@ stage() {
   # The files of another set-up may hold the only copy of a key.
   is_this_setup || refuse "$target exists and differs" 'It belongs to another set-up.'
   if cmp -s "$previous" "$target"; then cp "$1" "$staged/$1" && return; fi
-  remedy="To keep the edit, copy the file over nodes/${node}/$1 in the set-up, and run metad setup update. Then run this script with --replace."
+  remedy="To keep the edit, copy the file over nodes/$node/$1 in the set-up, and run metad setup update. Then run this script with --replace."
   case $1 in
     *.env | */jobs.conf)
       [ -e "$previous" ] || previous=/dev/null
-      merge_settings "$previous" "$1" "$target" $strict >"$staged/$1" ||
+      merge_settings "$previous" "$1" "$target" "$strict" >"$staged/$1" ||
         refuse "This machine and the set-up have changed the same setting in $target" "$remedy"
       if cmp -s "$staged/$1" "$target"; then rm "$staged/$1"; fi
       echo "Keeping this machine's own settings in $target. A new machine gets only those of the set-up."
@@ -110,7 +95,7 @@ stage() {
 install_staged() {
   target=$(target_of "$1")
   if [ -e "$target" ]; then
-    install -d -m 700 "\${replaced%/*}" "$replaced"
+    install -d -m 700 "${replaced%/*}" "$replaced"
     cp -p "$target" "$replaced"
     echo "Replacing $target."
   fi
@@ -121,9 +106,22 @@ install_staged() {
   mv "$target.new" "$target"
 }
 
+# Creates the directories that the node and the jobs write to. A directory with contents may belong to
+# something else, so it keeps its owner.
+create_directories() {
+  for directory; do
+    case $(ls -A "$directory" 2>/dev/null) in
+      '' | lost+found)
+        install -d -m 700 "$directory"
+        chown metad:metad "$directory"
+        ;;
+    esac
+  done
+}
+
 # An old copy of the folder would bring back secrets that no longer work.
-revision=$installed/${node}.revision
-if $strict && [ -e "$revision" ] && is_this_setup && [ "$(cat ${REVISION_FILE})" -lt "$(cat "$revision")" ]; then
+revision=$installed/$node.revision
+if $strict && [ -e "$revision" ] && is_this_setup && [ "$(cat revision)" -lt "$(cat "$revision")" ]; then
   refuse 'This copy of the set-up is older than the installed one' 'To go back to it, run this script with --replace.'
 fi
 for file in metad/* systemd/*; do stage "$file"; done
@@ -131,23 +129,16 @@ for file in metad/* systemd/*; do stage "$file"; done
 id metad >/dev/null 2>&1 || useradd --system --user-group --shell /usr/sbin/nologin metad
 mkdir -p "$settings" "$units"
 install -d -m 700 "$installed"
-echo ${setupId} >"$installed/id"
+echo "$setup" >"$installed/id"
 for file in metad/* systemd/*; do
   if [ -e "$staged/$file" ]; then install_staged "$file"; fi
 done
 cp -R metad systemd "$installed"
-cp ${REVISION_FILE} "$revision"
-for directory in ${directories.map(quoteValue).join(' ')}; do
-  # A directory with contents may belong to something else, so it keeps its owner.
-  if [ -z "$(ls -A "$directory" 2>/dev/null | grep -vx 'lost+found')" ]; then
-    install -d -m 700 "$directory"
-    chown metad:metad "$directory"
-  fi
-done
-if [ -d ${root}/run/systemd/system ]; then systemctl daemon-reload; fi
+cp revision "$revision"
+create_directories @DIRECTORIES@
+if [ -d "$systemd_runtime" ]; then systemctl daemon-reload; fi
 if [ -d "$replaced" ]; then
-  echo "Updated the files of node ${node}. The former ones are in $replaced."
+  echo "Updated the files of node $node. The former ones are in $replaced."
 else
-  echo "Installed the files of node ${node}. Start it with: systemctl enable --now metad@${node}"
+  echo "Installed the files of node $node. Start it with: systemctl enable --now metad@$node"
 fi
-`;
