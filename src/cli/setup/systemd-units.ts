@@ -39,8 +39,8 @@ const GROWING_PAUSE = `# Each failure within 5 minutes of a start doubles a furt
 RuntimeDirectory=metad-%i
 RuntimeDirectoryPreserve=restart
 ExecStartPre=-/bin/sh -c 'file=%t/metad-%i/pause; pause=0; \\
-  if [ -e $$file ] && [ -n "$$(find $$file -mmin -5)" ]; then read pause <$$file; fi; \\
-  sleep $$pause; \\
+  if [ -e $$file ] && [ -n "$$(find $$file -mmin -5)" ]; then read -r pause <$$file; fi; \\
+  sleep "$$pause"; \\
   echo $$((pause == 0 ? 1 : pause < 30 ? pause * 2 : 60)) >$$file'
 ExecStopPost=-/bin/sh -c '[ "$$SERVICE_RESULT" != success ] || rm -f %t/metad-%i/pause'
 TimeoutStartSec=90`;
@@ -70,7 +70,7 @@ WorkingDirectory=${root}/opt/metad
 ExecStart=${programOf(root, 'metad')} serve
 
 # A reload rereads certificates, tokens and keys. It fails if the node could not start with the settings.
-ExecReload=/bin/sh -c '${programOf(root, 'metad')} config print >/dev/null && kill -HUP $$MAINPID'
+ExecReload=/bin/sh -c '${programOf(root, 'metad')} config print >/dev/null && kill -HUP "$$MAINPID"'
 
 # A node restarts without end, unless the cluster has removed, replaced or superseded it.
 Restart=on-failure

@@ -47,6 +47,7 @@ ${choices(root, '').join('\n')}
   done
   case "\${COMP_WORDS[COMP_CWORD-1]}" in --kind) kinds=1 ;; esac
   case "$kinds$typed" in 1-*) ;; 1*) choices="${KINDS} $choices" ;; esac
+  # shellcheck disable=SC2207 # The choices are single words, and zsh and bash 3 have no mapfile.
   COMPREPLY=($(compgen -W "$choices" -- "$typed"))
 }
 complete -F _metactl metactl
