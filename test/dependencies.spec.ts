@@ -22,7 +22,7 @@ const DECIDING = {
 
 /** A minor release of these libraries could break metad without breaking their public interface. */
 const FRAGILE = {
-  '@nats-io/transport-node': 'src/transport/nats uses its internals',
+  '@nats-io/transport-node': 'a node uses its private parts, and 3.4.0 needs a package for Node 22',
   '@nats-io/jetstream': 'must share one copy of nats-core with the transport',
   pg: 'the custom queries of libs/projection use its internals',
   '@electric-sql/pglite': 'determines the format of the database of a local cluster',

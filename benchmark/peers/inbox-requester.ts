@@ -33,7 +33,9 @@ export class InboxRequester {
 
   static async connect(servers: readonly string[]): Promise<InboxRequester> {
     const options = { servers: [...servers], maxReconnectAttempts: -1, reconnectTimeWait: 100 };
-    const connection = installFastPublish(await connect(options));
+    const connection = installFastPublish(await connect(options), (warning) =>
+      process.emitWarning(warning),
+    );
     const requester = new InboxRequester(connection);
     await connection.flush();
     return requester;

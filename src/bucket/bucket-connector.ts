@@ -1,10 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { NodeConnectionOptions } from '@nats-io/transport-node';
 import { CertificateMonitor } from '../admin/health/certificate-monitor.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
-import { LoginRenewal } from '../transport/nats/login-renewal.js';
+import { LoginRenewal, type BrokerConnectionOptions } from '../transport/nats/login-renewal.js';
 import { connectionOptions } from '../transport/nats/nats-connection-monitor.js';
 import { BucketError } from './bucket-error.js';
 import type { BucketStream } from './bucket-ports.js';
@@ -50,7 +49,7 @@ export class BucketConnector {
   private async connect(): Promise<JetStreamConnection> {
     const { node, buckets } = this.configuration;
     const library = await import('./jetstream/jetstream-connection.js');
-    const createOptions = (): NodeConnectionOptions =>
+    const createOptions = (): BrokerConnectionOptions =>
       connectionOptions(buckets.nats, `metad-${node}-buckets`, this.logger);
     const renewal = new LoginRenewal(buckets.nats, createOptions, this.logger);
     const opened = await library.JetStreamConnection.open(renewal.options, buckets.domain);

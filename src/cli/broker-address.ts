@@ -13,6 +13,7 @@ import {
   parseBrokerServersAndCredentials,
   requiresTls,
   splitBrokerUrls,
+  type BrokerOptions,
 } from '@metad/foundation';
 import { maskedUrl } from '../config/masked-url.js';
 import {
@@ -105,7 +106,7 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
     requiresTls(address.servers) || tlsCa !== undefined || tlsCert !== undefined || tlsFirst;
   const { servers } = parseBrokerServersAndCredentials(address.servers);
   const warn = (message: string): void => printNote(`warning: ${message}`);
-  const options: NodeConnectionOptions & { identityCheck: BrokerIdentityCheck } = {
+  const options: NodeConnectionOptions & BrokerOptions = {
     servers,
     identityCheck: new BrokerIdentityCheck({
       servers,
@@ -113,6 +114,7 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
       isStrict,
       warn,
     }),
+    warnOfLibrary: warn,
     name,
     authenticator: authenticatorsOf(address, isTlsRequired),
     maxReconnectAttempts: -1,

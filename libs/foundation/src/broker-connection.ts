@@ -1,50 +1,55 @@
-import { leaveFrozenBrokers, type NatsConnectionInternals } from './broker-failover.js';
+import { leaveFrozenBrokers } from './broker-failover.js';
 import type { BrokerIdentityCheck } from './broker-identity-check.js';
-import { checkOptionalTls, withIdentityCheck } from './broker-tls-hook.js';
+import { openWithOptionalTls, openWithRequiredTls } from './broker-tls-hook.js';
+import {
+  followGreetings,
+  retryRejectedLogins,
+  type BrokerConnection,
+  type Warn,
+} from './nats-internals.js';
 
 /** A first connection tries one login for each configured broker, and this many more. */
 const extraLoginsMax = 2;
 
-interface LoginOptions {
+/** The options that `openBrokerConnection` takes in addition to those of the NATS client. */
+export interface BrokerOptions {
+  /** Judges the brokers' certificates. */
+  identityCheck: BrokerIdentityCheck;
+  /** Receives a warning if the installed NATS client lacks a private part that metad uses. */
+  warnOfLibrary: Warn;
+}
+
+interface LoginOptions extends BrokerOptions {
   servers?: unknown;
   authenticator?: unknown;
   ignoreAuthErrorAbort?: boolean;
   waitOnFirstConnect?: boolean;
   tls?: object | null;
-  identityCheck?: BrokerIdentityCheck;
 }
 
 /**
  * Opens the NATS connection of a node, the client or metactl with the NATS client's `connect`.
  * Wrong credentials fail the call. Once established, the connection retries rejected logins and
- * leaves frozen brokers. The option `identityCheck` judges the brokers' certificates.
- *
- * A frozen broker is left before a lease of the default length is in danger. This depends on the
- * NATS client's internals, so a system test runs it against routed brokers.
+ * leaves frozen brokers.
  */
 export async function openBrokerConnection<
   Options extends LoginOptions,
-  Connection extends NatsConnectionInternals,
+  Connection extends BrokerConnection,
 >(connect: (options: Options) => Promise<Connection>, given: Options): Promise<Connection> {
-  const { tls, identityCheck } = given;
-  const opened: { connection?: Connection } = {};
-  const options = { ...given };
-  if (tls && identityCheck)
-    options.tls = withIdentityCheck(tls, identityCheck, () => opened.connection);
-  const connection = await (options.waitOnFirstConnect === true
-    ? connect(options)
-    : connectWithLoginLimit(connect, options));
-  opened.connection = connection;
-  const refusal = tls || !identityCheck ? undefined : checkOptionalTls(connection, identityCheck);
-  if (refusal !== undefined) {
-    await connection.close();
-    throw new Error(`${refusal.message}; with a tls:// URL, it would not have received the login`);
-  }
+  const { tls, identityCheck, warnOfLibrary: warn, ignoreAuthErrorAbort = true } = given;
+  const open = (checkedTls?: object): Promise<Connection> => {
+    const options = { ...given, ...(checkedTls && { tls: checkedTls }) };
+    return options.waitOnFirstConnect ? connect(options) : connectWithLoginLimit(connect, options);
+  };
+  let connection: Connection;
+  if (tls === null) connection = await open();
+  else if (tls) connection = await openWithRequiredTls(open, tls, identityCheck, warn);
+  else connection = await openWithOptionalTls(open, identityCheck, warn);
   // By default, the NATS client closes for good at the second rejected login of its life. The
   // option that prevents this is set only now, so that wrong credentials are reported.
-  const { ignoreAuthErrorAbort = true } = options;
-  Object.assign(connection.protocol?.options ?? {}, { ignoreAuthErrorAbort });
-  void leaveFrozenBrokers(connection);
+  if (ignoreAuthErrorAbort) retryRejectedLogins(connection, warn);
+  void followGreetings(connection, warn);
+  void leaveFrozenBrokers(connection, warn);
   return connection;
 }
 

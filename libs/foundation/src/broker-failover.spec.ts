@@ -6,9 +6,12 @@ async function protocolAfter(statuses: object[], bytesRead = 0) {
   const protocol = {
     options: { timeout: 5_000 },
     transport: { socket: { bytesRead, destroy: jest.fn() } },
+    servers: { servers: [], currentServer: {} },
     heartbeats: { _reset: jest.fn() },
   };
-  await leaveFrozenBrokers({ protocol, status: () => Readable.from(statuses) });
+  await leaveFrozenBrokers({ protocol, status: () => Readable.from(statuses) }, (warning) => {
+    throw new Error(warning);
+  });
   return protocol;
 }
 

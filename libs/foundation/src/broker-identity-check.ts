@@ -2,16 +2,16 @@
  * Decides whether a certificate belongs to the broker at the other end of a connection. Node has
  * already verified the certificate's chain.
  *
- * The NATS client passes no name for a broker that is given by its IP address, so Node would compare
- * the certificate with `localhost`. For an announced broker, it passes either no name or that of
- * another broker. This check therefore also uses the address of the socket.
+ * For a broker that is given by its IP address, Node would compare the certificate with only one of
+ * `localhost` and that address, depending on the version of the NATS client. For an announced broker, it
+ * may use the name of another broker. This check therefore also uses the address of the socket.
  */
 
 /** The broker at the other end of a TLS connection. */
 export interface BrokerPeer {
-  /** The name with which Node would compare the certificate. */
+  /** The name that the NATS client expects, or `localhost` if it has none. */
   readonly host: string;
-  /** False if `host` is only Node's default, because the broker was given by its IP address. */
+  /** False if `host` is only that default, because the broker was given by its IP address. */
   readonly isNamed: boolean;
   readonly address: string;
   /** True if another broker has announced `address`. */

@@ -50,6 +50,9 @@ export {
 } from './broker-url.js';
 export { BrokerIdentityCheck } from './broker-identity-check.js';
 export { openBrokerConnection } from './broker-connection.js';
+export type { BrokerOptions } from './broker-connection.js';
+export { findSocket, takeOverOutput, takeOverSubscriptions } from './nats-internals.js';
+export type { OutputBuffer, SubscriptionControls } from './nats-internals.js';
 export { BROKER_PING_OPTIONS } from './broker-failover.js';
 export { RunningWrites } from './running-writes.js';
 export { TransferWindow, TransferWindows } from './transfer-window.js';

@@ -7,7 +7,8 @@ import {
   type ExpiringCertificate,
 } from '@metad/contract/node-report';
 import { parseConnectionTargets, PgDatabase, resolveDatabaseUrl } from '@metad/projection';
-import { NATS_CONNECTION, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
+import type { Logger } from '../../common/logger.js';
+import { LOGGER, NATS_CONNECTION, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration, NatsSettings } from '../../config/configuration.js';
 import { onSighup } from '../../config/sighup.js';
 import { createCertificateReader, listPeerCertificates } from '../../files/pem-certificates.js';
@@ -86,6 +87,7 @@ export class CertificateMonitor implements OnModuleInit, OnModuleDestroy {
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     private readonly metrics: MetricsRegistry,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {}
 
   onModuleInit(): void {
@@ -128,7 +130,8 @@ export class CertificateMonitor implements OnModuleInit, OnModuleDestroy {
     connection: NatsConnection,
     settings: NatsSettings,
   ): Promise<void> {
-    const presented = new ServerChain(brokerCertificateFetcher(connection, settings.tls));
+    const warn = (message: string): void => this.logger.warn(message);
+    const presented = new ServerChain(brokerCertificateFetcher(connection, settings.tls, warn));
     const { ca, cert } = settings.tls;
     const server = { presented, authorities: readerOfFile(ca), clientChain: readerOfFile(cert) };
     this.servers.set(name, server);

@@ -1,6 +1,6 @@
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node';
-import { openBrokerConnection } from '@metad/foundation';
+import { openBrokerConnection, type BrokerOptions } from '@metad/foundation';
 import { BucketError } from '../bucket-error.js';
 import type { BucketStream } from '../bucket-ports.js';
 import { requestTimeoutMs } from './jetstream-errors.js';
@@ -15,7 +15,7 @@ export class JetStreamConnection {
 
   /** Throws `BucketError` if no broker can be reached. An open connection reconnects by itself. */
   static async open(
-    options: NodeConnectionOptions,
+    options: NodeConnectionOptions & BrokerOptions,
     domain: string | null,
   ): Promise<JetStreamConnection> {
     const connection = await openBrokerConnection(connect, {

@@ -2,16 +2,13 @@ import type { X509Certificate } from 'node:crypto';
 import { on, once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { connect as connectTls, TLSSocket, type DetailedPeerCertificate } from 'node:tls';
+import { findSocket } from '@metad/foundation';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { NatsSettings } from '../../config/configuration.js';
 import { listPeerCertificates } from '../../files/pem-certificates.js';
 import { readPemFile } from '../../files/text-file.js';
 
 const handshakeMsMax = 5_000;
-
-/** The NATS client has no public API for its socket. */
-const socketOf = (connection: object): unknown =>
-  (connection as { protocol?: { transport?: { socket?: unknown } } }).protocol?.transport?.socket;
 
 /**
  * Returns a function that fetches the current certificates of the broker to which `connection` leads.
@@ -20,11 +17,12 @@ const socketOf = (connection: object): unknown =>
 export function brokerCertificateFetcher(
   connection: NatsConnection,
   tls: NatsSettings['tls'],
+  warn: (message: string) => void,
 ): () => Promise<X509Certificate[]> {
   const alreadyRead = new WeakSet<TLSSocket>();
   return async () => {
     if (connection.info === undefined) throw new Error('the broker is unreachable');
-    const socket = socketOf(connection);
+    const socket = findSocket(connection, warn);
     if (!(socket instanceof TLSSocket)) return [];
     const certificate = alreadyRead.has(socket)
       ? await repeatHandshake(socket, tls)

@@ -1,4 +1,4 @@
-import { invariant } from '@metad/foundation';
+import { takeOverSubscriptions, type SubscriptionControls } from '@metad/foundation';
 import {
   PermissionViolationError,
   type NatsConnection,
@@ -14,17 +14,6 @@ export const UNKNOWN_SUBJECT = '>';
 export const PROBE_TOKEN = '$probe';
 const TOO_MANY_SUBSCRIPTIONS = /maximum subscriptions exceeded/i;
 
-/** The internals of the NATS client that this module uses. The client's version is pinned. */
-interface Protocol {
-  readonly subscriptions: {
-    all(): Subscription[];
-    /** Closes the subscription that a permission error concerns. */
-    handleError(error: PermissionViolationError): boolean;
-  };
-  /** Sends SUB. The broker ignores it if it already has a subscription with that id. */
-  _sub(subscription: Subscription): void;
-}
-
 /**
  * Requests every subscription that the broker denies or revokes again, until the broker accepts it
  * or its owner unsubscribes. Owners see no error, so none of them needs a retry of its own.
@@ -33,7 +22,8 @@ interface Protocol {
  * reload revokes a queue subscription, because the broker's error does not name the queue.
  */
 export class DeniedSubscriptions {
-  private readonly protocol: Protocol;
+  /** Null if the NATS client is of an unknown version. A denied subject then stays denied. */
+  private readonly controls: SubscriptionControls<Subscription> | null;
   /** The subjects that were denied since the last retry began. */
   private denied = new Set<string>();
   /** The subjects of the running retry, for which the broker's answer has not arrived yet. */
@@ -45,12 +35,8 @@ export class DeniedSubscriptions {
     private readonly connection: NatsConnection,
     private readonly logger: Pick<Logger, 'info' | 'warn'>,
   ) {
-    const { protocol } = connection as unknown as { protocol?: Protocol };
-    invariant(protocol?._sub !== undefined, 'the NATS client is of the pinned version');
-    this.protocol = protocol;
-    const { subscriptions } = protocol;
-    const closeSubscription = subscriptions.handleError.bind(subscriptions);
-    subscriptions.handleError = (error) => !isDeniedSubscription(error) && closeSubscription(error);
+    const warn = (message: string): void => logger.warn(message);
+    this.controls = takeOverSubscriptions(connection, isDeniedSubscription, warn);
   }
 
   /** The subjects on which the node currently receives nothing. */
@@ -71,7 +57,7 @@ export class DeniedSubscriptions {
       this.logger.warn({ subject, error: error.message }, 'subscription failed');
     }
     this.denied.add(subject);
-    if (!this.isRetrying) void this.retryUntilAccepted();
+    if (!this.isRetrying && this.controls !== null) void this.retryUntilAccepted(this.controls);
     return true;
   }
 
@@ -95,22 +81,22 @@ export class DeniedSubscriptions {
     await new Promise((resolve) => setImmediate(resolve));
   }
 
-  private async retryUntilAccepted(): Promise<void> {
+  private async retryUntilAccepted(controls: SubscriptionControls<Subscription>): Promise<void> {
     this.isRetrying = true;
     while (this.denied.size > 0 && !this.connection.isClosed()) {
       await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
-      await this.retry();
+      await this.retry(controls);
     }
     this.isRetrying = false;
     if (this.denied.size === 0) this.logger.info('no subscription is denied any more');
   }
 
-  private async retry(): Promise<void> {
+  private async retry(controls: SubscriptionControls<Subscription>): Promise<void> {
     const retried = (this.retried = this.denied);
     this.denied = new Set();
-    for (const subscription of this.protocol.subscriptions.all()) {
+    for (const subscription of controls.all()) {
       const isDenied = retried.has(UNKNOWN_SUBJECT) || retried.has(subscription.getSubject());
-      if (isDenied && !subscription.isDraining()) this.protocol._sub(subscription);
+      if (isDenied && !subscription.isDraining()) controls.request(subscription);
     }
     try {
       await this.receiveErrors();

@@ -1,5 +1,5 @@
-import { invariant } from '@metad/foundation';
-import type { MsgHdrs, NatsConnection, Payload, PublishOptions } from '@nats-io/transport-node';
+import { takeOverOutput, type OutputBuffer } from '@metad/foundation';
+import { headers as createHeaders, type NatsConnection } from '@nats-io/transport-node';
 import { bytesPerCharMax } from './broker-limits.js';
 
 /* A faster publish path for the NATS client. The library allocates a byte array for each part of
@@ -29,40 +29,26 @@ const encodeTemporarily = (text: string): Uint8Array =>
     : scratch.subarray(0, scratch.write(text));
 
 /**
- * The internals of the NATS client that this module uses. They are not exported, so the client's
- * version is pinned.
- */
-interface Protocol {
-  readonly info?: { readonly max_payload: number };
-  readonly transport: { readonly socket?: { readonly writableLength: number } };
-  outbound: Pick<Outbound, 'fill' | 'size' | 'length' | 'drain' | 'reset'>;
-  outMsgs: number;
-  outBytes: number;
-  publish(subject: string, payload?: Payload, options?: PublishOptions): void;
-  flushPending(): void;
-}
-
-/**
  * Replaces the connection's `publish` with a faster one that sends the same bytes in the same
  * order.
  *
  * A turn of the event loop then ends in one socket write. A property test compares the bytes with
  * those of the NATS client.
  */
-export function installFastPublish(connection: NatsConnection): NatsConnection {
-  const { protocol } = connection as unknown as { protocol?: Protocol };
-  invariant(protocol?.outbound !== undefined, 'the NATS client is of the pinned version');
+export function installFastPublish(
+  connection: NatsConnection,
+  warn: (message: string) => void,
+): NatsConnection {
   const outbound = new Outbound();
-  outbound.fill(protocol.outbound.drain());
-  protocol.outbound = outbound;
-  const flush = (): void => protocol.flushPending();
-  const publishByLibrary = protocol.publish.bind(protocol);
-  protocol.publish = (subject, payload = '', options) => {
-    const { info } = protocol;
+  const output = takeOverOutput(connection, outbound, createHeaders(), warn);
+  if (output === null) return connection;
+  const { flush, publishByLibrary } = output;
+  output.replacePublish((subject, payload = '', options) => {
+    const { info } = connection;
     // While the client dials, the broker's limit is unknown, and exceeding it would end the new
     // connection. Drop the message, as the client does with all others during an outage.
     if (info === undefined) return;
-    const headers = (options?.headers as HeaderText | undefined)?.toString() ?? null;
+    const headers = options?.headers ? output.formatHeaders(options.headers) : null;
     const headerBytes = headers === null ? 0 : Buffer.byteLength(headers);
     const data = typeof payload === 'string' ? encodeTemporarily(payload) : payload;
     const bytes = headerBytes + data.length;
@@ -72,43 +58,22 @@ export function installFastPublish(connection: NatsConnection): NatsConnection {
     }
     if (outbound.size() === 0) {
       queueMicrotask(flush);
-      if (protocol.transport.socket?.writableLength === 0) outbound.rewind();
+      if (output.isSocketIdle()) outbound.rewind();
     }
     const to = options?.reply ? `${subject} ${options.reply}` : subject;
     if (headers === null) outbound.message(`PUB ${to} ${bytes}\r\n`, data);
     else outbound.message(`HPUB ${to} ${headerBytes} ${bytes}\r\n${headers}`, data);
-    protocol.outMsgs += 1;
-    protocol.outBytes += bytes;
+    output.countMessage(bytes);
     if (outbound.size() >= pendingBytesMax) flush();
-  };
+  });
   return connection;
-}
-
-/** Creates NATS headers without validating them, so no name or value may contain a line break. */
-export function createUncheckedHeaders(values: Readonly<Record<string, string>>): MsgHdrs {
-  let text = 'NATS/1.0\r\n';
-  for (const name in values) text += `${name}: ${values[name]}\r\n`;
-  return new HeaderText(`${text}\r\n`) as unknown as MsgHdrs;
-}
-
-/** Pre-encoded NATS headers. Implements only the methods of `MsgHdrs` that publishing calls. */
-class HeaderText {
-  constructor(private readonly text: string) {}
-
-  toString(): string {
-    return this.text;
-  }
-
-  encode(): Uint8Array {
-    return Buffer.from(this.text);
-  }
 }
 
 /**
  * An output buffer that replaces the one in the NATS client. The client's own protocol commands and
  * the published messages share this buffer, so they stay in order.
  */
-class Outbound {
+class Outbound implements OutputBuffer {
   private slab = Buffer.alloc(0);
   /**
    * Offset of the first unsent byte. Earlier bytes may still be queued in the socket, so they are
@@ -135,7 +100,6 @@ class Outbound {
     return this.end - this.start;
   }
 
-  /** Returns the number of pending bytes. The NATS client only checks whether the value is zero. */
   length(): number {
     return this.size();
   }

@@ -3,14 +3,17 @@ import {
   openBrokerConnection,
   parseBrokerServersAndCredentials,
   splitBrokerUrls,
+  type BrokerOptions,
 } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import type { NatsSettings } from '../../config/configuration.js';
 import { onSighup } from '../../config/sighup.js';
 import { readPemFile } from '../../files/text-file.js';
 
+export type BrokerConnectionOptions = NodeConnectionOptions & BrokerOptions;
+
 /** Opens a second connection that makes one attempt, and so reports why a login fails. */
-export const openTrialConnection = (options: NodeConnectionOptions): Promise<NatsConnection> =>
+export const openTrialConnection = (options: BrokerConnectionOptions): Promise<NatsConnection> =>
   openBrokerConnection(connect, { ...options, waitOnFirstConnect: false, reconnect: false });
 
 /**
@@ -20,7 +23,7 @@ export const openTrialConnection = (options: NodeConnectionOptions): Promise<Nat
  */
 export class LoginRenewal {
   /** The options with which to open the connection. */
-  readonly options: NodeConnectionOptions;
+  readonly options: BrokerConnectionOptions;
   /** The credentials as they were just before the latest login. */
   private used: string;
   private isRenewing = false;
@@ -29,7 +32,7 @@ export class LoginRenewal {
   constructor(
     private readonly settings: NatsSettings,
     /** Returns new options, whose authenticator cannot fall back on earlier credentials. */
-    private readonly createOptions: () => NodeConnectionOptions,
+    private readonly createOptions: () => BrokerConnectionOptions,
     private readonly logger: Pick<Logger, 'info' | 'warn'>,
   ) {
     this.used = readCredentials(settings);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkServerIdentity } from 'node:tls';
-import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node';
+import { connect, type NatsConnection } from '@nats-io/transport-node';
 import {
   BROKER_PING_OPTIONS,
   BrokerIdentityCheck,
@@ -22,7 +22,11 @@ import {
 import { brokerTlsOptions } from './broker-tls.js';
 import { DeniedSubscriptions } from './denied-subscriptions.js';
 import { installFastPublish } from './fast-publish.js';
-import { LoginRenewal, openTrialConnection } from './login-renewal.js';
+import {
+  LoginRenewal,
+  openTrialConnection,
+  type BrokerConnectionOptions,
+} from './login-renewal.js';
 
 const reconnectWaitMs = 250;
 /**
@@ -46,7 +50,7 @@ export async function connectNats(
   name: string,
   logger: Pick<Logger, 'info' | 'warn'>,
 ): Promise<NatsConnection> {
-  const createOptions = (): NodeConnectionOptions => connectionOptions(settings, name, logger);
+  const createOptions = (): BrokerConnectionOptions => connectionOptions(settings, name, logger);
   const renewal = new LoginRenewal(settings, createOptions, logger);
   const { options } = renewal;
   const stopWarning = warnWhileUnreachable(options, logger);
@@ -54,7 +58,7 @@ export async function connectNats(
     const connection = await openBrokerConnection(connect, options);
     void explainOutages(connection, options, logger);
     void renewal.follow(connection);
-    return installFastPublish(connection);
+    return installFastPublish(connection, options.warnOfLibrary);
   } finally {
     stopWarning();
   }
@@ -66,7 +70,7 @@ export async function connectNats(
  */
 async function explainOutages(
   connection: NatsConnection,
-  options: NodeConnectionOptions,
+  options: BrokerConnectionOptions,
   logger: Pick<Logger, 'warn'>,
 ): Promise<void> {
   let stopWarning: (() => void) | null = null;
@@ -83,7 +87,7 @@ async function explainOutages(
 
 /** Periodically logs why the broker cannot be reached, until the returned function is called. */
 function warnWhileUnreachable(
-  options: NodeConnectionOptions,
+  options: BrokerConnectionOptions,
   logger: Pick<Logger, 'warn'>,
 ): () => void {
   let timer = setTimeout(() => void warn(), firstWarningMs);
@@ -106,7 +110,7 @@ function warnWhileUnreachable(
  * separate test connection, because the main connection uses `waitOnFirstConnect`, which hides
  * errors. That option is needed so that the client keeps trying unreachable servers.
  */
-async function whyUnreachable(options: NodeConnectionOptions): Promise<string | null> {
+async function whyUnreachable(options: BrokerConnectionOptions): Promise<string | null> {
   try {
     const connection = await openTrialConnection(options);
     await connection.close();
@@ -121,7 +125,7 @@ export function connectionOptions(
   settings: NatsSettings,
   name: string,
   logger: Pick<Logger, 'warn'>,
-): NodeConnectionOptions {
+): BrokerConnectionOptions {
   const { credsFile, nkeyFile, tls, latest } = settings;
   const urls = latest === null ? settings.servers : splitBrokerUrls(latest());
   const isTlsRequired =
@@ -129,9 +133,10 @@ export function connectionOptions(
   const { servers } = parseBrokerServersAndCredentials(urls);
   const warn = (message: string): void => logger.warn(message);
   const identity = { servers, checkName: checkServerIdentity, isStrict: tls.strictHost, warn };
-  const options: NodeConnectionOptions & { identityCheck: BrokerIdentityCheck } = {
+  const options: BrokerConnectionOptions = {
     servers,
     identityCheck: new BrokerIdentityCheck(identity),
+    warnOfLibrary: warn,
     name,
     timeout: greetingMsMax,
     waitOnFirstConnect: true,

@@ -3,7 +3,12 @@ import { Server, type CustomTransportStrategy, type MessageHandler } from '@nest
 import { systemClock } from '@metad/client';
 import { startsWithJsonArray, MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import { invariant } from '@metad/foundation';
-import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';
+import {
+  headers as createHeaders,
+  type Msg,
+  type NatsConnection,
+  type Subscription,
+} from '@nats-io/transport-node';
 import { isObservable, lastValueFrom } from 'rxjs';
 import { ProtocolAdapter } from '../../common/protocol-adapter.js';
 import {
@@ -39,7 +44,6 @@ import {
 } from './queue-group/queue-group-subscriptions.js';
 import { createSubjectParser } from './subject-reader.js';
 import { recipientOfWatchRequest } from './watch-recipient.js';
-import { createUncheckedHeaders } from './fast-publish.js';
 
 /** How long to wait for the broker to confirm an unsubscribe or a flush. It may be unreachable. */
 const confirmMsMax = 1_000;
@@ -457,10 +461,9 @@ export class NatsServerStrategy extends HandlerRegistry {
     if (reply === '' || this.connection.isClosed()) return;
     try {
       if (failure === null) return this.connection.publish(reply, payload);
-      const headers = createUncheckedHeaders({
-        'Nats-Service-Error': failure.text,
-        'Nats-Service-Error-Code': String(failure.status),
-      });
+      const headers = createHeaders();
+      headers.set('Nats-Service-Error', failure.text);
+      headers.set('Nats-Service-Error-Code', String(failure.status));
       this.connection.publish(reply, payload, { headers });
     } catch (error) {
       // Publishing fails if the broker's size limit is too small even for an error reply.

@@ -1,12 +1,15 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
+import {
+  headers as createHeaders,
+  type MsgHdrs,
+  type NatsConnection,
+} from '@nats-io/transport-node';
 import { ProtocolAdapter } from '../../common/protocol-adapter.js';
 import type { Logger } from '../../common/logger.js';
 import { NATS_CONNECTION, LOGGER, NATS_SUBJECTS_TOKEN } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
-import { createUncheckedHeaders } from '../../transport/nats/fast-publish.js';
 import type { AppliedLogEntrySource } from '../../events/event-source.js';
 import { LocalEntrySource } from '../../events/local-entry-source.js';
 import { WatchMessageEncoder } from '../watch-message-encoder.js';
@@ -57,7 +60,10 @@ export class EventFeed {
       try {
         const text = this.messages.liveText(entry, change);
         const subject = this.adapter.eventSubject(this.subjects, change);
-        headers ??= createUncheckedHeaders({ 'Metad-Position': text.position });
+        if (headers === undefined) {
+          headers = createHeaders();
+          headers.set('Metad-Position', text.position);
+        }
         this.connection.publish(subject, text.plain, { headers });
       } catch (error) {
         // An event that exceeds the broker's limit must not suppress the entry's other events.

@@ -9,9 +9,8 @@ import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { openBrokerConnection } from '@metad/foundation';
 import { createUser } from '@nats-io/nkeys';
-import { connect } from '@nats-io/transport-node';
+import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
 import { brokerAddressFromEnv, connectBroker } from '../../../src/cli/broker-address.js';
 import { readConfiguration } from '../../../src/config/configuration.js';
 import {
@@ -202,14 +201,13 @@ describeWith(missingNatsServer(), 'a connection to the broker', () => {
   it('leaves a frozen broker although its writes are pending', async () => {
     const broker = await startBroker(PASSWORD);
     const connection = await closedLater(
-      openBrokerConnection(connect, {
-        servers: `127.0.0.1:${broker.server.port}`,
-        user: 'ops',
-        pass: 'sesame',
-        tls: { caFile: broker.certificates.ca },
-        pingInterval: 200,
-        maxReconnectAttempts: -1,
-      }),
+      openConnection(
+        {
+          servers: `ops:sesame@127.0.0.1:${broker.server.port}`,
+          nats: { tls: { caFile: broker.certificates.ca }, pingInterval: 200 },
+        },
+        () => undefined,
+      ),
     );
     const monitor = new NatsConnectionMonitor(connection, logger);
     await whileStopped([broker.server.pid], async () => {

@@ -1,11 +1,25 @@
 // @covers src/config libs/foundation libs/client/src/wire
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { checkServerIdentity } from 'node:tls';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  jest,
+} from '@jest/globals';
 import { MetadClient } from '@metad/client';
+import { openBrokerConnection } from '@metad/foundation';
+import { natsOptionsOf } from '../../../libs/client/src/wire/nats-options.js';
+import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
 import { brokerAddressFromEnv, connectBroker } from '../../../src/cli/broker-address.js';
 import { readConfiguration } from '../../../src/config/configuration.js';
 import { connectNats } from '../../../src/transport/nats/nats-connection-monitor.js';
@@ -13,12 +27,14 @@ import { NatsServer } from '../../cluster/process/nats-server.js';
 import { startMetactl } from '../../fixtures/cli/metactl.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';
 import { eventually } from '../../fixtures/eventually.js';
+import { clientNatsLibrary, hidePrivateParts } from '../../fixtures/nats-library.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { testPort } from '../../fixtures/ports.js';
 import { makeCertificates } from '../../fixtures/secured/broker-accounts.js';
 
 const LOCALHOST = 'DNS:localhost,IP:127.0.0.1';
 const STRICT = { NATS_TLS_STRICT_HOST: 'on' };
+const LENIENT = { NATS_TLS_STRICT_HOST: 'off' };
 const WARNING = /broker at 127\.0\.0\.2 has a certificate for localhost.*NATS_TLS_STRICT_HOST/;
 const REFUSAL = /broker at 127\.0\.0\.2 has a certificate for localhost.*refused/;
 
@@ -77,6 +93,30 @@ const asClient = (servers, env, warn, options = {}) => {
   return MetadClient.connect({ namespace: 'a', servers, nats, onWarning, ...options });
 };
 
+/**
+ * Makes every handshake trust the test's authority, as NODE_EXTRA_CA_CERTS does, and lets `change` edit its
+ * options. A spy on `tls.connect` would miss the versions of the NATS client that are ES modules.
+ */
+function interceptHandshakes(change = (_options): unknown => undefined) {
+  const tls = createRequire(import.meta.url)('node:tls');
+  const { createSecureContext } = tls;
+  jest.spyOn(tls, 'createSecureContext').mockImplementation((options) => {
+    change(options);
+    return createSecureContext({ ...options, ca: readFileSync(certificates.ca) });
+  });
+}
+
+const asClientWithoutTlsOptions: Connect = (url, env, warn) =>
+  asClient(url, env, warn, { nats: { noRandomize: true } });
+
+const asClientOfUnknownLibrary: Connect = (servers, env, warn) => {
+  const options = { servers, nats: { noRandomize: true }, tlsStrictHost: env === STRICT };
+  return openBrokerConnection(
+    async (given) => hidePrivateParts(await clientNatsLibrary().connect(given)),
+    natsOptionsOf(options, ({ code, message }) => warn(`${code}: ${message}`)),
+  );
+};
+
 /** Connects until the test ends, and returns the list that receives the warnings. */
 async function stayConnected(connect: Connect, url: string, env = {}): Promise<string[]> {
   const warnings: string[] = [];
@@ -85,16 +125,27 @@ async function stayConnected(connect: Connect, url: string, env = {}): Promise<s
   return warnings;
 }
 
-async function startPair(firstNames: string, secondNames: string): Promise<[Broker, Broker]> {
-  const first = await startBroker('127.0.0.1', firstNames);
-  const second = await startBroker('127.0.0.2', secondNames, first);
-  await eventually('the first broker announces the second', async () => {
-    const socket = createConnection(first.server.port, '127.0.0.1');
+const untilAnnounced = ({ server }: Broker) =>
+  eventually('the broker announces the one at 127.0.0.2', async () => {
+    const socket = createConnection(server.port, '127.0.0.1');
     const [greeting] = await once(socket, 'data');
     socket.destroy();
     return String(greeting).includes('127.0.0.2');
   });
+
+async function startPair(firstNames: string, secondNames: string): Promise<[Broker, Broker]> {
+  const first = await startBroker('127.0.0.1', firstNames);
+  const second = await startBroker('127.0.0.2', secondNames, first);
+  await untilAnnounced(first);
   return [first, second];
+}
+
+async function startPlainBroker() {
+  const clientPort = await testPort();
+  const options = { name: 'plain', directory: folder, clientPort, flags: ['-DV'] };
+  const server = await NatsServer.start(options);
+  cleanups.push(() => server.stop());
+  return server;
 }
 
 describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
@@ -146,6 +197,106 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
     });
   });
 
+  it('lets the client learn of brokers when it reconnects', async () => {
+    const first = await startBroker('127.0.0.1', 'IP:127.0.0.1');
+    const second = await startBroker('127.0.0.1', 'IP:127.0.0.1');
+    const third = await startBroker('127.0.0.2', 'IP:127.0.0.2', second);
+    await untilAnnounced(second);
+    const nats = { tls: { caFile: certificates.ca }, noRandomize: true };
+    const connection = await openConnection(
+      { servers: [first.url(), second.url()], nats },
+      () => undefined,
+    );
+    cleanups.push(() => connection.close());
+    const statuses = connection.status();
+    await first.server.stop();
+    for await (const { type } of statuses) if (type === 'reconnect') break;
+    await second.server.stop();
+    await eventually('it logs in at the third broker', () => third.logins() > 0);
+  });
+
+  describe('in the client, if only the broker demands TLS', () => {
+    beforeEach(() => interceptHandshakes());
+
+    it('accepts a certificate for localhost at 127.0.0.1, also after a restart', async () => {
+      const broker = await startBroker('127.0.0.1', 'DNS:localhost');
+      const url = broker.url('127.0.0.1', 'nats');
+      const warnings = await stayConnected(asClientWithoutTlsOptions, url);
+      const before = broker.logins();
+      await broker.server.restart(0);
+      await eventually('it logs in again', () => broker.logins() > before);
+      expect(warnings).toEqual([]);
+    });
+
+    it('moves to an announced broker that shares the certificate', async () => {
+      const [first, second] = await startPair(LOCALHOST, LOCALHOST);
+      await stayConnected(asClientWithoutTlsOptions, first.url('127.0.0.1', 'nats'));
+      await first.server.stop();
+      await eventually('it logs in at the second broker', () => second.logins() > 0);
+    });
+
+    it('moves on to a broker without TLS', async () => {
+      const secure = await startBroker('127.0.0.1', LOCALHOST);
+      const plain = await startPlainBroker();
+      await stayConnected(
+        asClientWithoutTlsOptions,
+        `${secure.url('127.0.0.1', 'nats')},${plain.url}`,
+      );
+      expect(secure.logins()).toBe(1);
+      await secure.server.stop();
+      const log = join(folder, 'plain.log');
+      await eventually('it logs in', () => readFileSync(log, 'utf8').includes('"user":"ops"'));
+    });
+
+    it('sends no login to a broker with a certificate for a third address', async () => {
+      const broker = await startBroker('127.0.0.2', 'IP:127.0.0.3');
+      const url = broker.url('127.0.0.2', 'nats');
+      await expect(stayConnected(asClientWithoutTlsOptions, url)).rejects.toThrow('does not match');
+      expect(broker.logins()).toBe(0);
+    });
+  });
+
+  describe('in the client, with an unknown version of the NATS client', () => {
+    const connect = asClientOfUnknownLibrary;
+
+    it.each(['tls', 'nats'])('warns, and checks every broker of %s:// URLs', async (scheme) => {
+      interceptHandshakes();
+      const first = await startBroker('127.0.0.1', LOCALHOST);
+      const second = await startBroker('127.0.0.2', LOCALHOST);
+      const urls = [first.url('127.0.0.1', scheme), second.url('127.0.0.2', scheme)];
+      const warnings = await stayConnected(connect, urls.join(), STRICT);
+      expect(warnings).toContainEqual(expect.stringMatching(/^UNKNOWN_LIBRARY_VERSION: .*certif/));
+      await first.server.stop();
+      await eventually('it retries', () => second.attempts() > 2 || second.logins() > 0);
+      expect(second.logins()).toBe(0);
+      await expect(stayConnected(connect, urls[1], STRICT)).rejects.toThrow(REFUSAL);
+    });
+
+    it('refuses a doubtful certificate if the handshake has no address', async () => {
+      interceptHandshakes((options) => {
+        const check = options.checkServerIdentity;
+        options.checkServerIdentity = (_host, certificate) => check('localhost', certificate);
+      });
+      const broker = await startBroker('127.0.0.2', LOCALHOST);
+      await expect(stayConnected(asClient, broker.url(), STRICT)).rejects.toThrow(
+        /unknown address.*refused/,
+      );
+      expect(broker.logins()).toBe(0);
+      expect(await stayConnected(asClient, broker.url(), LENIENT)).toContainEqual(
+        expect.stringContaining('passes no address'),
+      );
+    });
+
+    it('warns, or fails if it is strict, when its check is not called', async () => {
+      interceptHandshakes((options) => Object.assign(options, { checkServerIdentity }));
+      const url = (await startBroker('127.0.0.1', LOCALHOST)).url();
+      await expect(stayConnected(asClient, url, STRICT)).rejects.toThrow('cannot be enforced');
+      expect(await stayConnected(asClient, url, LENIENT)).toEqual([
+        expect.stringContaining('ignores the option checkServerIdentity'),
+      ]);
+    });
+  });
+
   it('lets the option of the client override the variable', async () => {
     const broker = await startBroker('127.0.0.2', LOCALHOST);
     const connect = (env, options = {}) => asClient(broker.url(), env, () => undefined, options);
@@ -185,9 +336,7 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
   });
 
   it('does not demand TLS because it is strict', async () => {
-    const clientPort = await testPort();
-    const server = await NatsServer.start({ name: 'plain', directory: folder, clientPort });
-    cleanups.push(() => server.stop());
+    const server = await startPlainBroker();
     const connection = await connectBroker(brokerAddressFromEnv(server.url, STRICT), 'test');
     expect(connection.isClosed()).toBe(false);
     await connection.close();

@@ -28,6 +28,17 @@ describe("the options of the client's connection", () => {
     },
   );
 
+  it('repeat the last credentials if an asynchronous authenticator fails, and pass its signal', async () => {
+    const signal = new AbortController().signal;
+    const authenticator = async (nonce, given) => {
+      if (nonce === 'second') throw new Error('the file is missing');
+      return { auth_token: String(given === signal) };
+    };
+    const [wrapped] = natsOptionsOf({ nats: { authenticator } }).authenticator;
+    expect(await wrapped('first', signal)).toEqual({ auth_token: 'true' });
+    expect(await wrapped('second', signal)).toEqual({ auth_token: 'true' });
+  });
+
   it('detect a frozen broker within one renewal period of a default lease', () => {
     const { pingInterval = NaN, maxPingOut = NaN } = natsOptionsOf({});
     expect(pingInterval * (maxPingOut + 1)).toBeLessThan(ttlMsDefault / renewalsPerTtl);

@@ -1,6 +1,7 @@
 // The public declarations must not reach this file, because TypeScript 5.1 rejects the NATS types.
 import { checkServerIdentity } from 'node:tls';
 import { errors, type Authenticator, type NodeConnectionOptions } from '@nats-io/transport-node';
+import type { CommandWarning } from '@metad/contract';
 import {
   BROKER_PING_OPTIONS,
   BrokerIdentityCheck,
@@ -8,14 +9,15 @@ import {
   parseBrokerServersAndCredentials,
   requiresTls,
   splitBrokerUrls,
+  type BrokerOptions,
 } from '@metad/foundation';
 import type { OpenConnectionOptions } from './open-connection.js';
 
 /** Translates the client's options into those of the NATS client. */
 export function natsOptionsOf(
   { servers, nats = {}, tlsStrictHost = isStrictByEnvironment() }: OpenConnectionOptions,
-  warn: (message: string) => void,
-): NodeConnectionOptions & { identityCheck: BrokerIdentityCheck } {
+  onWarning: (warning: CommandWarning) => void,
+): NodeConnectionOptions & BrokerOptions {
   const given = nats as NodeConnectionOptions;
   const urls = [servers ?? given.servers ?? []]
     .flat()
@@ -47,8 +49,9 @@ export function natsOptionsOf(
       servers: addresses,
       checkName: checkServerIdentity,
       isStrict: tlsStrictHost,
-      warn,
+      warn: (message) => onWarning({ code: 'BROKER_CERTIFICATE', message }),
     }),
+    warnOfLibrary: (message) => onWarning({ code: 'UNKNOWN_LIBRARY_VERSION', message }),
   };
 }
 
@@ -61,16 +64,24 @@ function isStrictByEnvironment(): boolean {
 /**
  * Repeats the last credentials if an authenticator throws, for example while its file is being
  * replaced. The NATS client would close the connection for good, whereas it retries a rejected
- * login.
+ * login. From 3.5 on, it also passes a signal, and an authenticator may return a promise.
  */
 function withFallback(authenticator: Authenticator): Authenticator {
-  let last: { readonly credentials: ReturnType<Authenticator> } | null = null;
-  return (nonce) => {
-    try {
-      last = { credentials: authenticator(nonce) };
-    } catch (error) {
-      if (last === null) throw error;
-    }
+  let last: { readonly credentials: unknown } | null = null;
+  const remember = (credentials: unknown): unknown => {
+    last = { credentials };
+    return credentials;
+  };
+  const repeatLast = (error: unknown): unknown => {
+    if (last === null) throw error;
     return last.credentials;
   };
+  return ((...parameters) => {
+    try {
+      const result: unknown = authenticator(...parameters);
+      return result instanceof Promise ? result.then(remember, repeatLast) : remember(result);
+    } catch (error) {
+      return repeatLast(error);
+    }
+  }) as Authenticator;
 }

@@ -64,9 +64,7 @@ export async function openConnection(
   options: OpenConnectionOptions,
   onWarning: (warning: CommandWarning) => void,
 ): Promise<ClosableNatsConnection> {
-  const natsOptions = natsOptionsOf(options, (message) =>
-    onWarning({ code: 'BROKER_CERTIFICATE', message }),
-  );
+  const natsOptions = natsOptionsOf(options, onWarning);
   const open = (): Promise<NatsConnection> => openBrokerConnection(connect, natsOptions);
   if (options.waitForConnection !== false) return open();
   try {
