@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { DEFAULT_API_LIMITS, NAME_PATTERN } from '@metad/contract';
+import { AFTER_IDS_MAX, DEFAULT_API_LIMITS, NAME_PATTERN } from '@metad/contract';
 import { commandEnvelopeSchema } from '@metad/contract/requests';
 import { asLogIndex, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
@@ -88,6 +88,15 @@ const probeBody = z.strictObject({
       .max(probedTargetsMax),
   }),
 });
+const outcomesBody = z.strictObject({
+  partition,
+  payload: z.strictObject({
+    namespace: envelope.namespace,
+    commandIds: z.array(commandId).max(2 * AFTER_IDS_MAX),
+    awaitsArrival: z.boolean(),
+    isPausedRead: z.boolean(),
+  }),
+});
 
 /** Serves the parts of transactions that other nodes coordinate. Every operation can be repeated. */
 @Injectable()
@@ -116,6 +125,12 @@ export class TransactionOperations {
   @PeerOperation('transaction.probe', probeBody)
   async probe(body: z.infer<typeof probeBody>): Promise<PartReply<object>> {
     return { result: await this.transactionDriver.partLeader.probe(body.partition, body.payload) };
+  }
+
+  @PeerOperation('transaction.await-outcomes', outcomesBody)
+  async awaitOutcomes(body: z.infer<typeof outcomesBody>): Promise<PartReply<boolean>> {
+    const { partLeader } = this.transactionDriver;
+    return { result: await partLeader.awaitOutcomes(body.partition, body.payload) };
   }
 
   @PeerOperation('transaction.dry-run', prepareBody)

@@ -43,27 +43,40 @@ export class CommandDispatcher {
     return false;
   }
 
-  async propose(
+  propose(
     routed: RoutedCommand,
     submission: InFlightCommand,
     ticket: AdmissionTicket,
   ): Promise<PreEncodedJsonReply> {
     const { command, request } = routed;
     submission.routed = routed;
-    if (request.dryRun === true) {
-      const reply = await this.proposer.dryRun(routed);
-      submission.outcome = reply.outcome;
-      return withWarnings(JSON.stringify(reply), routed);
-    }
-    let removedSecrets: CommandReply['removedSecrets'];
-    if (request.listRemovedSecrets === true) {
-      removedSecrets = [];
-      if (commandMayRemoveSecrets(this.router.registry, command, request)) {
-        // The command itself decides the outcome, so a rejected dry run only leaves the list unknown.
-        removedSecrets = await this.proposer.dryRun(routed).then(secretsRemovedIn, () => undefined);
-        routed = this.router.routeAgain(routed);
-      }
-    }
+    if (request.dryRun === true) return this.dryRun(routed, submission);
+    if (request.listRemovedSecrets !== true) return this.execute(routed, submission, ticket);
+    if (!commandMayRemoveSecrets(this.router.registry, command, request))
+      return this.execute(routed, submission, ticket, []);
+    return this.proposer.afterPredecessors(routed, ticket, async () => {
+      // The command itself decides the outcome, so a rejected dry run only leaves the list unknown.
+      const removed = await this.proposer.dryRun(routed).then(secretsRemovedIn, () => undefined);
+      return this.execute(this.router.routeAgain(routed), submission, ticket, removed);
+    });
+  }
+
+  private async dryRun(
+    routed: RoutedCommand,
+    submission: InFlightCommand,
+  ): Promise<PreEncodedJsonReply> {
+    const reply = await this.proposer.dryRun(routed);
+    submission.outcome = reply.outcome;
+    return withWarnings(JSON.stringify(reply), routed);
+  }
+
+  private async execute(
+    routed: RoutedCommand,
+    submission: InFlightCommand,
+    ticket: AdmissionTicket,
+    removedSecrets?: CommandReply['removedSecrets'],
+  ): Promise<PreEncodedJsonReply> {
+    const { command, request } = routed;
     const encoder = new CommandReplyEncoder(this.proposer.scopeOf(routed), request.brief === true);
     submission.replyEncoder = encoder;
     const proposer = isLockCommand(command) ? this.lockQueueService : this.proposer;

@@ -88,6 +88,16 @@ export class CommandProposer {
     });
   }
 
+  /** See `TransactionDriver.afterPredecessors`. */
+  afterPredecessors<Result>(
+    routed: RoutedCommand,
+    ticket: AdmissionTicket,
+    action: () => Promise<Result>,
+  ): Promise<Result> {
+    const driven = toDrivenCommand(routed, null, () => ticket.standAside());
+    return this.transactionDriver.afterPredecessors(driven, action);
+  }
+
   /** Executes a command that this node constructed itself instead of receiving it from a client. */
   async execute(routed: RoutedCommand, provedBy: string | null): Promise<CommandReply> {
     if (routed.request.dryRun === true) return this.dryRun(routed);

@@ -1,5 +1,11 @@
 import { Injectable } from '@nestjs/common';
-import { LEVEL_OF, invalidFieldError, MetadError, type CommandRequest } from '@metad/contract';
+import {
+  afterIdsMaxAt,
+  LEVEL_OF,
+  invalidFieldError,
+  MetadError,
+  type CommandRequest,
+} from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
 import { claimRouting, type DrivenCommand, type PrepareEntryPayload } from '@metad/state-machine';
 import { asPartitionId, isObject, type PartitionId } from '@metad/foundation';
@@ -80,7 +86,7 @@ export class CommandRouter {
       this.requireLevel(LEVEL_OF.locks, 'a lock');
       if (request.wait !== undefined) this.requireLevel(LEVEL_OF.lockQueues, 'the field wait');
     }
-    if (request.after !== undefined) this.requireLevel(LEVEL_OF.orderedCommands, 'the field after');
+    this.checkOrderLevel(request);
     this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
     this.checkPreconditionLevel(command, request, checked);
@@ -185,6 +191,16 @@ export class CommandRouter {
     return name === SET_RECORD_COMMAND_NAME && this.registry.command(name) === null
       ? this.routeSetting({ ...request, namespace })
       : this.route(namespace, command, request);
+  }
+
+  private checkOrderLevel({ after, afterInPartitions, barrierId }: CommandRequest): void {
+    const level = LEVEL_OF.orderAcrossPartitions;
+    if (afterInPartitions !== undefined) this.requireLevel(level, 'the field afterInPartitions');
+    if (barrierId !== undefined) this.requireLevel(level, 'the field barrierId');
+    if (after === undefined) return;
+    this.requireLevel(LEVEL_OF.orderedCommands, 'the field after');
+    const max = afterIdsMaxAt(level - 1);
+    if (after.length > max) this.requireLevel(level, `the field after with more than ${max} ids`);
   }
 
   /** A compiled-in kind exists at every feature level, even if its options need a higher one. */

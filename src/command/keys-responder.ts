@@ -9,7 +9,7 @@ import type { NatsRequest } from '../transport/nats/nats-request.js';
 
 /**
  * Answers a `KeysRequest`. The request is no command, so it passes neither the admission nor an
- * application's guards. The reply has only names that the errors of a command would show too.
+ * application's guards. The reply has only names and partitions that the replies to commands would show too.
  */
 @Injectable()
 export class KeysResponder {
@@ -23,12 +23,14 @@ export class KeysResponder {
   async answer(request: NatsRequest): Promise<void> {
     try {
       const { keysOf } = parseKeysRequest(request.read().value);
-      if (keysOf.some((name) => this.kinds.now.registry.command(name) === null))
+      const { registry } = this.kinds.now;
+      if (keysOf.some((name) => (registry.command(name) ?? registry.kind(name)) === null))
         await this.kindsRefresher.refresh();
       request.reply({
         featureLevel: this.directory.cluster().featureLevel,
         gathered: this.directory.isGathered(request.names[0] ?? ''),
         kinds: keysOfCommands(this.kinds.now.registry, keysOf),
+        ranges: this.directory.map().data.ranges,
       } satisfies KeysReply);
     } catch (error) {
       request.reject(error);

@@ -49,6 +49,7 @@ const GOLDEN_FILE_OF = {
   readerFailures: 'reader-rules',
   rankedStandIns: 'stand-ins',
   sharedRewrites: 'shared-rewrites',
+  orderAcrossPartitions: 'ordered-commands',
 };
 
 const featuresUpTo = (last: number) =>

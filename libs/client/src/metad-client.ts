@@ -655,8 +655,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
         : {
             commandId,
             hasGivenId: commandId === options.commandId,
-            // The leader finds the removed secrets in a dry run, which must see the earlier commands.
-            canFollow: options.listRemovedSecrets !== true,
+            needsDryRun: options.listRemovedSecrets === true,
             data,
           },
       isBrief: brief,

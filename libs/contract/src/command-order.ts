@@ -1,17 +1,23 @@
 // The two parts of the protocol with which a client keeps its commands for one record in order.
 import { MetadError } from './errors.js';
+import { LEVEL_OF } from './feature-levels.js';
+import type { HashRange } from './partitioning/partition-map-data.js';
 
-/** The number of command ids in the field `after`. */
-export const AFTER_IDS_MAX = 32;
+/** The number of command ids in each of the fields `after` and `afterInPartitions`. */
+export const AFTER_IDS_MAX = 1_024;
 
-/** The number of command names in a `KeysRequest`. */
+/** Returns the value of `AFTER_IDS_MAX` at a feature level. */
+export const afterIdsMaxAt = (level: number): number =>
+  level >= LEVEL_OF.orderAcrossPartitions ? AFTER_IDS_MAX : 32;
+
+/** The number of names in a `KeysRequest`. */
 export const KEYS_REQUEST_NAMES_MAX = 256;
 
-/** The error of a command that has reached its partition before a command that its `after` names. */
+/** The error of a command that has reached its partition before one of its predecessors has an outcome. */
 export const earlyCommandError = (): MetadError =>
   new MetadError(
     'OVERLOADED',
-    'a command in the field after has no outcome in this partition; retry when it has one, or without the field',
+    'a command in the field after or afterInPartitions has no outcome in its partition; retry when it has one, or without the field',
     { limit: 'after' },
   );
 
@@ -23,6 +29,7 @@ export const isEarlyCommandError = ({ details }: MetadError): boolean =>
  * no permission of its own. A node before release 0.9 rejects it as an invalid command.
  */
 export interface KeysRequest {
+  /** The names of commands or kinds. A node of release 0.9 ignores those of kinds. */
   readonly keysOf: readonly string[];
 }
 
@@ -38,6 +45,8 @@ export interface KeysReply {
   readonly featureLevel: number;
   /** True if the namespace in the subject is gathered. */
   readonly gathered: boolean;
-  /** The kinds of the named commands. An unknown command has none. */
+  /** The named kinds, and those of the named commands. An unknown name has none. */
   readonly kinds: readonly KindKeys[];
+  /** The ranges of the partition map. A node of release 0.9 omits them. */
+  readonly ranges?: readonly HashRange[];
 }

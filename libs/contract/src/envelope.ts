@@ -35,6 +35,13 @@ export interface CommandRequest<Data = Record<string, unknown>> {
   readonly deadline?: string;
   /** The ids of commands that must have an outcome in the same partition first. Needs feature level 9. */
   readonly after?: readonly string[];
+  /** Like `after`, for commands whose outcomes any partition may store. Needs feature level 10. */
+  readonly afterInPartitions?: readonly {
+    readonly commandId: string;
+    readonly partition: number;
+  }[];
+  /** A new UUID that gets an outcome once this command's predecessors have one. Needs feature level 10. */
+  readonly barrierId?: string;
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
   /** If true, the reply omits the events and the record. A dry run ignores this field. */

@@ -153,4 +153,7 @@ export const LEVEL_OF = {
   rankedStandIns: 9,
   /** A change to a kind rewrites several records in one entry. */
   sharedRewrites: 9,
+
+  /** A command may have `afterInPartitions`, `barrierId`, and more than 32 ids in `after`. */
+  orderAcrossPartitions: 10,
 } as const;

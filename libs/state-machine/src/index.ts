@@ -219,6 +219,7 @@ export { lockKeyOfRecord } from './transactions/lock-keys.js';
 export { TransactionDriver } from './transactions/driver/transaction-driver.js';
 export type { DrivenCommand } from './transactions/driver/transaction-plan.js';
 export type {
+  OutcomesRequest,
   PartOperations,
   StatusRequest,
   TransactionPorts,

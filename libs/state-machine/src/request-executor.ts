@@ -12,6 +12,7 @@ import {
   hashRequest,
   type DeduplicatedRequest,
   type NamespacedCommandRequest,
+  type RequestHash,
 } from './deduplication/repeated-command.js';
 import {
   REWRITE_COMMAND_NAME,
@@ -56,17 +57,21 @@ import {
 } from './transactions/transaction-results.js';
 import type { TransactionsView } from './transactions/transactions-view.js';
 
+/** A barrier has no content, so a command that uses its id gets COMMAND_ID_REUSED. */
+const BARRIER_HASH: RequestHash = { high: 0, low: 0, bytes: 0 };
+
 type DryRunEffects = Pick<DryRunResult, keyof ForeignEffects | 'addedClaims'>;
 
 /**
  * Executes commands and the parts of transactions, each at most once. The executor:
  *
  * 1. does nothing if an open part locks one of the request's keys or its id;
- * 2. returns the stored result if the request is a retry;
- * 3. does nothing if a command in its field `after` has no outcome yet, or if the partition is paused and
+ * 2. remembers the request's `barrierId`, or does nothing if a command in its field `after` has no outcome yet;
+ * 3. returns the stored result if the request is a retry;
+ * 4. does nothing if a command in its field `after` has no outcome yet, or if the partition is paused and
  *    the request is neither a renewal nor another home's part;
- * 4. checks the deadline, and runs the request;
- * 5. stores the result for later retries, or opens a part if other partitions must agree first.
+ * 5. checks the deadline, and runs the request;
+ * 6. stores the result for later retries, or opens a part if other partitions must agree first.
  *
  * A gathered namespace has no other partitions, so its command takes its claims and checks its
  * references at once. Such a command must never open a part, which would lock only the command's keys.
@@ -88,10 +93,13 @@ export class RequestExecutor {
     const { namespace, command, request } = addressed;
     const blocker = this.transactionsView.blockerOfCommand(namespace, command, request);
     if (blocker !== null) return { status: 'locked', by: blocker.index };
+    if (request.barrierId !== undefined) {
+      if (this.isEarly(addressed)) return { status: 'early' };
+      this.rememberBarrier(namespace, request.barrierId, execution);
+    }
     const answer = this.answerRetry(addressed, execution);
     if (answer !== null) return answer;
-    if (request.after?.some((id) => this.state.remembered.find(id, namespace) === null) === true)
-      return { status: 'early' };
+    if (this.isEarly(addressed)) return { status: 'early' };
     if (this.state.isPaused) return this.executeDuringPause(addressed, execution);
     const outcome = this.runCommand(addressed, execution);
     if (!outcome.accepted) return this.remember(addressed, outcome, execution);
@@ -112,6 +120,8 @@ export class RequestExecutor {
   prepare(payload: PrepareEntryPayload, execution: EntryExecution): PrepareResult {
     const blocker = this.transactionsView.blockerOfPrepare(payload);
     if (blocker !== null) return { status: 'locked', by: blocker.index };
+    if (payload.home === null && payload.barrierId !== undefined)
+      this.rememberBarrier(payload.namespace, payload.barrierId, execution);
     const request = deduplicatedRequestOf(payload);
     const answer = request && this.answerRetry(request, execution);
     if (answer !== null) return answer;
@@ -145,6 +155,19 @@ export class RequestExecutor {
       { ...now, level },
       run,
     );
+  }
+
+  /** The leader has checked `afterInPartitions` before it proposed the entry. */
+  private isEarly({ namespace, request: { after } }: NamespacedCommandRequest): boolean {
+    return after?.some((id) => this.state.remembered.find(id, namespace) === null) === true;
+  }
+
+  /** Stores a barrier like a command without effect, so that later commands can name it as a predecessor. */
+  private rememberBarrier(namespace: string, commandId: string, execution: EntryExecution): void {
+    if (execution.context.level < LEVEL_OF.orderAcrossPartitions) return;
+    if (this.state.remembered.find(commandId, namespace) !== null) return;
+    const barrier = { namespace, request: { commandId }, requestHash: BARRIER_HASH };
+    this.remember(barrier, accepted(execution, false, [], null), execution);
   }
 
   private executeDuringPause(

@@ -5,6 +5,7 @@ import {
   TRANSACTION_LIMITS,
   type ApplyResult,
   type DryRunResult,
+  type OutcomesRequest,
   type PartOperations,
   type PartStatus,
   type PreparedResult,
@@ -19,7 +20,7 @@ import { ConsensusService } from '../consensus.service.js';
 import { ReplicaLocator } from '../placement/replica-locator.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
 
-/** Time limit for a leader's reply, in addition to any time that it waits for a key. */
+/** Time limit for a leader's reply, in addition to any time that it waits for a key or an outcome. */
 const replyMs = 1_500;
 
 /** The result is nested, so that the transport never takes it for the reply to a command. */
@@ -56,6 +57,10 @@ export class RemotePartLeaders implements PartOperations {
 
   probe(partition: PartitionId, probe: Probe): Promise<ProbeAnswer> {
     return this.ask(partition, 'probe', probe);
+  }
+
+  awaitOutcomes(partition: PartitionId, request: OutcomesRequest): Promise<boolean> {
+    return this.ask(partition, 'await-outcomes', request, TRANSACTION_LIMITS.lockWaitMs + replyMs);
   }
 
   private async ask<Result>(

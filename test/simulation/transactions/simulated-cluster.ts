@@ -214,6 +214,8 @@ export class SimulatedCluster {
         resolve: (id, payload) => call(id, (peer) => peer.resolve(id, throughJson(payload))),
         status: (id, request) => call(id, (peer) => peer.status(id, throughJson(request))),
         probe: (id, probe) => call(id, (peer) => peer.probe(id, throughJson(probe))),
+        awaitOutcomes: (id, request) =>
+          call(id, (peer) => peer.awaitOutcomes(id, throughJson(request))),
         dryRun: (id, payload) => call(id, (peer) => peer.dryRun(id, throughJson(payload))),
       },
     });

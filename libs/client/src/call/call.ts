@@ -24,13 +24,13 @@ export interface OrderedCommand {
   readonly commandId: string;
   /** True if the caller chose the id. An earlier process may then have given it an outcome already. */
   readonly hasGivenId: boolean;
-  /** False if the command can be sent only after its predecessors have settled. */
-  readonly canFollow: boolean;
+  /** True if the leader begins with a dry run, which must see the effects of the earlier commands. */
+  readonly needsDryRun: boolean;
   /** Is read only when the call begins, because the caller may change it afterwards. */
   readonly data: unknown;
 }
 
-/** A serialized command or query. Every attempt sends the same payload, to which it may add `after`. */
+/** A serialized command or query. Every attempt sends the same payload, to which it may add its predecessors. */
 export interface SerializedRequest {
   readonly kind: 'command' | 'query';
   readonly namespace: string;

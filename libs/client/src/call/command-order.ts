@@ -8,11 +8,13 @@
 import {
   isEarlyCommandError,
   KEYS_REQUEST_NAMES_MAX,
+  LEVEL_OF,
   MetadError,
   type FieldError,
 } from '@metad/contract';
 import { parseJson, type Clock } from '@metad/foundation';
 import type { OrderedCommand, SerializedRequest } from './call.js';
+import { ClusterView, type OrderFields } from './order-fields.js';
 import type { OrderSupport } from './order-support.js';
 import { isReadAsJson, type NamedRecords, type RecordKeys } from './record-keys.js';
 import {
@@ -30,10 +32,8 @@ const ASKING = { firstTimeoutMs: 250, timeoutMsMax: 4_000 };
 
 /** The place of one unsettled command. */
 export interface Place extends LaneCommand {
-  readonly call: SerializedRequest;
   readonly space: Namespace;
-  canFollow: boolean;
-  canBeFollowed: boolean;
+  maySpanPartitions: boolean;
   /** The error of the command's last attempt, until the next one begins. */
   failure: MetadError | null;
 }
@@ -55,12 +55,15 @@ export class CommandOrder {
   /** The number of commands whose next attempt waits. */
   heldCount = 0;
   private readonly namespaces = new Map<string, Namespace>();
+  private readonly cluster: ClusterView;
 
   constructor(
     private readonly keys: RecordKeys,
     private readonly support: OrderSupport,
     private readonly clock: Clock,
-  ) {}
+  ) {
+    this.cluster = new ClusterView(keys, support);
+  }
 
   /** Places a command behind those that were called earlier. Returns null if the cluster keeps no order. */
   enter(call: SerializedRequest, command: OrderedCommand): Place | null {
@@ -69,14 +72,16 @@ export class CommandOrder {
     const isSupported = this.support.isSupported(namespace);
     if (isSupported === false && !this.namespaces.get(namespace)?.undecided.size) return null;
     const space = this.namespaces.get(namespace) ?? this.open(namespace);
-    const { commandId, hasGivenId, canFollow, data } = command;
+    const { commandId, hasGivenId, needsDryRun, data } = command;
     const place: Place = {
       call,
       space,
       commandId,
       hasGivenId,
-      canFollow,
-      canBeFollowed: true,
+      needsDryRun,
+      maySpanPartitions: false,
+      partitions: null,
+      barrierId: null,
       failure: null,
       links: [],
       resume: null,
@@ -86,7 +91,7 @@ export class CommandOrder {
       const named = isReadAsJson(data)
         ? this.keys.find(namespace, call.name, data)
         : this.recordsOf(place);
-      if (named.unknownCommands.length > 0) {
+      if (this.unknownNamesOf(namespace, named).length > 0) {
         if (space.size === 1) return (space.unknown = place);
       } else if (isSupported === true || !space.lanes.hasAny(named.records)) {
         this.append(place, named);
@@ -99,15 +104,15 @@ export class CommandOrder {
   }
 
   /** See `beginAttempt` of the lanes. */
-  beginAttempt(place: Place): readonly string[] | null {
+  beginAttempt(place: Place): OrderFields | null {
     const { undecided } = place.space;
     place.failure = null;
-    return undecided.size > 0 && undecided.has(place) ? null : beginAttempt(place);
+    return undecided.size > 0 && undecided.has(place) ? null : beginAttempt(place, this.cluster);
   }
 
   /** Starts the commands that have waited for the attempt of `place`. */
   resumeFollowers(place: Place): void {
-    if (this.heldCount > 0) resumeFollowers(place);
+    if (this.heldCount > 0) resumeFollowers(place, this.cluster);
   }
 
   /** Reports an attempt that will be repeated. */
@@ -162,10 +167,7 @@ export class CommandOrder {
   }
 
   private append(place: Place, { records, maySpanPartitions }: NamedRecords): void {
-    if (maySpanPartitions && !this.support.isGathered(place.call.namespace)) {
-      place.canFollow = false;
-      place.canBeFollowed = false;
-    }
+    place.maySpanPartitions = maySpanPartitions;
     place.space.lanes.append(place, records);
   }
 
@@ -178,7 +180,7 @@ export class CommandOrder {
     for (let timeoutMs = ASKING.firstTimeoutMs; ;) {
       const [first] = space.undecided;
       if (first === undefined) break;
-      const names = this.unknownCommandsOf(space, answered);
+      const names = this.namesToAsk(space, answered);
       const error = await this.support.ask(first.call, names, timeoutMs);
       space.error = error;
       if (error === null) {
@@ -197,13 +199,25 @@ export class CommandOrder {
     space.error = null;
   }
 
-  private unknownCommandsOf({ unknown, undecided }: Namespace, answered: Set<string>): string[] {
+  private namesToAsk({ unknown, undecided }: Namespace, answered: Set<string>): string[] {
     const names = new Set<string>();
     for (const place of unknown === null ? undecided : [unknown, ...undecided]) {
-      for (const name of this.recordsOf(place).unknownCommands)
+      for (const name of this.unknownNamesOf(place.call.namespace, this.recordsOf(place)))
         if (!answered.has(name)) names.add(name);
     }
     return [...names].slice(0, KEYS_REQUEST_NAMES_MAX);
+  }
+
+  /** The key of a kind that a transaction only reads is needed only to name the transaction's partition. */
+  private unknownNamesOf(
+    namespace: string,
+    { unknownCommands, unknownKinds }: NamedRecords,
+  ): readonly string[] {
+    if (unknownKinds.length === 0 || this.support.isGathered(namespace)) return unknownCommands;
+    const level = this.support.levelOf(namespace) ?? Infinity;
+    return level < LEVEL_OF.orderAcrossPartitions
+      ? unknownCommands
+      : [...unknownCommands, ...unknownKinds];
   }
 
   /** Moves commands into their lanes, up to the first one that needs another answer. */
@@ -213,13 +227,14 @@ export class CommandOrder {
       if (this.support.isSupported(place.call.namespace) === true) {
         const named = this.recordsOf(place);
         // A command that the node does not know either will be rejected.
-        if (!named.unknownCommands.every((name) => answered.has(name))) return;
+        if (!this.unknownNamesOf(place.call.namespace, named).every((name) => answered.has(name)))
+          return;
         this.append(place, named);
       }
       if (place !== unknown) this.release(place);
       else {
         space.unknown = null;
-        beginAttempt(place);
+        beginAttempt(place, this.cluster);
         if (place.failure !== null) endAttempt(place, place.failure);
       }
     }
@@ -227,7 +242,7 @@ export class CommandOrder {
 
   private release(place: Place): void {
     place.space.undecided.delete(place);
-    if (place.resume !== null && beginAttempt(place) !== null) place.resume();
+    if (place.resume !== null && beginAttempt(place, this.cluster) !== null) place.resume();
   }
 
   private recordsOf({ call: { namespace, name, payload } }: Place): NamedRecords {
@@ -251,8 +266,8 @@ export class CommandOrder {
 const FINAL_REASONS: ReadonlySet<unknown> = new Set(['closed', 'forbidden', 'tooLarge']);
 
 /**
- * Returns true if an attempt with the field `after` may have failed because of that field. The command is
- * then sent again, at the latest without the field when its predecessors have settled.
+ * Returns true if an attempt may have failed because of the fields that name its predecessors. The command is
+ * then sent again, at the latest without those fields when its predecessors have settled.
  */
 export function isOutOfTurn(error: MetadError): boolean {
   const { rule, faults } = error.details as { rule?: string; faults?: FieldError[] };
@@ -260,6 +275,7 @@ export function isOutOfTurn(error: MetadError): boolean {
     isEarlyCommandError(error) ||
     error.code === 'TOO_LARGE' ||
     rule === 'feature-level' ||
-    (Array.isArray(faults) && faults.some(({ field }) => /^after\b/.test(field)))
+    (Array.isArray(faults) &&
+      faults.some(({ field }) => /^(after|afterInPartitions|barrierId)\b/.test(field)))
   );
 }

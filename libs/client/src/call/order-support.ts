@@ -3,6 +3,7 @@ import {
   KEYS_REQUEST_NAMES_MAX,
   LEVEL_OF,
   MetadError,
+  PartitionMap,
   type KeysReply,
   type KeysRequest,
 } from '@metad/contract';
@@ -39,9 +40,11 @@ export interface OrderSupportDependencies {
 
 type Address = Pick<SerializedRequest, 'namespace' | 'subject'>;
 
-/** Finds out whether the cluster can order commands, and what the keys of its kinds are. */
+/** Finds out whether the cluster can order commands, and what the keys of its kinds and its partitions are. */
 export class OrderSupport {
   private readonly answers = new Map<string, Answer>();
+  /** The hash ranges of the latest answer, for a client that may not read the partition map. */
+  private answeredMap: PartitionMap | null = null;
   private mapCheckedAt: number;
 
   constructor(private readonly parts: OrderSupportDependencies) {
@@ -49,9 +52,19 @@ export class OrderSupport {
   }
 
   /** Returns undefined until the partition map or an answer has shown the feature level. */
+  levelOf(namespace: string): number | undefined {
+    return this.parts.routes.featureLevel ?? this.answers.get(namespace)?.featureLevel;
+  }
+
+  /** Returns undefined while the feature level is unknown. */
   isSupported(namespace: string): boolean | undefined {
-    const level = this.parts.routes.featureLevel ?? this.answers.get(namespace)?.featureLevel;
+    const level = this.levelOf(namespace);
     return level === undefined ? undefined : level >= LEVEL_OF.orderedCommands;
+  }
+
+  /** The map of spread namespaces, or null if it is unknown. */
+  get map(): PartitionMap | null {
+    return this.parts.routes.current ?? this.answeredMap;
   }
 
   isGathered(namespace: string): boolean {
@@ -67,7 +80,7 @@ export class OrderSupport {
     const now = clock.monotonic();
     if (now - this.mapCheckedAt >= freshMs) {
       this.mapCheckedAt = now;
-      if (routes.featureLevel !== null && !this.isSupported(address.namespace))
+      if (routes.featureLevel !== null && routes.featureLevel < LEVEL_OF.orderAcrossPartitions)
         void routes.refresh();
     }
     const answer = this.answers.get(address.namespace);
@@ -93,7 +106,9 @@ export class OrderSupport {
     if (reply instanceof MetadError && isTemporary(reply)) return reply;
     // Any other error comes from a node before release 0.9, or from a guard of its application.
     const answer: Partial<KeysReply> = reply instanceof MetadError ? {} : reply;
-    const { featureLevel = 0, gathered = false, kinds = [] } = answer;
+    const { featureLevel = 0, gathered = false, kinds = [], ranges } = answer;
+    if (ranges !== undefined)
+      this.answeredMap = PartitionMap.from({ format: 1, generation: 1, ranges });
     for (const kind of kinds) keys.learn(kind);
     this.remember(namespace, featureLevel, gathered);
     return null;

@@ -12,6 +12,8 @@ export interface NamedRecords {
   readonly records: readonly string[];
   /** The commands whose kinds the client does not know. Their records are missing from `records`. */
   readonly unknownCommands: readonly string[];
+  /** The kinds of `check` and `get` steps that the client does not know. Only their partition keys are missing. */
+  readonly unknownKinds: readonly string[];
   /** True for a transaction whose records may be in several partitions, unless the namespace is gathered. */
   readonly maySpanPartitions: boolean;
 }
@@ -36,10 +38,11 @@ export class RecordKeys {
 
   /** `data` must be as the node reads it; see `isReadAsJson`. An invalid step names no record. */
   find(namespace: string, command: string, data: unknown): NamedRecords {
-    const hasSteps = command === 'Batch' || (command === 'Transaction' && !this.kindOf(command));
+    const hasSteps = this.hasSteps(command);
     const steps = hasSteps ? stepsOf(data) : [{ command, data }];
     const records: string[] = [];
     const unknownCommands: string[] = [];
+    const unknownKinds: string[] = [];
     const partitionKeys = hasSteps && command !== 'Batch' ? new Set<unknown>() : null;
     for (const step of steps) {
       if (!isObject(step)) continue;
@@ -48,6 +51,9 @@ export class RecordKeys {
       let record: string | null;
       if (hasSteps && (name === 'check' || name === 'get')) {
         record = recordOfReadStep(fields);
+        const { kind } = fields;
+        if (partitionKeys !== null && typeof kind === 'string' && !this.kindNamed(kind))
+          unknownKinds.push(kind);
         partitionKeys?.add(this.partitionKeyOfReadStep(namespace, fields) ?? record);
       } else {
         const kind = this.kindOf(name);
@@ -57,7 +63,29 @@ export class RecordKeys {
       }
       if (record !== null && !records.includes(record)) records.push(record);
     }
-    return { records, unknownCommands, maySpanPartitions: (partitionKeys?.size ?? 0) > 1 };
+    const maySpanPartitions = (partitionKeys?.size ?? 0) > 1;
+    return { records, unknownCommands, unknownKinds, maySpanPartitions };
+  }
+
+  /** Returns the partition key of a command or of each of its steps, or null for one that cannot be computed. */
+  partitionKeysOf(namespace: string, command: string, data: unknown): (string | null)[] {
+    const hasSteps = this.hasSteps(command);
+    return (hasSteps ? stepsOf(data) : [{ command, data }]).map((step) => {
+      if (!isObject(step) || !isObject(step['data'])) return null;
+      const { command: name, data: fields } = step;
+      if (hasSteps && (name === 'check' || name === 'get'))
+        return this.partitionKeyOfReadStep(namespace, fields);
+      const kind = this.kindOf(name as string);
+      return kind === undefined ? null : partitionKeyOf(kind, namespace, fields);
+    });
+  }
+
+  private hasSteps(command: string): boolean {
+    return command === 'Batch' || (command === 'Transaction' && !this.kindOf(command));
+  }
+
+  private kindNamed(name: string): Kind | undefined {
+    return this.declared.kindNamed(name) ?? this.learnedByName.get(name);
   }
 
   private kindOf(command: string): Kind | undefined {
@@ -65,7 +93,7 @@ export class RecordKeys {
   }
 
   private partitionKeyOfReadStep(namespace: string, { kind: name, id }: Fields): string | null {
-    const kind = this.declared.kindNamed(name as string) ?? this.learnedByName.get(name as string);
+    const kind = this.kindNamed(name as string);
     if (kind === undefined || typeof id !== 'string') return null;
     return partitionKeyOf(kind, namespace, keyFieldsOf(kind, id) ?? {});
   }

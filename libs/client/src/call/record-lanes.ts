@@ -2,21 +2,32 @@
  * A lane lists the unsettled commands of one record, in the order of their calls.
  *
  * A command need not wait for the reply to its predecessor. It may follow an attempt that is under way,
- * and then names the predecessor in its field `after`. The partition executes it only once the predecessor
- * has an outcome there, so no delay, refusal or failover can reorder the two.
+ * and then names the predecessor in its request. The cluster executes it only once the predecessor has an
+ * outcome, so no delay, refusal or failover can reorder the two.
+ *
+ * Only the outcome of an id that this client has made proves that the commands before it have one. A command
+ * therefore names all predecessors back to such an id. In a series of commands with the caller's ids, some
+ * carry a barrier, which is an id that the client has made for this purpose.
  *
  * A failed attempt makes its followers futile. The lane then begins a new round, in which nothing follows
  * the attempts of the old one, and which starts again from the first command with a few at a time.
  */
-import { AFTER_IDS_MAX, isEarlyCommandError, type MetadError } from '@metad/contract';
-import type { OrderedCommand } from './call.js';
+import { randomUUID } from 'node:crypto';
+import { isEarlyCommandError, type MetadError } from '@metad/contract';
+import {
+  OrderFieldsBuilder,
+  type ClusterView,
+  type LocatedCommand,
+  type OrderFields,
+} from './order-fields.js';
 
 /** The number of a lane's attempts that are under way after a failure. Each settled command adds `step`. */
 const DEPTH = { initial: 4, step: 1 / 2, max: 512 };
 
-export interface LaneCommand extends Omit<OrderedCommand, 'data'> {
-  /** False if the command's outcome may be stored in another partition than one of its records. */
-  readonly canBeFollowed: boolean;
+/** A smaller number shortens the requests, but each barrier takes the room of a command in the deduplication table. */
+const commandsPerBarrier = 16;
+
+export interface LaneCommand extends LocatedCommand {
   readonly links: Link[];
   /** Starts the command's next attempt. Null unless that attempt waits. */
   resume: (() => void) | null;
@@ -44,7 +55,7 @@ export interface Link {
   round: number | null;
 }
 
-const NO_IDS: readonly string[] = [];
+export const NO_PREDECESSORS: OrderFields = {};
 
 const isUnderWay = ({ lane, round }: Link): boolean => round === lane.round;
 
@@ -59,29 +70,40 @@ export const laneErrorOf = ({ links }: LaneCommand): MetadError | null =>
   links.find(({ lane }) => lane.error !== null)?.lane.error ?? null;
 
 /**
- * Counts an attempt as under way, and returns the ids for its field `after`. Returns null if the
+ * Counts an attempt as under way, and returns the fields that name its predecessors. Returns null if the
  * command must wait. May be called again for the same attempt, to see whether it may still be sent.
  */
-export function beginAttempt({ links, canFollow }: LaneCommand): readonly string[] | null {
-  let after: string[] | undefined;
-  for (const link of links) {
-    const { lane, previous } = link;
-    if (previous === null) continue;
-    if (!canFollow || (!isUnderWay(link) && lane.underWay >= lane.depth)) return null;
-    after ??= [];
-    // Only the outcome of an id that this client has made proves that the commands before it have one.
-    for (let earlier: Link | null = previous; earlier !== null; earlier = earlier.previous) {
-      const { commandId, hasGivenId, canBeFollowed } = earlier.command;
-      if (!canBeFollowed || !isUnderWay(earlier)) return null;
-      if (!after.includes(commandId) && after.push(commandId) > AFTER_IDS_MAX) return null;
-      if (!hasGivenId) break;
-    }
-  }
-  for (const link of links) {
+export function beginAttempt(command: LaneCommand, cluster: ClusterView): OrderFields | null {
+  const fields = hasPredecessor(command) ? namePredecessors(command, cluster) : NO_PREDECESSORS;
+  if (fields === null) return null;
+  for (const link of command.links) {
     if (!isUnderWay(link)) link.lane.underWay += 1;
     link.round = link.lane.round;
   }
-  return after ?? NO_IDS;
+  return fields;
+}
+
+function namePredecessors(command: LaneCommand, cluster: ClusterView): OrderFields | null {
+  const fields = new OrderFieldsBuilder(command, cluster);
+  for (const link of command.links) {
+    const { lane, previous } = link;
+    if (previous === null) continue;
+    if (!isUnderWay(link) && lane.underWay >= lane.depth) return null;
+    let count = 0;
+    for (let earlier: Link | null = previous; earlier !== null; earlier = earlier.previous) {
+      const { commandId, hasGivenId, barrierId } = earlier.command;
+      if (!isUnderWay(earlier) || !fields.add(commandId, earlier.command)) return null;
+      count += 1;
+      if (!hasGivenId) break;
+      // An attempt without predecessors carries no barrier.
+      if (barrierId === null || earlier.previous === null) continue;
+      if (!fields.add(barrierId, earlier.command)) return null;
+      break;
+    }
+    if (command.hasGivenId && count >= commandsPerBarrier && fields.allowsBarrier)
+      command.barrierId ??= randomUUID();
+  }
+  return fields.build();
 }
 
 /** Ends the command's attempt. With an `error`, the lanes in whose current round it ran begin a new one. */
@@ -106,13 +128,13 @@ function beginRound(lane: Lane, error: MetadError): void {
 }
 
 /** Starts the waiting attempts that may begin, in the lanes of a command and then in those of the started ones. */
-export function resumeFollowers({ links }: LaneCommand): void {
+export function resumeFollowers({ links }: LaneCommand, cluster: ClusterView): void {
   const lanes = links.map(({ lane }) => lane);
   for (const lane of lanes) {
     for (let link = lane.first; link !== null; link = link.next) {
       if (isUnderWay(link)) continue;
       const { command } = link;
-      if (command.resume === null || beginAttempt(command) === null) break;
+      if (command.resume === null || beginAttempt(command, cluster) === null) break;
       command.resume();
       for (const other of command.links) if (other !== link) lanes.push(other.lane);
     }

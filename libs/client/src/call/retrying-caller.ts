@@ -10,7 +10,7 @@ import { retryBackoffMs, type BackoffOptions, retryAfterMsOf } from './backoff.j
 import { errorAfterLastAttempt, noReplyError, type SerializedRequest } from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
 import { isOutOfTurn, type CommandOrder, type Place } from './command-order.js';
-import { sharesLane } from './record-lanes.js';
+import { NO_PREDECESSORS, sharesLane } from './record-lanes.js';
 import { isRefusalOfExcess, SendWindows, type SendWindow } from './send-windows.js';
 
 /** The dependencies of the class that sends calls and retries them. Created once per client. */
@@ -54,7 +54,7 @@ interface Progress {
   entry: WindowEntry | null;
   /** Null unless the call is a command that keeps its order. */
   place: Place | null;
-  /** True if the current attempt was sent with the field `after`. */
+  /** True if the current attempt has named its predecessors. */
   follows: boolean;
 }
 
@@ -350,11 +350,11 @@ export class RetryingCaller {
 
   private send(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
     const { clock, order } = this.parts;
-    const after = progress.place === null ? undefined : order.beginAttempt(progress.place);
-    if (after === null) return Promise.resolve(OUT_OF_TURN);
-    progress.follows = after !== undefined && after.length > 0;
+    const fields = progress.place === null ? NO_PREDECESSORS : order.beginAttempt(progress.place);
+    if (fields === null) return Promise.resolve(OUT_OF_TURN);
+    progress.follows = fields !== NO_PREDECESSORS;
     const payload = progress.follows
-      ? `${call.payload.slice(0, -1)},"after":${JSON.stringify(after)}}`
+      ? `${call.payload.slice(0, -1)},${JSON.stringify(fields).slice(1)}`
       : call.payload;
     const requester = call.isRenewal === true ? this.parts.renewalRequester : this.parts.requester;
     const { parkedMsMax = 0 } = call;

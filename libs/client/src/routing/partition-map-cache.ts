@@ -69,6 +69,11 @@ export class PartitionMapCache {
     if (this.clock.monotonic() - this.fetchedAt >= freshMs) void this.refresh();
   }
 
+  /** The partition map, even if the broker forbids calling the leaders. Null until it is loaded. */
+  get current(): PartitionMap | null {
+    return this.map;
+  }
+
   get generation(): number | null {
     return this.map?.generation ?? null;
   }

@@ -57,6 +57,19 @@ export const commandEnvelopeSchema = z.strictObject({
     .max(AFTER_IDS_MAX)
     .describe('The ids of commands that must have an outcome in the same partition first.')
     .optional(),
+  afterInPartitions: z
+    .array(
+      z
+        .strictObject({ commandId: z.uuid(), partition: z.int().min(1) })
+        .meta({ title: 'Predecessor' }),
+    )
+    .max(AFTER_IDS_MAX)
+    .describe('Commands that must have an outcome in the given partitions first.')
+    .optional(),
+  barrierId: z
+    .uuid()
+    .describe("A new id that gets an outcome once this command's predecessors have one.")
+    .optional(),
   meta: z
     .strictObject({
       actor: claimedActor.optional(),
@@ -123,6 +136,8 @@ export const setRecordSchema = commandEnvelopeSchema
   .omit({
     command: true,
     after: true,
+    afterInPartitions: true,
+    barrierId: true,
     brief: true,
     listRemovedSecrets: true,
     knownFields: true,

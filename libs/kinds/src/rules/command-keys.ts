@@ -3,7 +3,11 @@ import type { KindRegistry } from './kind-registry.js';
 
 /** Returns the keys of the kinds that have one of the commands. */
 export function keysOfCommands(registry: KindRegistry, names: readonly string[]): KindKeys[] {
-  const kinds = new Set(names.flatMap((name) => registry.command(name)?.kind.declaration ?? []));
+  const kinds = new Set(
+    names.flatMap(
+      (name) => (registry.command(name)?.kind ?? registry.kind(name))?.declaration ?? [],
+    ),
+  );
   return [...kinds].map(({ kind, key, partitionKey, commands }) => ({
     kind,
     key,

@@ -32,6 +32,8 @@ export interface HomePrepare extends PartEnvelope, PartSteps {
   readonly home: null;
   /** The result of `hashRequest` for the whole request. */
   readonly requestHash: RequestHash;
+  /** The request's `barrierId`. The leader has seen the outcomes of the request's predecessors. */
+  readonly barrierId?: string;
 }
 
 /** Prepares further steps. While the part is open, a repeated entry returns the first result. */

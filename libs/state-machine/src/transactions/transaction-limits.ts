@@ -15,7 +15,7 @@ export const TRANSACTION_LIMITS = {
   probedTargetsMax: 2_048,
   /** No record has a longer id. A key of many short fields can exceed `keyBytesMax`. */
   targetIdCharsMax: 2_048,
-  /** Time for which a command or a part waits for a locked key. */
+  /** Time for which a command or a part waits for a locked key, or for predecessors that have arrived. */
   lockWaitMs: 2_000,
   /** Time without a newly prepared part after which the leader of the home aborts a transaction. */
   decisionWaitMs: 5_000,

@@ -123,6 +123,29 @@ describeWith(missingNatsServer(), 'the commands of one record', () => {
     expect(await record.read()).toBe('1199');
   });
 
+  it('include reads during a pause, which follow each other but not a refused put', async () => {
+    const retried = [];
+    const client = await connect('app', { onRetry: ({ name }) => retried.push(name) });
+    const get = (id) => ({ command: 'get', data: { kind: 'note', id } });
+    const read = (id, others) => client.transaction([id, ...others].map(get));
+    const many = range(8).map((at) => `other${at}`);
+    await cluster.admin('_any', 'cluster.pause-writes');
+    const first = { commandId: randomUUID(), data: { commands: [get('unchanged')] } };
+    for (const body of [first, { ...first, commandId: randomUUID(), after: [first.commandId] }])
+      expect(await cluster.request('cmd.prod.Transaction', body)).toMatchObject({ reads: [null] });
+    await Promise.all(range(20).map((at) => read('unchanged', at % 4 < 2 ? [] : many)));
+    const puts = ['near', 'far'].map((name) => client.command('PutNote', { name, text: 'new' }));
+    const reads = [read('near', []), read('far', many)];
+    await eventually(
+      'the puts are refused twice',
+      () => retried.filter((name) => name === 'PutNote').length >= 4,
+    );
+    await cluster.admin('_any', 'cluster.resume-writes');
+    await Promise.all(puts);
+    const texts = (await Promise.all(reads)).map(({ reads: [first] }) => first?.data.text);
+    expect(texts).toEqual(['new', 'new']);
+  });
+
   it('are refused if they name a predecessor that does not come', async () => {
     const body = { commandId: randomUUID(), data: { name: 'early', text: 'x' } };
     const { error } = await eventually('the leader answers', async () => {

@@ -16,6 +16,9 @@ const KINDS = [
 ];
 const RECORDS = KINDS.flatMap((kind) => ['a', 'b', 'c'].map((id) => ({ ...kind, id })));
 
+/** What the client learns from the partition map, if it may read one. The last map is outdated. */
+const CLIENTS = [{}, { mapLevel: 9 }, { mapLevel: 10 }, { mapLevel: 10, mapPartitions: 3 }];
+
 function createRandom(seed) {
   let state = Math.imul(seed, 0x9e3779b1) | 1;
   const fraction = () => {
@@ -41,16 +44,20 @@ function randomStep(random, record, at) {
   ]);
 }
 
-function randomCalls(random) {
+/** With `isSeries`, most calls have the caller's ids and the same record, so that they need barriers. */
+function randomCalls(random, isSeries) {
   const calls = [];
   while (calls.length < callCount) {
     const at = calls.length;
-    const [record, other] = [random.pick(RECORDS), random.pick(RECORDS)];
+    const record = isSeries && random.below(8) > 0 ? RECORDS[0] : random.pick(RECORDS);
+    const other = random.pick(RECORDS);
+    const commandId = `00000000-0000-4000-8000-${String(at).padStart(12, '0')}`;
     const step = randomStep(random, record, at);
     const withSteps = (command, second) => ({
       command,
       data: { commands: [step, randomStep(random, second, at)] },
       records: [record, second],
+      ...(isSeries && { commandId }),
     });
     const roll = random.below(20);
     const repeatable = calls.filter(({ commandId }) => commandId !== undefined);
@@ -58,10 +65,11 @@ function randomCalls(random) {
     else if (roll < 5) calls.push(withSteps('Batch', record));
     else if (roll < 7 || step.command === 'check') calls.push(withSteps('Transaction', other));
     else {
-      const commandId = `00000000-0000-4000-8000-${String(at).padStart(12, '0')}`;
       // Only the last calls may time out, because an unknown outcome ends the comparison of a record.
       const isHasty = at >= callCount * 0.85 && roll >= 17;
-      const options = isHasty ? { timeoutMs: 1 + random.below(400) } : roll < 10 && { commandId };
+      const options = isHasty
+        ? { timeoutMs: 1 + random.below(400) }
+        : (isSeries || roll < 10) && { commandId };
       calls.push({ ...step, records: [record], ...options });
     }
   }
@@ -111,8 +119,9 @@ async function readRecord(client, { kind, key, id }) {
 /** Returns what has happened, and what would have happened one call at a time. */
 async function simulate(seed, plantBug = (body) => body) {
   const random = createRandom(seed);
-  const calls = randomCalls(random);
-  const nodes = new SimulatedNodes(seed % 2 === 0 ? 9 : undefined);
+  const calls = randomCalls(random, seed % 3 === 0);
+  const { mapLevel, mapPartitions } = CLIENTS[seed % CLIENTS.length];
+  const nodes = new SimulatedNodes(mapLevel, { mapPartitions });
   misbehave(nodes, random, plantBug);
   const client = await nodes.connect({ random, timeoutMs: 3_600_000 });
   const pending = [];
@@ -165,6 +174,10 @@ describe('the simulation finds', () => {
   it.each(
     Object.entries({
       'nodes that ignore the field after': (body) => ({ ...body, after: undefined }),
+      'nodes that ignore the field afterInPartitions': (body) => ({
+        ...body,
+        afterInPartitions: undefined,
+      }),
       'a client that names only one predecessor': (body) => ({
         ...body,
         after: body.after?.slice(0, 1),

@@ -38,7 +38,12 @@ export function answerKeysRequest(
 ): KeysReply {
   const { value } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
   const kinds = keysOfCommands(now.registry, parseKeysRequest(value).keysOf);
-  return { featureLevel: level, gathered: map.isGathered(namespace), kinds };
+  return {
+    featureLevel: level,
+    gathered: map.isGathered(namespace),
+    kinds,
+    ranges: map.data.ranges,
+  };
 }
 
 /** Executes a command as a leader would. Throws the MetadError that a leader would return. */
@@ -81,11 +86,6 @@ export async function decideCommand(
   const dryRun = async (): Promise<CommandReply> =>
     dryRunReply(await transactionDriver.dryRun(driven), scope);
   if (request.dryRun === true) return { ...(await dryRun()), ...(warnings && { warnings }) };
-  const removedSecrets =
-    request.listRemovedSecrets === true &&
-    (commandMayRemoveSecrets(registry, command, request)
-      ? await dryRun().then(secretsRemovedIn, () => undefined)
-      : []);
   const renew = (): Promise<RenewalResult> => {
     const requests = [{ namespace, body: Buffer.from(body).toString() }];
     const entry = encodeJsonLogEntry('renewals', partitions.stamp(), { command, requests });
@@ -95,20 +95,29 @@ export async function decideCommand(
   const propose = (): Promise<ApplyResult> =>
     transactionDriver.execute(driven, command === RENEWALS ? renew : undefined);
   const onParked = partitions.lockClock.onLeaseUse;
-  const result = isLockCommand(command)
-    ? await partitions.lockQueues.submit({
-        partition,
-        namespace,
-        command,
-        request,
-        mayWait: true,
-        propose,
-        onParked,
-      })
-    : await propose();
-  return {
-    ...toCommandReply(result, scope, request.brief),
-    ...(removedSecrets && { removedSecrets }),
-    ...(warnings && { warnings }),
+  const execute = async (
+    removedSecrets?: CommandReply['removedSecrets'],
+  ): Promise<CommandReply> => {
+    const result = isLockCommand(command)
+      ? await partitions.lockQueues.submit({
+          partition,
+          namespace,
+          command,
+          request,
+          mayWait: true,
+          propose,
+          onParked,
+        })
+      : await propose();
+    return {
+      ...toCommandReply(result, scope, request.brief),
+      ...(removedSecrets && { removedSecrets }),
+      ...(warnings && { warnings }),
+    };
   };
+  if (request.listRemovedSecrets !== true) return execute();
+  if (!commandMayRemoveSecrets(registry, command, request)) return execute([]);
+  return transactionDriver.afterPredecessors(driven, async () =>
+    execute(await dryRun().then(secretsRemovedIn, () => undefined)),
+  );
 }

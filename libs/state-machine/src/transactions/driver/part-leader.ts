@@ -15,8 +15,14 @@ import type {
 } from '../transaction-results.js';
 import type { PartStatus } from '../transactions-view.js';
 import { KeyQueue } from './key-queue.js';
+import { PredecessorWaits } from './predecessor-waits.js';
 import { kindsBehindError, notLeaderError, partitionFullError } from './transaction-errors.js';
-import type { PartOperations, StatusRequest, TransactionPorts } from './transaction-ports.js';
+import type {
+  OutcomesRequest,
+  PartOperations,
+  StatusRequest,
+  TransactionPorts,
+} from './transaction-ports.js';
 
 /** A `resolve` is repeated while Raft has too many entries in flight, because it releases locks. */
 const resolveAttemptsMax = 50;
@@ -26,11 +32,14 @@ const resolveRetryMs = 20;
 export class PartLeader implements PartOperations {
   /** The number of transactions that this node has decided as the leader of their home. */
   readonly decisions = { committed: 0, rejected: 0, aborted: 0 };
+  readonly predecessorWaits: PredecessorWaits;
   private readonly queues = new WeakMap<PartitionStateMachine, KeyQueue>();
   /** A repeated call joins the pending one. In the queue, it would wait for its own part. */
   private readonly preparing = new Map<string, Promise<ApplyResult | PreparedResult>>();
 
-  constructor(private readonly ports: TransactionPorts) {}
+  constructor(private readonly ports: TransactionPorts) {
+    this.predecessorWaits = new PredecessorWaits(ports.clock);
+  }
 
   /** Returns the operations of a partition's leader, which are local calls if that is this node. */
   leaderOf(partition: PartitionId): PartOperations {
@@ -63,10 +72,12 @@ export class PartLeader implements PartOperations {
   }
 
   async resolve(partition: PartitionId, payload: ResolveEntryPayload): Promise<ResolveResult> {
-    const isHome = this.ledMachine(partition).transactions.openPart(payload.part)?.home === null;
+    const part = this.ledMachine(partition).transactions.openPart(payload.part);
     const result = await this.proposeResolve(partition, payload);
-    if (isHome && result.status !== 'unknown') {
+    if (part?.home === null && result.status !== 'unknown') {
       this.decisions[payload.rejection === undefined ? result.status : 'rejected'] += 1;
+      // A successor need not wait for the other parts, whose keys stay locked until they are resolved.
+      this.predecessorWaits.wake(part.commandId);
     }
     return result;
   }
@@ -91,6 +102,18 @@ export class PartLeader implements PartOperations {
     // Under older kinds, the partition could go on to delete a target without a probe.
     if (machine.kinds.generation < probe.generation) throw kindsBehindError(partition);
     return machine.probe(probe);
+  }
+
+  async awaitOutcomes(
+    partition: PartitionId,
+    { namespace, commandIds, awaitsArrival, isPausedRead }: OutcomesRequest,
+  ): Promise<boolean> {
+    const { predecessorWaits } = this;
+    const machine = this.ledMachine(partition);
+    const isDone = (id: string): boolean =>
+      machine.outcomeOf(namespace, id) !== null ||
+      (isPausedRead && predecessorWaits.hasReadDuringPause(namespace, id));
+    return predecessorWaits.waitFor(commandIds, isDone, awaitsArrival);
   }
 
   private async prepareInTurn(

@@ -1,4 +1,4 @@
-import { earlyCommandError, invalidFieldError, isExplicitRenewal } from '@metad/contract';
+import { earlyCommandError, isExplicitRenewal } from '@metad/contract';
 import { asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { hasSteps, isReadOnlyStep, type ValidatedPart } from '@metad/kinds/rules';
 import { encodeCommandLogEntry } from '../../command-codec.js';
@@ -12,6 +12,7 @@ import {
   type CommandResult,
   type LockedResult,
 } from '../transaction-results.js';
+import { CommandSequencer } from './command-sequencer.js';
 import { ContentionGate, type GatedKey } from './contention-gate.js';
 import type { DecisionDeadline } from './decision-deadline.js';
 import { DecisionHold } from './decision-hold.js';
@@ -19,7 +20,6 @@ import { dryRunOtherParts } from './dry-run-parts.js';
 import type { QueuedEntry } from './key-queue.js';
 import { LeaderCaller } from './leader-caller.js';
 import { PartLeader } from './part-leader.js';
-import { PredecessorWaits } from './predecessor-waits.js';
 import { ReferenceProber, type ProbeOrigin } from './reference-prober.js';
 import { RunningTransactions } from './running-transactions.js';
 import { TransactionCoordinator, type Interruption } from './transaction-coordinator.js';
@@ -46,7 +46,7 @@ export class TransactionDriver {
   private readonly coordinator: TransactionCoordinator;
   private readonly contentionGate: ContentionGate;
   private readonly sweeper: TransactionSweeper;
-  private readonly predecessorWaits: PredecessorWaits;
+  private readonly sequencer: CommandSequencer;
   private readonly running = new RunningTransactions();
 
   constructor(private readonly ports: TransactionPorts) {
@@ -54,7 +54,11 @@ export class TransactionDriver {
     this.hold = new DecisionHold(ports.clock);
     this.leaderCaller = new LeaderCaller(this.partLeader, ports);
     this.contentionGate = new ContentionGate(ports.clock);
-    this.predecessorWaits = new PredecessorWaits(ports.clock);
+    this.sequencer = new CommandSequencer(
+      ports,
+      this.partLeader.predecessorWaits,
+      this.leaderCaller,
+    );
     this.referenceProber = new ReferenceProber(ports, this.leaderCaller);
     this.coordinator = new TransactionCoordinator(
       ports,
@@ -74,33 +78,32 @@ export class TransactionDriver {
     driven: DrivenCommand,
     propose: ProposeCommand = () => this.append(driven),
   ): Promise<ApplyResult> {
+    this.sequencer.validate(driven);
     const joined = this.running.join(driven);
     if (joined !== null) return joined;
     if (this.ports.machine(driven.partition).isPaused && !this.passesPause(driven))
       return this.answerDuringPause(driven);
-    const { commandId, after } = driven.request;
-    if (driven.parts !== undefined) {
-      if (after !== undefined)
-        throw invalidFieldError('after', 'is not possible in a transaction across partitions');
-      return this.running.track(driven, this.executeParts(driven, driven.parts));
+    const { parts } = driven;
+    if (parts === undefined) {
+      return await this.sequencer.start(driven, (hasWaited) =>
+        this.executeInPartition(driven, propose, hasWaited),
+      );
     }
-    const wait = after === undefined ? null : this.waitForPredecessors(driven, after);
-    if (wait !== null && !(await wait)) throw earlyCommandError();
-    // The kinds and the usage of the quotas may have changed during the wait.
-    const proposeNow: ProposeCommand = wait === null ? propose : () => propose(true);
-    this.predecessorWaits.start(commandId);
-    try {
-      const queue = this.partLeader.queueOf(driven.partition);
-      const ticket = queue.takeTicket();
-      let result = queue.isIdle ? await proposeNow(false) : null;
-      if (result === null || result.status === 'locked') {
-        result = await queue.run(this.queuedEntryOf(driven, proposeNow), ticket, result?.by);
-      }
-      if (result.status === undefined) return result;
-      return await this.running.track(driven, this.executeWithClaims(driven, result, propose));
-    } finally {
-      this.predecessorWaits.end(commandId);
-    }
+    const run = (): Promise<ApplyResult> =>
+      // Another attempt may have begun the transaction during the wait.
+      this.running.join(driven) ?? this.running.track(driven, this.executeParts(driven, parts));
+    return this.sequencer.runAfterOutcomes(driven, run);
+  }
+
+  /** Runs an action once the predecessors of a write have taken effect. The action must execute the write. */
+  async afterPredecessors<Result>(
+    driven: DrivenCommand,
+    action: () => Promise<Result>,
+  ): Promise<Result> {
+    this.sequencer.validate(driven);
+    if (this.ports.machine(driven.partition).isPaused && !this.passesPause(driven))
+      throw writesPausedError();
+    return this.sequencer.runAfterOutcomes(driven, action);
   }
 
   /** Evaluates a command, all its parts and its claims on current state, and logs nothing. */
@@ -144,20 +147,25 @@ export class TransactionDriver {
     this.leaderCaller.stop();
   }
 
-  /** Returns null if the command need not wait, and otherwise whether its predecessors have arrived. */
-  private waitForPredecessors(
+  private async executeInPartition(
     driven: DrivenCommand,
-    after: readonly string[],
-  ): Promise<boolean> | null {
-    if (driven.awaitsPredecessors !== true) return null;
-    const { predecessorWaits } = this;
-    const machine = this.ports.machine(driven.partition);
-    const missing = after.filter(
-      (id) => !predecessorWaits.hasStarted(id) && machine.outcomeOf(driven.namespace, id) === null,
-    );
-    if (missing.length === 0 || this.isRemembered(driven)) return null;
-    driven.onWait?.();
-    return predecessorWaits.waitFor(missing);
+    propose: ProposeCommand,
+    hasWaited: boolean,
+  ): Promise<ApplyResult> {
+    // The kinds and the usage of the quotas may have changed during the wait.
+    const proposeNow: ProposeCommand = hasWaited ? () => propose(true) : propose;
+    try {
+      const queue = this.partLeader.queueOf(driven.partition);
+      const ticket = queue.takeTicket();
+      let result = queue.isIdle ? await proposeNow(false) : null;
+      if (result === null || result.status === 'locked') {
+        result = await queue.run(this.queuedEntryOf(driven, proposeNow), ticket, result?.by);
+      }
+      if (result.status === undefined) return result;
+      return await this.running.track(driven, this.executeWithClaims(driven, result, propose));
+    } finally {
+      this.sequencer.end(driven.request);
+    }
   }
 
   /** Predicts the decision of the state machine, so that the retries of refused commands fill no log. */
@@ -178,8 +186,9 @@ export class TransactionDriver {
       (request.data['commands'] as ValidatedPart['commands']).every((step) =>
         isReadOnlyStep(step.command),
       );
-    if (!isReadOnly || ports.readDuringPause === undefined) throw writesPausedError();
-    return ports.readDuringPause(() => this.dryRun(driven));
+    const readDuringPause = ports.readDuringPause?.bind(ports);
+    if (!isReadOnly || readDuringPause === undefined) throw writesPausedError();
+    return this.sequencer.runPausedRead(driven, () => readDuringPause(() => this.dryRun(driven)));
   }
 
   /** Continues a command that its claims or references have made a transaction. */

@@ -25,7 +25,7 @@ export interface DrivenCommand extends NamespacedCommandRequest {
   /** `ValidatedCommand.parts`. */
   readonly parts?: readonly ValidatedPart[] | undefined;
   readonly provedBy?: string | null;
-  /** True if the commands in the field `after` may still be on their way through other nodes. */
+  /** True if the command's predecessors may still be on their way through other nodes. */
   readonly awaitsPredecessors?: boolean;
   /**
    * Called, possibly more than once, when the command begins to wait for a key or a partition.
@@ -44,8 +44,14 @@ interface EvaluatedPart {
   readonly claims: readonly ClaimChange[];
 }
 
-export const homePrepareOf = (driven: DrivenCommand, part: ValidatedPart): HomePrepare =>
-  Object.assign(stepsOf(driven, part), { home: null, requestHash: hashRequest(driven) });
+export function homePrepareOf(driven: DrivenCommand, part: ValidatedPart): HomePrepare {
+  const { barrierId } = driven.request;
+  return Object.assign(stepsOf(driven, part), {
+    home: null,
+    requestHash: hashRequest(driven),
+    ...(barrierId !== undefined && { barrierId }),
+  });
+}
 
 /**
  * Yields the parts that follow the home's in the order that rules out deadlock: steps by partition,

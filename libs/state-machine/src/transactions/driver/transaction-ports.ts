@@ -18,6 +18,16 @@ export interface StatusRequest {
   readonly part: Pick<EntryReference, 'partition' | 'index'>;
 }
 
+/** Asks a leader to wait for the predecessors of a command. */
+export interface OutcomesRequest {
+  readonly namespace: string;
+  readonly commandIds: readonly string[];
+  /** `DrivenCommand.awaitsPredecessors`. */
+  readonly awaitsArrival: boolean;
+  /** True if the command only reads during a pause. Earlier reads of that sort then need no outcome. */
+  readonly isPausedRead: boolean;
+}
+
 /**
  * The operations of a partition's leader. Arguments and results are JSON. A call may be lost,
  * delayed or repeated, but its promise must settle: with NO_LEADER if no reply arrives.
@@ -31,6 +41,8 @@ export interface PartOperations {
   status(partition: PartitionId, request: StatusRequest): Promise<PartStatus>;
   dryRun(partition: PartitionId, payload: PrepareEntryPayload): Promise<DryRunResult>;
   probe(partition: PartitionId, probe: Probe): Promise<ProbeAnswer>;
+  /** Resolves with true once all of the commands have an outcome, or with false if the wait ends first. */
+  awaitOutcomes(partition: PartitionId, request: OutcomesRequest): Promise<boolean>;
 }
 
 /** What a `TransactionDriver` needs of its node. Every expected failure is a `MetadError`. */
