@@ -325,6 +325,11 @@ function requestRows(): Row[] {
     ],
     ['Partitions in a `Batch`', '1', error('CROSS_PARTITION')],
     [
+      'Wait for [predecessors](reference/protocol.md#order-commands) that have arrived',
+      seconds(TRANSACTION_LIMITS.lockWaitMs),
+      error('OVERLOADED', 'after'),
+    ],
+    [
       'Wait for a key that transactions lock',
       seconds(TRANSACTION_LIMITS.lockWaitMs),
       error('OVERLOADED', 'transactionWait'),
@@ -977,7 +982,7 @@ function deduplicationRows(): Row[] {
   const fullBytes = bytes(setting('OUTCOME_BYTES_MAX'));
   return [
     [
-      'Remembered commands per partition',
+      'Remembered commands and [barriers](reference/protocol.md#order-commands) per partition',
       `${count(setting('commandsRememberedMax'))}, for up to ${hours(DEFAULT_API_LIMITS.deduplicationWindowMs)}`,
       `A retry with a UUIDv7 gets ${error('OUTCOME_UNKNOWN')}, rule \`command-id-forgotten\`; a retry with another UUID runs again`,
     ],

@@ -51,6 +51,13 @@ function recordsOf(client, { names, key, field }, count) {
     const id = { [key]: `r${(records += 1)}` };
     return {
       put: (value = 'x') => client.command(names.put, { ...id, [field]: value }),
+      putWithOther: (value) =>
+        client.transaction(
+          [{ [key]: randomUUID() }, id].map((one) => ({
+            command: names.put,
+            data: { ...one, [field]: value },
+          })),
+        ),
       remove: () => client.command(names.remove, id, { ifExists: true }),
       read: async () => (await client.find(names.get, id))?.item.data[field],
     };
@@ -172,7 +179,9 @@ describeWith(missingNatsServer(), 'the commands of one record', () => {
     await cluster.admin('_any', 'quota.set', { namespace: 'prod', quota: { commands: 32 } });
     const all = recordsOf(await connect('app'), KINDS['an applied kind without types'], 6);
     const victim = await cluster.busiest();
-    const calls = all.map(({ put }) => range(40).map((at) => put(String(at))));
+    const calls = all.map(({ put, putWithOther }, nth) =>
+      range(40).map((at) => (nth < 3 && at % 4 < 2 ? putWithOther : put)(String(at))),
+    );
     await calls[0][10];
     await cluster.kill(victim);
     for (const replies of calls) expect(haveRisingVersions(await Promise.all(replies))).toBe(true);
