@@ -116,3 +116,12 @@ it('rejects the fields of level 10 at level 9', async () => {
     });
   expect(await nodes.send(put('a-1'), { after: ids(32) })).toMatchObject(early);
 });
+
+it('asks no other node about its own partition, even after it has lost the leadership', async () => {
+  const { driver, state } = nodes.node(1);
+  state.isLeader = false;
+  const request = { commandId: randomUUID(), data: {}, after: ids(1) };
+  const driven = { partition: 1, namespace: 'prod', command: 'PutMachine', request };
+  const result = driver.afterPredecessors(driven, async () => 'ran');
+  await expect(result).rejects.toMatchObject({ code: 'NO_LEADER' });
+});

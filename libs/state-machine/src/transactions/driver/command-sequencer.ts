@@ -12,16 +12,21 @@ import { earlyCommandError, invalidFieldError, type CommandRequest } from '@meta
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { TRANSACTION_LIMITS } from '../transaction-limits.js';
 import type { LeaderCaller } from './leader-caller.js';
+import type { PartLeader } from './part-leader.js';
 import type { PredecessorWaits } from './predecessor-waits.js';
 import type { DrivenCommand } from './transaction-plan.js';
 import type { TransactionPorts } from './transaction-ports.js';
 
 export class CommandSequencer {
+  private readonly predecessorWaits: PredecessorWaits;
+
   constructor(
     private readonly ports: TransactionPorts,
-    private readonly predecessorWaits: PredecessorWaits,
+    private readonly partLeader: PartLeader,
     private readonly leaderCaller: LeaderCaller,
-  ) {}
+  ) {
+    this.predecessorWaits = partLeader.predecessorWaits;
+  }
 
   /** Throws INVALID_ARGUMENT if the fields that order the command do not fit it or the cluster. */
   validate({ request, parts }: DrivenCommand): void {
@@ -136,9 +141,13 @@ export class CommandSequencer {
     driven.onWait?.();
     const dueAt = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs;
     const waits = [...byPartition].map(async ([partition, commandIds]) => {
-      const areDone = await this.leaderCaller.callOnce(partition, dueAt, (leader) =>
-        leader.awaitOutcomes(partition, { namespace, commandIds, awaitsArrival, isPausedRead }),
-      );
+      const outcomes = { namespace, commandIds, awaitsArrival, isPausedRead };
+      // The field `after` also exists at level 9, where a new leader of this partition may not know the call.
+      const areDone = await (partition === driven.partition
+        ? this.partLeader.awaitOutcomes(partition, outcomes)
+        : this.leaderCaller.callOnce(partition, dueAt, (leader) =>
+            leader.awaitOutcomes(partition, outcomes),
+          ));
       if (areDone !== true) throw earlyCommandError();
     });
     await Promise.all(waits);

@@ -54,11 +54,7 @@ export class TransactionDriver {
     this.hold = new DecisionHold(ports.clock);
     this.leaderCaller = new LeaderCaller(this.partLeader, ports);
     this.contentionGate = new ContentionGate(ports.clock);
-    this.sequencer = new CommandSequencer(
-      ports,
-      this.partLeader.predecessorWaits,
-      this.leaderCaller,
-    );
+    this.sequencer = new CommandSequencer(ports, this.partLeader, this.leaderCaller);
     this.referenceProber = new ReferenceProber(ports, this.leaderCaller);
     this.coordinator = new TransactionCoordinator(
       ports,
