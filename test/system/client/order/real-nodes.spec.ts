@@ -51,6 +51,13 @@ function recordsOf(client, { names, key, field }, count) {
     const id = { [key]: `r${(records += 1)}` };
     return {
       put: (value = 'x') => client.command(names.put, { ...id, [field]: value }),
+      putWithOther: (value) =>
+        client.transaction(
+          [{ [key]: randomUUID() }, id].map((one) => ({
+            command: names.put,
+            data: { ...one, [field]: value },
+          })),
+        ),
       remove: () => client.command(names.remove, id, { ifExists: true }),
       read: async () => (await client.find(names.get, id))?.item.data[field],
     };
@@ -123,6 +130,29 @@ describeWith(missingNatsServer(), 'the commands of one record', () => {
     expect(await record.read()).toBe('1199');
   });
 
+  it('include reads during a pause, which follow each other but not a refused put', async () => {
+    const retried = [];
+    const client = await connect('app', { onRetry: ({ name }) => retried.push(name) });
+    const get = (id) => ({ command: 'get', data: { kind: 'note', id } });
+    const read = (id, others) => client.transaction([id, ...others].map(get));
+    const many = range(8).map((at) => `other${at}`);
+    await cluster.admin('_any', 'cluster.pause-writes');
+    const first = { commandId: randomUUID(), data: { commands: [get('unchanged')] } };
+    for (const body of [first, { ...first, commandId: randomUUID(), after: [first.commandId] }])
+      expect(await cluster.request('cmd.prod.Transaction', body)).toMatchObject({ reads: [null] });
+    await Promise.all(range(20).map((at) => read('unchanged', at % 4 < 2 ? [] : many)));
+    const puts = ['near', 'far'].map((name) => client.command('PutNote', { name, text: 'new' }));
+    const reads = [read('near', []), read('far', many)];
+    await eventually(
+      'the puts are refused twice',
+      () => retried.filter((name) => name === 'PutNote').length >= 4,
+    );
+    await cluster.admin('_any', 'cluster.resume-writes');
+    await Promise.all(puts);
+    const texts = (await Promise.all(reads)).map(({ reads: [first] }) => first?.data.text);
+    expect(texts).toEqual(['new', 'new']);
+  });
+
   it('are refused if they name a predecessor that does not come', async () => {
     const body = { commandId: randomUUID(), data: { name: 'early', text: 'x' } };
     const { error } = await eventually('the leader answers', async () => {
@@ -149,7 +179,9 @@ describeWith(missingNatsServer(), 'the commands of one record', () => {
     await cluster.admin('_any', 'quota.set', { namespace: 'prod', quota: { commands: 32 } });
     const all = recordsOf(await connect('app'), KINDS['an applied kind without types'], 6);
     const victim = await cluster.busiest();
-    const calls = all.map(({ put }) => range(40).map((at) => put(String(at))));
+    const calls = all.map(({ put, putWithOther }, nth) =>
+      range(40).map((at) => (nth < 3 && at % 4 < 2 ? putWithOther : put)(String(at))),
+    );
     await calls[0][10];
     await cluster.kill(victim);
     for (const replies of calls) expect(haveRisingVersions(await Promise.all(replies))).toBe(true);
