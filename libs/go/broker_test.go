@@ -34,6 +34,8 @@ type testBroker struct {
 	folder string
 	server *exec.Cmd
 	url    string
+	// websocketURL is a listener without TLS.
+	websocketURL string
 	// node is a connection without restrictions.
 	node *nats.Conn
 }
@@ -63,10 +65,10 @@ func startAnotherBroker(t *testing.T, permissions string) *testBroker {
 		b.server.Wait()
 	})
 	eventually(t, "the broker listens", func() bool {
-		var ports struct{ Nats []string }
+		var ports struct{ Nats, Websocket []string }
 		text, _ := os.ReadFile(filepath.Join(b.folder, fmt.Sprintf("nats-server_%d.ports", b.server.Process.Pid)))
 		if json.Unmarshal(text, &ports) == nil {
-			b.url = ports.Nats[0]
+			b.url, b.websocketURL = ports.Nats[0], ports.Websocket[0]
 		}
 		return b.url != ""
 	})
@@ -77,6 +79,7 @@ func startAnotherBroker(t *testing.T, permissions string) *testBroker {
 func (b *testBroker) configure(permissions string) string {
 	path := filepath.Join(b.folder, "nats.conf")
 	must(b.t, os.WriteFile(path, []byte(`listen: "127.0.0.1:-1"
+		websocket { listen: "127.0.0.1:-1", no_tls: true }
 		authorization { timeout: 120, users = [
 			{ user: node, password: secret }
 			{ user: router, password: secret, permissions: { `+permissions+` } }

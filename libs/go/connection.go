@@ -44,6 +44,9 @@ func mayBeRejectedLogin(err error) bool {
 // An announced broker may have a certificate for its own address. A certificate for localhost at another
 // address is logged, or refused if NATS_TLS_STRICT_HOST is on. For both, a tls.Config of the program must
 // precede this option.
+//
+// A ws:// URL connects without TLS, unless an option such as nats.Secure asks for it. If you apply this
+// option to a nats.Options yourself, set the URLs first.
 func ConnectOptions() nats.Option {
 	return func(o *nats.Options) error {
 		identity, err := installIdentityCheck(o)

@@ -102,3 +102,35 @@ func TestCloseEndsCallsAndCachesButNotTheConnection(t *testing.T) {
 	_, err = client.Command(ctx, "PutSite", site{"eu"})
 	equal(t, err, ErrClosed)
 }
+
+func TestWebsocketWithoutTLS(t *testing.T) {
+	b := startBroker(t, routerRole)
+	login := nats.UserInfo("router", "secret")
+	withoutScheme := b.websocketURL + ", localhost" + portOf(b.websocketURL)
+	for _, urls := range []string{b.websocketURL, strings.ToUpper(b.websocketURL), withoutScheme} {
+		conn, err := nats.Connect(urls, ConnectOptions(), login, nats.Timeout(patience))
+		must(t, err)
+		defer conn.Close()
+		_, err = New(conn, "prod")
+		must(t, err)
+		must(t, conn.Flush())
+	}
+
+	withTLS := b.websocketURL + ",wss://localhost" + portOf(b.websocketURL)
+	_, err := nats.Connect(withTLS, ConnectOptions(), login, nats.Timeout(patience))
+	mentions(t, err, "TLS handshake")
+}
+
+func TestWebsocketWithoutTLSReconnects(t *testing.T) {
+	first, second := startBroker(t, routerRole), startAnotherBroker(t, routerRole)
+	conn, err := nats.Connect(first.websocketURL+","+second.websocketURL, ConnectOptions(),
+		nats.UserInfo("router", "secret"), nats.Timeout(patience), nats.DontRandomize())
+	must(t, err)
+	defer conn.Close()
+	_, err = New(conn, "prod")
+	must(t, err)
+	must(t, first.server.Process.Kill())
+	eventually(t, "it moves to the second broker", func() bool {
+		return conn.ConnectedUrl() == second.websocketURL
+	})
+}

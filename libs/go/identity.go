@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"strings"
 	"sync"
 
 	"github.com/nats-io/nats.go"
@@ -19,11 +20,12 @@ import (
 // crypto/tls verifies one name per handshake, so the attempts alternate between the name and the
 // address. This leaves the verification, with the program's authorities, to crypto/tls.
 type identityCheck struct {
-	config   *tls.Config
 	isStrict bool
 
-	mu   sync.Mutex
-	conn *nats.Conn
+	mu sync.Mutex
+	// config is nil as long as the connection is a WebSocket without TLS.
+	config *tls.Config
+	conn   *nats.Conn
 	// announced and failures are keyed by host and port.
 	announced map[string]bool
 	failures  map[string]int
@@ -34,17 +36,40 @@ type identityCheck struct {
 	hasWarned  bool
 }
 
-// installIdentityCheck replaces the TLS configuration with a copy, which later options can extend.
+// installIdentityCheck adds the check to the options of a connection that may use TLS.
 func installIdentityCheck(o *nats.Options) (*identityCheck, error) {
 	strict := os.Getenv("NATS_TLS_STRICT_HOST")
 	if strict != "" && strict != "on" && strict != "off" {
 		return nil, fmt.Errorf("%w: NATS_TLS_STRICT_HOST must be on or off", ErrInvalidArgument)
 	}
+	check := &identityCheck{isStrict: strict == "on", failures: map[string]int{}}
+	// nats.go uses TLS for a WebSocket whenever the options have a TLS configuration, even with ws://.
+	if !isPlainWebsocket(o) {
+		check.install(o)
+	}
+	return check, nil
+}
+
+// isPlainWebsocket is true if the options have a ws:// URL, and neither they nor another URL ask for TLS.
+func isPlainWebsocket(o *nats.Options) bool {
+	schemes := map[string]bool{}
+	for _, server := range append([]string{o.Url}, o.Servers...) {
+		scheme, _, hasScheme := strings.Cut(strings.ToLower(server), "://")
+		if hasScheme {
+			schemes[scheme] = true
+		}
+	}
+	return schemes["ws"] && !schemes["wss"] && !asksForTLS(o)
+}
+
+func asksForTLS(o *nats.Options) bool { return o.Secure || o.TLSConfig != nil }
+
+// install replaces the TLS configuration with a copy that runs this check. Later options can extend the copy.
+func (c *identityCheck) install(o *nats.Options) {
 	config := o.TLSConfig.Clone()
 	if config == nil {
 		config = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
-	check := &identityCheck{config: config, isStrict: strict == "on", failures: map[string]int{}}
 	programCheck := config.VerifyConnection
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if programCheck != nil {
@@ -52,10 +77,9 @@ func installIdentityCheck(o *nats.Options) (*identityCheck, error) {
 				return err
 			}
 		}
-		return check.verify(state)
+		return c.verify(state)
 	}
-	o.TLSConfig = config
-	return check, nil
+	o.TLSConfig, c.config = config, config
 }
 
 // follow names the connection that knows the announced brokers.
@@ -70,8 +94,12 @@ func (c *identityCheck) beginHandshake(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.address = address
-	if c.conn == nil || c.config.ServerName != c.serverName {
-		return // No client uses the connection yet, or the program has chosen the name.
+	if c.config == nil && c.conn != nil && asksForTLS(&c.conn.Opts) {
+		// A later option has turned on TLS for ws://. nats.go holds the connection's lock while it dials.
+		c.install(&c.conn.Opts)
+	}
+	if c.conn == nil || c.config == nil || c.config.ServerName != c.serverName {
+		return // No client uses the connection yet, it has no TLS, or the program has chosen the name.
 	}
 	name := ""
 	if c.announced[address] && c.failures[address]%2 == 1 {

@@ -27,6 +27,7 @@ type tlsBroker struct {
 	server           *exec.Cmd
 	certificate, log string
 	port, route      string
+	websocketPort    string
 }
 
 func startTLSBroker(t *testing.T, host, certifiedName, route string) tlsBroker {
@@ -53,10 +54,11 @@ func startTLSBroker(t *testing.T, host, certifiedName, route string) tlsBroker {
 		certificate: write("cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})),
 		log:         filepath.Join(folder, "log"),
 	}
-	configuration := write("nats.conf", fmt.Appendf(nil, `listen: "%s:-1"
+	configuration := write("nats.conf", fmt.Appendf(nil, `listen: "%[1]s:-1"
 		authorization { timeout: 120, user: router, password: secret }
-		tls { cert_file: %q, key_file: %q, timeout: 120 }
-		cluster { name: brokers, listen: "127.0.0.1:-1", routes: [%s] }`, host, b.certificate, keyFile, route))
+		tls { cert_file: %[2]q, key_file: %[3]q, timeout: 120 }
+		websocket { listen: "%[1]s:-1", handshake_timeout: "120s", tls { cert_file: %[2]q, key_file: %[3]q } }
+		cluster { name: brokers, listen: "127.0.0.1:-1", routes: [%[4]s] }`, host, b.certificate, keyFile, route))
 	b.server = exec.Command("nats-server", "-c", configuration, "-DV", "-l", b.log, "--ports_file_dir", folder)
 	must(t, b.server.Start())
 	t.Cleanup(func() {
@@ -64,15 +66,18 @@ func startTLSBroker(t *testing.T, host, certifiedName, route string) tlsBroker {
 		b.server.Wait()
 	})
 	eventually(t, "the broker listens", func() bool {
-		var ports struct{ Nats, Cluster []string }
+		var ports struct{ Nats, Cluster, Websocket []string }
 		text, _ := os.ReadFile(filepath.Join(folder, fmt.Sprintf("nats-server_%d.ports", b.server.Process.Pid)))
 		if json.Unmarshal(text, &ports) == nil {
-			b.port, b.route = ports.Nats[0][strings.LastIndex(ports.Nats[0], ":"):], `"`+ports.Cluster[0]+`"`
+			b.port, b.websocketPort, b.route = portOf(ports.Nats[0]), portOf(ports.Websocket[0]), `"`+ports.Cluster[0]+`"`
 		}
 		return b.port != ""
 	})
 	return b
 }
+
+// portOf returns the port of a URL, with its colon.
+func portOf(url string) string { return url[strings.LastIndex(url, ":"):] }
 
 func (b tlsBroker) count(text string) int {
 	lines, _ := os.ReadFile(b.log)
@@ -81,6 +86,13 @@ func (b tlsBroker) count(text string) int {
 
 // These tests set the environment and the logger, so they do not run in parallel.
 func TestCertificateOfAnAnnouncedBroker(t *testing.T) {
+	// With ws://, it is the option RootCAs, after ConnectOptions, that turns TLS on.
+	for _, scheme := range []string{"tls", "wss", "ws"} {
+		t.Run(scheme, func(t *testing.T) { testCertificateOfAnAnnouncedBroker(t, scheme) })
+	}
+}
+
+func testCertificateOfAnAnnouncedBroker(t *testing.T, scheme string) {
 	for _, c := range []struct {
 		certifiedName, strict string
 		isAccepted            bool
@@ -98,7 +110,11 @@ func TestCertificateOfAnAnnouncedBroker(t *testing.T) {
 			defer log.SetOutput(os.Stderr)
 			first := startTLSBroker(t, "127.0.0.1", "localhost", "")
 			second := startTLSBroker(t, "127.0.0.2", c.certifiedName, first.route)
-			conn, err := nats.Connect("tls://router:secret@localhost"+first.port, ConnectOptions(),
+			port := first.websocketPort
+			if scheme == "tls" {
+				port = first.port
+			}
+			conn, err := nats.Connect(scheme+"://router:secret@localhost"+port, ConnectOptions(),
 				nats.RootCAs(first.certificate, second.certificate), nats.Timeout(patience))
 			must(t, err)
 			defer conn.Close()
