@@ -36,7 +36,7 @@ export class ServiceRequester implements JsonRequestClient {
     readonly connection: NatsConnection,
     readonly inboxes: InboxPermissions,
     private readonly inboxPrefix: string | undefined,
-    /** True if the broker would deny, and log, every request to an operator's or a leader's subject. */
+    /** True if the settings say that the broker denies, and logs, requests to an operator's or a leader's subject. */
     readonly isService: boolean,
   ) {
     const name = `metactl${randomBytes(12).toString('hex')}`;

@@ -50,7 +50,7 @@ const ENVIRONMENT = [
   ],
   [
     '`METAD_BROKER_ROLE`',
-    '`service` if the user has only that [role](access-control.md#broker-roles), so that `metactl` tries no administrative request. A context has the field `broker_role` instead.',
+    '`service` if the user has only that [role](access-control.md#broker-roles), so that only administrative commands send administrative requests. A context has the field `broker_role` instead.',
   ],
   ['`METAD_USER`', 'User name that the broker verifies; commands are recorded under it.'],
   ['`VISUAL`, `EDITOR`', 'Editor that `metactl edit` runs; the default is `vi`.'],

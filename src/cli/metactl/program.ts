@@ -4,7 +4,7 @@ import { readPackageVersion } from '../version.js';
 import type { SubcommandAction } from './action.js';
 import type { FlagDefinition } from './flags.js';
 import { HELP_EXAMPLES, HELP_GROUPS } from './help-groups.js';
-import { SUBCOMMANDS, type SubcommandDefinition } from './subcommands.js';
+import { SERVICE_SUBCOMMANDS, SUBCOMMANDS, type SubcommandDefinition } from './subcommands.js';
 
 /** Loader functions of the subcommands that have not been loaded yet. */
 const loaders = new WeakMap<Command, () => Promise<SubcommandAction>>();
@@ -77,8 +77,7 @@ function addAll(parent: Command, words: readonly SubcommandDefinition[]): void {
       command,
       (next as (() => Promise<SubcommandAction>) | undefined) ?? serviceVerb(command),
     );
-    const path = [parent.parent === null ? '' : `${parent.name()} `, command.name()].join('');
-    command.showHelpAfterError(`For usage, run metactl ${path} --help`);
+    command.showHelpAfterError(`For usage, run metactl ${pathOf(command)} --help`);
   }
   const names = parent.commands.map((command) => command.name());
   if (parent.parent !== null) {
@@ -86,6 +85,10 @@ function addAll(parent: Command, words: readonly SubcommandDefinition[]): void {
   }
   parent.hook('preSubcommand', (_parent, command) => loadSubcommand(command));
 }
+
+/** Returns the words that name a subcommand, such as `kind apply`. */
+const pathOf = (command: Command): string =>
+  command.parent?.parent ? `${command.parent.name()} ${command.name()}` : command.name();
 
 /** Returns the loader of a subcommand that only forwards its arguments to the admin API. */
 const serviceVerb = (command: Command) => async (): Promise<SubcommandAction> => {
@@ -103,7 +106,8 @@ async function loadSubcommand(verb: Command): Promise<void> {
   const { flags, run } = action;
   actions.set(verb, action);
   for (const [name, flag] of Object.entries(flags)) verb.addOption(optionOf(name, flag));
-  verb.action(() => run(verb.args, verb.opts()));
+  const isAdministrative = !SERVICE_SUBCOMMANDS.includes(pathOf(verb));
+  verb.action(() => run(verb.args, { ...verb.opts(), isAdministrative }));
 }
 
 /**

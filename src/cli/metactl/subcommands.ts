@@ -43,6 +43,16 @@ const recover = () => import('./cluster/recover.js');
 /** Help text for the record id argument. */
 const ID = 'the id is the whole key, such as <tenant>/<resource>, <service>/<instance> or <map>';
 
+/**
+ * The subcommands that work on records, and that the broker role of a service may therefore run. With
+ * that role they send no administrative request. All other subcommands are administrative.
+ */
+export const SERVICE_SUBCOMMANDS: readonly string[] = [
+  ...['get', 'describe', 'list', 'resolve', 'query', 'history', 'as-of', 'watch', 'wait'],
+  ...['cmd', 'apply', 'diff', 'edit', 'delete', 'undo', 'lock'],
+  ...['import', 'export', 'mirror', 'bench', 'reader wait'],
+];
+
 /** The subcommands of metactl. The overview in the help ends a description at its first semicolon. */
 export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   [

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { MetadClient, type CallReport } from '@metad/client';
 import { nkeyAuthenticator } from '@nats-io/transport-node';
 import { startMetactl, type RunningMetactl } from '../../fixtures/cli/metactl.js';
@@ -102,9 +102,35 @@ describeWith(missingNatsServer() ?? missingProgram('go'), 'the service role of m
     ]) {
       await expectSuccess(startMetactl(url, args, SERVICE));
     }
-    const { err } = await startMetactl(url, ['node', 'list'], SERVICE).ended;
+    const { code, err } = await startMetactl(url, ['get', 'placement', 'd'], SERVICE).ended;
     expect(err).toMatch(/role service.*may not publish to metad\.v1\.admin\./);
+    expect(code).toBe(3);
+    await startMetactl(url, ['reader', 'wait', 'placement', '--timeout', '1'], SERVICE).ended;
+    await startMetactl(url, ['undo', '--since', '1h'], SERVICE).ended;
     expect(newViolations()).toEqual([]);
+  });
+
+  describe.each([
+    ['kind apply', () => ['-f', join(folder, 'kind.json')]],
+    ['apply', () => ['-f', join(folder, 'kind.json')]],
+    ['diff', () => ['-f', join(folder, 'kind.json')]],
+    ['node list', () => []],
+    ['node wait', () => []],
+    ['reader list', () => []],
+  ])('and the administrative command %s', (words, flags) => {
+    const start = (env) => startMetactl(url, [...words.split(' '), ...flags()], env);
+
+    it("succeeds with the application's variables and the administrator's key", async () => {
+      await expectSuccess(start({ ...SERVICE, NATS_NKEY: broker.seedFile('admin') }));
+      expect(newViolations()).toEqual([]);
+    });
+
+    it('is denied by the broker to a service', async () => {
+      const { code, err } = await start(SERVICE).ended;
+      expect(err).toMatch(/the broker does not permit this user[^]*broker role Admin/);
+      expect(code).toBe(3);
+      expect(newViolations()).not.toEqual([]);
+    });
   });
 
   it.each([

@@ -85,6 +85,7 @@ export class ApplyPlanner {
 
   /** Throws a `CliRejectedError` that lists the errors of all documents. */
   async plan(documents: Documents): Promise<ApplyPlan> {
+    if (documents.kinds.length > 0) this.session.beginAdministration();
     const sources = await sortDeclarations(documents.kinds, this.session.kinds);
     const kinds = await this.planDeclarations(sources);
     const resolved = await this.resolveRecords(documents.records);

@@ -77,6 +77,7 @@ export const undoChanges = subcommandWithRequestTimeout(
   FLAGS,
   async (session, { apply, yes, as: actor = currentUserAtHost(), reason, ...which }) => {
     requireValidMeta({ actor, ...(reason !== undefined && { reason }) }, '--as');
+    if (apply === true) session.beginAdministration();
     const { printer } = session;
     const { since, records, request } = await fetchChangedRecords(session, which);
     if (which.kind === undefined) await warnAboutKindsWithoutHistory(session);

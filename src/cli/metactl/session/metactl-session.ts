@@ -23,6 +23,8 @@ interface SessionValues {
   readonly output?: OutputFormat;
   readonly context?: string;
   readonly timeout?: number;
+  /** True if the subcommand cannot work without administrative requests. */
+  readonly isAdministrative?: boolean;
 }
 
 /** One node's reply to an admin request, or the error message if the request failed. */
@@ -56,6 +58,7 @@ export class MetactlSession {
     this.admin('_any', 'kind', verb, body),
   );
   private hasWarnedOfKinds = false;
+  private isAdministrative: boolean;
   private readonly prefix = process.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
   private readonly subjects = createNatsSubjectBuilders(this.prefix);
   /** Codes of the warnings that have been printed. Each code is printed once. */
@@ -69,6 +72,7 @@ export class MetactlSession {
     readonly namespaceOrNull: string | null,
   ) {
     this.printer = new Printer(values.output);
+    this.isAdministrative = values.isAdministrative === true;
   }
 
   /**
@@ -97,14 +101,15 @@ export class MetactlSession {
     }
   }
 
-  /** Like `run`, for a few requests whose failure the caller handles. It never ends the process. */
+  /** Like `run`, for a few administrative requests whose failure the caller handles. It never ends the process. */
   static async runBriefly<Result>(
     values: SessionValues,
     body: (session: MetactlSession) => Promise<Result>,
   ): Promise<Result> {
     const { broker } = resolveConnectionSettings(values.context, process.env);
     const requester = await ServiceRequester.open(broker, 'metactl');
-    return body(new MetactlSession(requester, values, null)).finally(() => requester.close());
+    const session = new MetactlSession(requester, { ...values, isAdministrative: true }, null);
+    return body(session).finally(() => requester.close());
   }
 
   get namespace(): string {
@@ -175,6 +180,11 @@ export class MetactlSession {
     return namespace;
   }
 
+  /** Makes a subcommand on records administrative, because its flags or files ask for administration. */
+  beginAdministration(): void {
+    this.isAdministrative = true;
+  }
+
   /** Sends an admin request to the named node, or to any node if `node` is `_any`. */
   async admin<Noun extends string, Verb extends string>(
     node: string,
@@ -184,7 +194,9 @@ export class MetactlSession {
   ): Promise<PrintableReply<Noun, Verb>> {
     try {
       const subject = this.subjects.admin(validateSubjectToken('node', node), noun, verb);
-      if (this.requester.isService) {
+      // The role only keeps incidental denials out of the broker's log. It may describe another login
+      // than the one in use, so the broker decides on a subcommand that asks for administration.
+      if (this.requester.isService && !this.isAdministrative) {
         throw new NotPermitted(
           `METAD_BROKER_ROLE or the context gives this user the role service, which may not publish to ${subject}`,
         );
