@@ -27,7 +27,9 @@ import {
 import { viewNameForKind, type KindDeclaration, secretFieldNames } from '@metad/kinds';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
+  describeSharedName,
   describeUnboundSecrets,
+  findSharedNames,
   diffKindDeclarations,
   usesManagedFields,
   type ActiveKinds,
@@ -225,6 +227,7 @@ export class KindAdministration {
       ...(outcome === 'changed' ? await this.checkViews(assumed, written) : []),
       ...(await findWatchFilterWarnings(this.peers, this.directory, before, declaration)),
       ...this.checkLayout(assumed.following(after), kind),
+      ...(declaration ? describeSharedNames(assumed, declaration) : []),
       ...(declaration ? describeUnboundSecrets(declaration) : []),
     ];
     if (declaration && secretFieldNames(declaration).length > 0)
@@ -497,6 +500,13 @@ function notCancelledError(kind: string, applied: DynamicKind | null): MetadErro
     applied?.next === undefined ? 'no change is in progress' : causes[kindChangeStepOf(applied)];
   const message = `cannot cancel the change to kind ${kind}: ${cause}`;
   return new MetadError('RULE_VIOLATED', message, { rule: 'change-cancellable', kind });
+}
+
+/** Returns a warning for each name that a declaration goes on sharing with another kind. */
+function describeSharedNames({ declarations }: ActiveKinds, changed: KindDeclaration): string[] {
+  return findSharedNames(declarations.map((one) => (one.kind === changed.kind ? changed : one)))
+    .filter(({ kinds }) => kinds.includes(changed.kind))
+    .map(describeSharedName);
 }
 
 /** Returns the kinds that result from a declaration if all records satisfy it. Changes nothing. */

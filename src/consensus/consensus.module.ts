@@ -32,6 +32,7 @@ import { ClusterHeadroom } from './kinds/cluster-headroom.js';
 import { FieldHistoryTracer } from './kinds/field-history-tracer.js';
 import { HeadroomMeter } from './kinds/headroom-meter.js';
 import { InternalWriter } from './kinds/internal-writer.js';
+import { SharedNameReporter } from './kinds/shared-name-reporter.js';
 import { KindChangeCoordinator } from './kinds/kind-change-coordinator.js';
 import { KindChangeJobRunner } from './kinds/kind-change-job-runner.js';
 import { KindsRefresher } from './kinds/kinds-refresher.js';
@@ -136,6 +137,7 @@ const exported: Provider[] = [
   KindsRefresher,
   KindsPropagator,
   KnownKinds,
+  SharedNameReporter,
   LeaseExpiryProposer,
   LocalReplicas,
   FeatureLevelRaiser,

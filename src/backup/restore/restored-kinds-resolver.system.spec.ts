@@ -49,7 +49,10 @@ class SkewedCluster {
   }
 
   change(command: KindDeclarationCommand): void {
-    const step = diffDynamicKinds(this.kinds, decideKindCommand(this.kinds, command));
+    this.commit(diffDynamicKinds(this.kinds, decideKindCommand(this.kinds, command)));
+  }
+
+  commit(step): void {
     this.propose({ type: 'ChangeKinds', from: this.kinds.generation, step });
     this.kinds = this.kinds.after(JSON.stringify(step));
   }
@@ -553,6 +556,11 @@ describe('a restore of logs that end at different times', () => {
       cluster.change({ type: 'ApplyKind', written: { ...pool, key: ['name'] } });
       cluster.send(2, 'PutPool', { name: 'new', size: 1 });
     },
+    'removed, whose plural another kind has taken': (cluster: SkewedCluster) => {
+      removePools(cluster);
+      cluster.change({ type: 'ApplyKind', written: { ...pool, kind: 'pond', plural: 'pools' } });
+      cluster.send(2, 'PutPond', { pool: 'new', size: 1 });
+    },
     'changed so that neither declaration fits all records': (cluster: SkewedCluster) => {
       narrowPools(cluster);
       cluster.send(2, 'PutPool', { pool: 'new', size: 1, zone: 'a' });
@@ -568,6 +576,20 @@ describe('a restore of logs that end at different times', () => {
     expect(records[1]?.join()).not.toContain('new');
     expect(notes.at(-1)).toContain('later commands are missing');
   });
+});
+
+it('restores two kinds to which an earlier release has given one name', async () => {
+  const cluster = withPools([0, 0, 0]);
+  const written = { ...pool, kind: 'pond', plural: 'pools' };
+  cluster.commit({
+    generation: 2,
+    changed: [{ kind: 'pond', written, since: 2, generation: 2 }],
+    removed: [],
+  });
+  cluster.change({ type: 'RemoveKind', kind: 'pool', withRecords: true });
+  const { kinds, notes } = await restore(await cluster.backUp(), null);
+  expect(kinds.applied.map(({ kind }) => kind)).toEqual(['pool', 'pond']);
+  expect(notes).toEqual([expect.stringMatching(/kind pool .* was cancelled/)]);
 });
 
 it('remembers the removed kinds without history when it cancels a change', async () => {

@@ -7,6 +7,7 @@ import {
   constraintName,
   convertsRecords,
   createFieldDefaultsApplier,
+  findSharedNames,
   immutablePropertyErrors,
   isInFinalRewrite,
   isStricterKindDeclaration,
@@ -407,14 +408,19 @@ export class RestoredKindsResolver {
   }
 
   /**
-   * Returns true if declarations from different generations can be used together: their names do
-   * not collide, and every child kind has a parent kind whose records do not expire, and required
-   * ancestors with the remainders that the child consumes.
+   * Returns true if declarations from different generations can be used together: they share no
+   * name that the newest ones did not share, and every child kind has a parent kind whose records do
+   * not expire, and required ancestors with the remainders that the child consumes.
    */
   private isCoherent(kinds: DynamicKindSet): boolean {
     const registry = compile(ActiveKinds.only(this.builtIn), kinds);
     if (registry === null) return false;
     const declarations = registry.kinds.map(({ declaration }) => declaration);
+    const known = findSharedNames(
+      ActiveKinds.only(this.builtIn).following(this.newest).declarations,
+    );
+    if (findSharedNames(declarations).some(({ name }) => !known.some((one) => one.name === name)))
+      return false;
     return kinds.applied.every(({ kind }) => {
       const child = registry.kind(kind)?.declaration;
       const parent = child?.parent && registry.kind(child.parent.kind)?.declaration;

@@ -39,6 +39,14 @@ describe('MemoryMetad.applyKind', () => {
     expect((await metad.kind(contracted).get('d0')).data).toEqual({ name: 'd0', mb: 1024 });
   });
 
+  it('refuses a name that a pending change needs', async () => {
+    await start(disk({ gb: integer }), [1]);
+    const changing = memory.applyKind(disk({ gb: { ...integer, max: 5 } }, { plural: 'drives' }));
+    const second = memory.applyKind(disk({}, { kind: 'drive' }));
+    await expect(second).rejects.toThrow('needs the name ListDrives');
+    await changing;
+  });
+
   it('counts the blocking records of all partitions, and changes nothing', async () => {
     await start(disk({ gb: integer }), Array(51).fill(9));
     const before = await list();

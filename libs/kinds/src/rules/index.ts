@@ -60,6 +60,14 @@ export { checkBatchPatternWork, hasPatterns, MAX_PATTERN_WORK, patternWork } fro
 export { UniqueIndex } from './declared/unique-index.js';
 export { parseKindDeclaration, parseNewKindDeclaration } from './dynamic/read-kind.js';
 export {
+  describeSharedName,
+  describeTakenNames,
+  findSharedNames,
+  namesOfKind,
+  namesTakenBy,
+  type TakenNames,
+} from './dynamic/shared-names.js';
+export {
   ActiveKinds,
   diffDynamicKinds,
   applyDynamicKindsDiff,

@@ -23,6 +23,9 @@ import {
   needsFinalRewrite,
   changesFieldType,
   declarationLevel,
+  describeTakenNames,
+  namesOfKind,
+  namesTakenBy,
   parseKindDeclaration,
   parseNewKindDeclaration,
   changesReferences,
@@ -35,6 +38,7 @@ import {
   type DynamicKindSet,
   type RejectedKindDeclarationChange,
   type RawKindDeclaration,
+  type TakenNames,
 } from '@metad/kinds/rules';
 import { FEATURE_LEVELS, featureLevelError } from '../feature-level.js';
 
@@ -71,6 +75,10 @@ export type KindDeclarationCommand =
  * Computes the result of a command that creates, changes or removes a record kind at run time.
  * Returns the new kind declarations, or the same object if nothing changes. Throws if the command
  * is rejected. Has no side effects. `featureLevel` is the cluster's active level.
+ *
+ * Only the leader of partition 0 calls this function. The log holds the result, which is accepted only
+ * if the kinds have not changed meanwhile, so a new check here needs no feature level. A pending change
+ * may be committed or rejected, so a check against another kind must hold for both outcomes.
  */
 export function decideKindCommand(
   state: ActiveKinds,
@@ -102,8 +110,10 @@ function applyKind(
   const known = state.applied.find(({ kind }) => kind === name);
   const declared = registry.kinds.map(({ declaration }) => declaration);
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
-  const isSame = known !== undefined && isJsonEqual(known.next ?? known.written, written);
-  const after = (isSame ? parseKindDeclaration : parseNewKindDeclaration)(written, others);
+  const isSame =
+    known !== undefined && known.next !== null && isJsonEqual(known.next ?? known.written, written);
+  const parse = isSame ? parseKindDeclaration : parseNewKindDeclaration;
+  const after = parse(written, others, namesUnavailableTo(state, known));
   const { level, path } = declarationLevel(written, after);
   if (featureLevel < level)
     throw featureLevelError(`${path} of kind ${after.kind}`, level, featureLevel);
@@ -117,6 +127,7 @@ function applyKind(
     if (after.history !== false && state.removedWithoutHistory?.includes(kind)) {
       throw invalidArgumentError([HISTORY_RESUMED_ERROR]);
     }
+    assertParentRemains(state, after);
     assertNoPendingCapacityChange(state, [after]);
     assertValidReferences(state, after);
     return becomes(state, { kind, written, since: generation, generation });
@@ -196,6 +207,53 @@ const otherDeclarations = ({ registry }: ActiveKinds, except: string): KindDecla
     .filter(({ kind }) => kind !== except)
     .flatMap(({ declaration, next }) => (next ? [declaration, next.declaration] : [declaration]));
 
+/**
+ * Returns the names that a new kind, or a change of `known`, may not use. A kind keeps the names that it
+ * already has, so that one which shares a name with another kind can still be applied.
+ */
+function namesUnavailableTo(state: ActiveKinds, known: DynamicKind | undefined): TakenNames {
+  const pending = state.registry.kinds.flatMap(({ next }) => next?.declaration ?? []);
+  const taken = namesTakenBy(state.declarations, pending);
+  const own = [...state.declarations, ...pending].filter(({ kind }) => kind === known?.kind);
+  for (const name of own.flatMap(namesOfKind)) taken.delete(name);
+  return taken;
+}
+
+/** Rejects a new child of a kind whose pending change removes it or lets its records expire. */
+function assertParentRemains(state: ActiveKinds, { parent }: KindDeclaration): void {
+  const known = parent && state.find(parent.kind);
+  if (!known) return;
+  const ttl = state.registry.kind(known.kind)?.next?.declaration.ttl;
+  if (known.next === null || ttl !== undefined) assertNoPendingChange(known);
+}
+
+/**
+ * Returns the rejection of a pending change that conflicts with another kind, or null. That other kind
+ * was applied during the change, under a leader of an earlier release, which did not check it.
+ */
+function findLateConflict(
+  state: ActiveKinds,
+  known: DynamicKind,
+): RejectedKindDeclarationChange | null {
+  const definition = state.registry.kind(known.kind);
+  if (definition === null || isInFinalRewrite(known)) return null;
+  const after = definition.next?.declaration;
+  const taken = namesTakenBy(state.declarations);
+  for (const name of namesOfKind(definition.declaration)) taken.delete(name);
+  const reasons = after ? describeTakenNames(after, taken) : [];
+  const child = findChildKind(known.kind, state.declarations);
+  if (child && (after === undefined || after.ttl !== undefined))
+    reasons.push(`has become the parent of ${child.kind}`);
+  return reasons.length > 0
+    ? { reason: `it ${reasons.join(', and ')}`, records: [], count: 0 }
+    : null;
+}
+
+const findChildKind = (
+  kind: string,
+  declarations: readonly KindDeclaration[],
+): KindDeclaration | undefined => declarations.find(({ parent }) => parent?.kind === kind);
+
 function assertValidReferences(state: ActiveKinds, declaration: KindDeclaration): void {
   const errors = referenceTargetErrors(declaration, otherDeclarations(state, declaration.kind));
   if (errors.length > 0) throw invalidArgumentError(errors);
@@ -210,7 +268,7 @@ function parentTtlErrors(
   { kind, ttl }: KindDeclaration,
   others: readonly KindDeclaration[],
 ): readonly FieldError[] {
-  const child = others.find(({ parent }) => parent?.kind === kind);
+  const child = findChildKind(kind, others);
   if (ttl === undefined || child === undefined) return [];
   return [
     { field: 'ttl', reason: `is not allowed, because this kind is the parent of ${child.kind}` },
@@ -230,7 +288,7 @@ function removeKind(
   }
   if (known.next === null && (known.withRecords ?? false) === withRecords) return state;
   assertNoPendingChange(known);
-  const child = state.registry.kinds.find(({ declaration }) => declaration.parent?.kind === kind);
+  const child = findChildKind(kind, state.declarations);
   if (child !== undefined) {
     const message = `cannot remove kind ${kind}: it is the parent of ${child.kind}; remove ${child.kind} first`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-without-children' });
@@ -255,13 +313,14 @@ function removeKind(
  */
 function settleKind(
   state: ActiveKinds,
-  { kind, generation: begun, refused }: CommandOf<'SettleKind'>,
+  { kind, generation: begun, refused: reported }: CommandOf<'SettleKind'>,
   featureLevel: number,
 ): DynamicKindSet {
   const known = state.applied.find((one) => one.kind === kind);
   if (known?.next === undefined || known.generation !== begun) return state;
   const generation = state.generation + 1;
   const { next, written, claiming = [] } = known;
+  const refused = reported ?? findLateConflict(state, known);
   if (refused !== null) {
     // The last step of a change cannot be rejected. A node of an earlier release reports the records
     // instead of rewriting them, so the step is repeated until another node leads its partitions.

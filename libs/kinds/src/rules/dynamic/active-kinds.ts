@@ -9,6 +9,7 @@ import type { UniqueConstraint } from '../unique-in-namespace.js';
 import { declarationLevel } from './declaration-level.js';
 import { withRecordValidation } from './record-validation.js';
 import { parseKindDeclaration } from './read-kind.js';
+import { namesTakenBy, type TakenNames } from './shared-names.js';
 
 /** A dynamic kind's declaration as the application submitted it: plain JSON, already validated. */
 export type RawKindDeclaration = Readonly<Record<string, unknown>>;
@@ -238,10 +239,12 @@ export class ActiveKinds implements DynamicKindSet {
     const isNew = new Set(step.changed.map(({ kind }) => kind));
     const written = new Set(this.applied.map(({ kind }) => kind));
     const definitions = this.registry.kinds.filter(({ kind }) => !written.has(kind));
+    // A shared name among dynamic kinds is already in the log, so it must not stop the node.
+    const taken = namesTakenBy(this.builtIn.kinds.map(({ declaration }) => declaration));
     for (const one of applied) {
       this.assertNotCompiledIn(one.kind);
       const before = isNew.has(one.kind) ? null : this.registry.kind(one.kind);
-      definitions.push(before ?? definitionOf(one, definitions));
+      definitions.push(before ?? definitionOf(one, definitions, taken));
     }
     return new ActiveKinds(
       new KindRegistry(definitions),
@@ -262,11 +265,12 @@ const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
 function definitionOf(
   { written, next, claiming, releasing, fieldHistory, droppedSecrets }: DynamicKind,
   before: readonly KindDefinition[],
+  taken: TakenNames,
 ): KindDefinition {
   const others = before.map(({ declaration }) => declaration);
   const made = (one: RawKindDeclaration): KindDefinition =>
     Object.assign(
-      buildKindDefinition(withFieldHistory(parseKindDeclaration(one, others), fieldHistory)),
+      buildKindDefinition(withFieldHistory(parseKindDeclaration(one, others, taken), fieldHistory)),
       droppedSecrets && { droppedSecrets },
     );
   if (!next) return withRecordValidation(made(written), next);

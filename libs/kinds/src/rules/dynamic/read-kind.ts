@@ -11,7 +11,7 @@ import {
 } from '../../declaration.js';
 import { fieldAtPath } from '../../field-paths.js';
 import { defersDeletion, lifecycleFieldsOf } from '../../managed-fields.js';
-import { filterNameOf, lastKeyFieldAdvice, toPascalCase, queryNames } from '../../names.js';
+import { filterNameOf, lastKeyFieldAdvice, toPascalCase } from '../../names.js';
 import { checkErrors } from '../checks/declaration-errors.js';
 import { computedFieldErrors } from '../computed/declaration-errors.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
@@ -24,6 +24,7 @@ import { managedFieldErrors } from './managed-field-errors.js';
 import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './read-fields.js';
 import { withCapacityUses } from './read-uses.js';
+import { describeTakenNames, namesTakenBy, type TakenNames } from './shared-names.js';
 import { isSecretField } from '../../secret-fields.js';
 
 /** A submitted kind declaration whose properties and fields are each well-formed. */
@@ -75,11 +76,13 @@ const isReserved = (name: string): boolean => RESERVED.has(name) || name in Obje
 
 /**
  * Validates a submitted kind declaration and derives its commands, events and partition key.
- * `others` are the existing kinds. Throws INVALID_ARGUMENT with the first errors.
+ * `others` are the existing kinds, and `taken` has the names that the kind may not use. Throws
+ * INVALID_ARGUMENT with the first errors.
  */
 export function parseKindDeclaration(
   written: unknown,
   others: readonly KindDeclaration[],
+  taken: TakenNames = namesTakenBy(others),
 ): KindDeclaration {
   const whole = parseWithSchema(kindDeclarationSchema, written);
   const isOfKey = ([name]: [string, unknown]): boolean => whole.key.includes(name);
@@ -94,7 +97,7 @@ export function parseKindDeclaration(
   };
   const ofKey = fields.filter(isOfKey);
   const faults = [
-    ...nameErrors(form, others),
+    ...nameErrors(form, taken),
     ...fieldErrors(form),
     ...indexErrors(form),
     ...uniqueInNamespaceErrors(form),
@@ -125,8 +128,9 @@ export function parseKindDeclaration(
 export function parseNewKindDeclaration(
   written: unknown,
   others: readonly KindDeclaration[],
+  taken?: TakenNames,
 ): KindDeclaration {
-  const kind = parseKindDeclaration(written, others);
+  const kind = parseKindDeclaration(written, others, taken);
   const faults = [
     ...patternAndDefaultErrors(fieldsWithKeyPatterns(kind), 'fields'),
     ...columnNameErrors(kind),
@@ -310,24 +314,13 @@ function partitionKeyTemplate(
   });
 }
 
-function nameErrors(form: ParsedKindDeclaration, others: readonly KindDeclaration[]): FieldError[] {
-  const { kind } = form;
+function nameErrors(form: ParsedKindDeclaration, taken: TakenNames): FieldError[] {
+  const { kind, plural } = form;
   if (isReservedKindName(kind)) return [{ field: 'kind', reason: `${kind} is a reserved name` }];
-  const names = (one: Parameters<typeof queryNames>[0], commands: object, events: object) => [
-    one.kind,
-    ...Object.values(queryNames(one)),
-    ...Object.keys(commands),
-    ...Object.keys(events),
-  ];
-  const own = names(form, Object.fromEntries(commandsOf(form)), Object.fromEntries(eventsOf(form)));
-  return others.flatMap((other) => {
-    const taken = new Set(names(other, other.commands, other.events));
-    const both = other.kind === kind ? kind : own.find((name) => taken.has(name));
-    if (both === undefined) return [];
-    return [
-      { field: 'kind', reason: `needs the name ${both}, which kind ${other.kind} already uses` },
-    ];
-  });
+  const commands = Object.fromEntries(commandsOf(form));
+  const events = Object.fromEntries(eventsOf(form));
+  const reasons = describeTakenNames({ kind, plural, commands, events }, taken);
+  return reasons.map((reason) => ({ field: 'kind', reason }));
 }
 
 function fieldErrors({ key, fields, dropped = [] }: ParsedKindDeclaration): FieldError[] {
