@@ -6,6 +6,12 @@ import tseslint from 'typescript-eslint';
 const JAVASCRIPT = ['**/*.{js,mjs,cjs}'];
 const TESTS = ['**/*.{spec,test}.ts', 'test/**'];
 
+const NO_JSON_PARSE = {
+  object: 'JSON',
+  property: 'parse',
+  message: 'Use parseJson of @metad/foundation.',
+};
+
 export default defineConfig(
   globalIgnores(['**/dist/', 'coverage/', 'data/', 'benchmark/out/']),
   js.configs.recommended,
@@ -57,6 +63,21 @@ export default defineConfig(
     },
   },
   {
+    // The server, the client and their test kits run in an application's process, where `JSON.parse`
+    // may be wrapped or misread escaped keys.
+    files: ['{src,libs,migrations}/**/*.ts'],
+    ignores: [
+      ...TESTS,
+      // These test kits are not published.
+      'src/*/**/testing/**',
+      'libs/{raft,state-machine}/src/testing/**',
+      // Browsers load these files unbundled, so they cannot import the function.
+      'src/{dashboard/page,auth/browser}/**',
+      'libs/kinds/src/presentation/**',
+    ],
+    rules: { 'no-restricted-properties': ['error', NO_JSON_PARSE] },
+  },
+  {
     // Every replica must compute the same result, so this code may not depend on the clock,
     // randomness, promises or the locale.
     files: [
@@ -81,21 +102,11 @@ export default defineConfig(
       ],
       'no-restricted-properties': [
         'error',
+        NO_JSON_PARSE,
         { object: 'Math', property: 'random', message: 'Use a seeded random number generator.' },
         { property: 'localeCompare', message: 'Order must not depend on the locale.' },
         { property: 'toLocaleString', message: 'Text must not depend on the locale.' },
         { property: 'toLocaleLowerCase', message: 'Text must not depend on the locale.' },
-      ],
-    },
-  },
-  {
-    // The client runs in an application's process, where `JSON.parse` is not repaired.
-    files: ['libs/client/src/**/*.ts'],
-    ignores: [...TESTS, 'libs/client/src/testing/**'],
-    rules: {
-      'no-restricted-properties': [
-        'error',
-        { object: 'JSON', property: 'parse', message: 'Use parseJson of @metad/foundation.' },
       ],
     },
   },

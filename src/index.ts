@@ -29,6 +29,7 @@ export {
 } from '@metad/eventsourcing';
 export type { DecideContext, Decision, RecordState, Rejection } from '@metad/eventsourcing';
 export { MetadError } from '@metad/contract';
+export { parseJson } from '@metad/foundation';
 export type { IncomingRequest } from './transport/incoming-request.js';
 export { CommittedEvent, KindEvent } from '@metad/eventsourcing';
 export {

@@ -1,3 +1,3 @@
-import { serve } from './serve.js';
+import { runMetad } from './serve.js';
 
-await serve();
+await runMetad();

@@ -16,7 +16,7 @@ import { formatConfiguration } from './node/config-print.js';
 import { collectSecrets } from './config/masking.js';
 import { mergeSettingsFromAllSources } from './config/sources.js';
 import { configurationWarnings } from './config/warnings.js';
-import { escapeControlCharactersInLines, formatLogLine, repairJsonParse } from '@metad/foundation';
+import { escapeControlCharactersInLines, formatLogLine } from '@metad/foundation';
 import { createToken, TOKEN_COMMAND_USAGE, TokenUsageError } from './auth/tokens/create-token.js';
 
 const USAGE = `metad — run one node of a metad cluster
@@ -44,7 +44,6 @@ const lingerMsMax = 200;
 
 /** Runs the `metad` subcommand that the arguments name. Resolves with the exit code. */
 export async function main(args: readonly string[], options: ServeOptions): Promise<number> {
-  repairJsonParse();
   if (args[0] === '--version') return printResult(readPackageVersion());
   const [command = 'serve', ...flags] = args[0]?.startsWith('--') ? ['serve', ...args] : args;
   if (command === 'init' || command === 'setup') return writeSetup(command, flags);

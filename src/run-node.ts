@@ -84,7 +84,12 @@ export async function runNode(
     configuration.tracing &&
     (await startOpenTelemetryTracing(configuration.tracing, { node, cluster, version }));
   const module = AppModule.forRoot({ ...program, connection, tracing });
-  const options = { logger: createNestLogger(logger), abortOnError: false, bodyParser: false };
+  const options = {
+    logger: createNestLogger(logger),
+    abortOnError: false,
+    bodyParser: false,
+    rawBody: true,
+  };
   const droppedConnections = new DroppedConnectionCounter(logger);
   const limits = { ...HTTP_LIMITS, connectionsMax: http.connectionsMax };
   const adapter = new ConnectionLimitingExpressAdapter(httpsFiles, droppedConnections, limits);

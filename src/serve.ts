@@ -1,4 +1,5 @@
 import type { UntypedCustomProjection, CustomKindWithRules } from '@metad/kinds/custom';
+import { repairJsonParse } from '@metad/foundation';
 import type { ApplicationNestComponents } from './common/extensions.js';
 import { handleSighup } from './config/sighup.js';
 import { keepSemiSpaceSmall } from './limits/memory/semi-space.js';
@@ -20,6 +21,9 @@ export interface ServeOptions extends Partial<ApplicationNestComponents> {
 /**
  * Runs the `metad` command with an application's extensions, configured by the environment and the
  * command line. Resolves when the node has stopped, after setting the process exit code.
+ *
+ * The node takes over the process: it sets the umask to 077, handles signals and ends the process.
+ * docs/reference/server-api.md lists all changes.
  */
 export async function serve(options: ServeOptions = {}): Promise<void> {
   keepSemiSpaceSmall();
@@ -30,4 +34,10 @@ export async function serve(options: ServeOptions = {}): Promise<void> {
   // starting a node.
   const { main } = await import('./program.js');
   process.exitCode = await main(process.argv.slice(2), options);
+}
+
+/** Runs metad's own `metad` program, whose globals belong to no application. */
+export function runMetad(): Promise<void> {
+  repairJsonParse(process.versions.node);
+  return serve();
 }

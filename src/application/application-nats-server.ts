@@ -4,6 +4,7 @@ import { defer, finalize, tap, throwError } from 'rxjs';
 import type { Configuration } from '../config/configuration.js';
 import { isNodePattern, type NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
+import { EscapedKeyDeserializer } from './escaped-keys.js';
 
 const SUBJECT = /^[^\s.]+(\.[^\s.]+)*$/;
 
@@ -25,7 +26,7 @@ export class ApplicationNatsServer extends ServerNats {
     private readonly natsServerStrategy: NatsServerStrategy,
     private readonly configuration: Configuration,
   ) {
-    super({});
+    super({ deserializer: new EscapedKeyDeserializer() });
     this.replySubjectPolicy = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
   }
 

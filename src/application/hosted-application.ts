@@ -9,6 +9,7 @@ import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
 import type { Configuration } from '../config/configuration.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ApplicationNatsServer } from './application-nats-server.js';
+import { correctEscapedKeys } from './escaped-keys.js';
 import { findDuplicateNestPackages } from './nest-copies.js';
 import { API_PATH, findReservedRoutes } from './reserved-routes.js';
 import { shareCqrsModule } from './share-cqrs-module.js';
@@ -51,6 +52,7 @@ export class HostedApplication {
     app.connectMicroservice({ strategy }, { inheritAppConfig: true });
     const limit = this.configuration.limits.requestBytesMax;
     app.useBodyParser('json', { limit, type: outsideApi('json') });
+    app.use(correctEscapedKeys);
     app.useBodyParser('urlencoded', { limit, type: outsideApi('urlencoded'), extended: true });
     for (const route of findReservedRoutes(app.get(ModulesContainer), this.modules)) {
       this.logger.warn(

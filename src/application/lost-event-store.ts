@@ -7,7 +7,7 @@ import {
 } from '@nestjs/common';
 import { z } from 'zod';
 import { handlerLossesSchema } from '@metad/contract/node-report';
-import { PeriodicTask, type Clock } from '@metad/foundation';
+import { parseJson, PeriodicTask, type Clock } from '@metad/foundation';
 import { readWholeFile, realFileSystem, writeFileAtomically } from '@metad/raft';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
@@ -44,7 +44,7 @@ export class LostEventStore implements OnApplicationBootstrap, OnModuleDestroy {
     try {
       const bytes = readWholeFile(realFileSystem, join(this.configuration.dataDir, FILE_NAME));
       if (bytes) {
-        const { losses } = fileSchema.parse(JSON.parse(Buffer.from(bytes).toString()));
+        const { losses } = fileSchema.parse(parseJson(Buffer.from(bytes).toString()));
         this.counter.restore(losses);
       }
     } catch (error) {

@@ -1,5 +1,6 @@
 import type { CallHandler, ExecutionContext, NestInterceptor } from '@nestjs/common';
 import { map, type Observable } from 'rxjs';
+import { parseJson } from '@metad/foundation';
 import { encodeJson } from '../transport/pre-encoded-json-reply.js';
 import { incomingRequestOf } from './incoming-request-of.js';
 
@@ -11,6 +12,6 @@ import { incomingRequestOf } from './incoming-request-of.js';
 export class ReplyCopyInterceptor implements NestInterceptor {
   intercept(context: ExecutionContext, next: CallHandler): Observable<unknown> {
     if (incomingRequestOf(context) === undefined) return next.handle();
-    return next.handle().pipe(map((reply): unknown => JSON.parse(encodeJson(reply))));
+    return next.handle().pipe(map((reply): unknown => parseJson(encodeJson(reply))));
   }
 }

@@ -1,4 +1,4 @@
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { detachText } from '../common/detach-text.js';
 
 /**
@@ -82,7 +82,7 @@ export function sanitizeAuditEvent(event: AuditEvent): AuditEvent {
 
 function boundedDetails(details: AuditEvent['details']): AuditEvent['details'] {
   const json = JSON.stringify(details, (_key, value: unknown) => cleaned(value));
-  if (json.length <= detailsCharsMax) return JSON.parse(json) as AuditEvent['details'];
+  if (json.length <= detailsCharsMax) return parseJson(json) as AuditEvent['details'];
   return { shortened: auditText(json, detailsCharsMax / 2) };
 }
 

@@ -2,6 +2,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { realFileSystem, writeFileAtomically } from '@metad/raft';
 import { z } from 'zod';
+import { parseJson } from '@metad/foundation';
 import { AUDIT_EVENT_KINDS } from './audit-event.js';
 
 const FILE_NAME = 'heads.json';
@@ -32,7 +33,7 @@ export class AuditHeadFile {
 
   async read(): Promise<AuditHeads | null> {
     try {
-      return headsSchema.parse(JSON.parse(await readFile(join(this.directory, FILE_NAME), 'utf8')));
+      return headsSchema.parse(parseJson(await readFile(join(this.directory, FILE_NAME), 'utf8')));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') this.onError(error);
       return null;

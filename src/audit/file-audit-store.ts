@@ -1,5 +1,6 @@
 import { appendFile, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { parseJson } from '@metad/foundation';
 import { AuditChain, createAuditLogTruncationEvent, type AuditChainLink } from './audit-chain.js';
 import { AUDIT_EVENT_KINDS, type AuditEvent, type AuditEventKind } from './audit-event.js';
 import type { StoredAuditEvent } from './audit-event.js';
@@ -131,7 +132,7 @@ const UNKNOWN = { provedBy: null, place: null, hash: null };
 
 function parsed(line: string): StoredAuditEvent[] {
   try {
-    return [{ ...UNKNOWN, ...(JSON.parse(line) as StoredAuditEvent) }];
+    return [{ ...UNKNOWN, ...(parseJson(line) as StoredAuditEvent) }];
   } catch {
     return [];
   }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type RecordBody } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { keyFieldsOf, queryNames, toNestedRecord, type KindDeclaration } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { QueryService } from '../query/query-service.js';
@@ -76,7 +76,7 @@ export class RecordWriteSummarizer {
     const request = { params: keyFieldsOf(kind, id) ?? {}, consistency: 'linearizable' } as const;
     try {
       const answer = await this.queries.execute(namespace, queryNames(kind).get, request);
-      const { item } = JSON.parse(encodeJson(answer)) as { item: RecordBody };
+      const { item } = parseJson(encodeJson(answer)) as { item: RecordBody };
       return toNestedRecord(item).data;
     } catch (error) {
       if (error instanceof MetadError && error.code === 'NOT_FOUND') return {};

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { LEVEL_OF, type BackupVerificationResult } from '@metad/contract';
 import { readWholeFile, realFileSystem, writeFileAtomically, type FileSystem } from '@metad/raft';
+import { parseJson } from '@metad/foundation';
 import type { BackupManifest } from './manifest.js';
 import { distinctKeys, type FieldKeysByFile } from './read/field-keys.js';
 import { S3BackupLocation } from './s3/s3-backup-location.js';
@@ -62,7 +63,7 @@ export class BackupNotes {
       const content = this.remote
         ? await (await this.remote.objects()).text(name)
         : readWholeFile(this.fileSystem, `${this.place}/${name}`);
-      return content === null ? null : schema.parse(JSON.parse(Buffer.from(content).toString()));
+      return content === null ? null : schema.parse(parseJson(Buffer.from(content).toString()));
     } catch {
       // A user who may only get objects is denied a missing one, so an error counts as absence too.
       return null;

@@ -1,5 +1,6 @@
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
+import { parseJson } from '@metad/foundation';
 
 /**
  * File name of the backup manifest. A backup writes this file last and atomically, so a directory
@@ -152,7 +153,7 @@ export function verifyAndParseManifest(sealed: string, secret = ''): BackupManif
         : 'or was not signed with the secret in METAD_BACKUP_SECRET';
     throw new BackupFault(`${MANIFEST_FILE_NAME} is damaged, ${why}`);
   }
-  const read = manifestSchema.safeParse(JSON.parse(text));
+  const read = manifestSchema.safeParse(parseJson(text));
   if (read.success) return read.data;
   const { path, message } = read.error.issues[0] as z.core.$ZodIssue;
   throw new BackupFault(`${MANIFEST_FILE_NAME} cannot be read: ${path.join('.')}: ${message}`);

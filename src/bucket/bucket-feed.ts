@@ -1,5 +1,5 @@
 import { parseLogPosition, type RecordBody } from '@metad/contract';
-import { delay, type Clock, type PartitionId } from '@metad/foundation';
+import { delay, parseJson, type Clock, type PartitionId } from '@metad/foundation';
 import { toNestedRecord } from '@metad/kinds';
 import type { Watcher, WatchService, WatchSink } from '../watch/index.js';
 import { BucketError } from './bucket-error.js';
@@ -205,4 +205,4 @@ export class BucketFeed {
 
 const decoder = new TextDecoder();
 const parse = (message: Uint8Array): WatchMessage =>
-  JSON.parse(decoder.decode(message)) as WatchMessage;
+  parseJson(decoder.decode(message)) as WatchMessage;

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { invalidFieldError, type BucketSettings, type RecordBody } from '@metad/contract';
-import { canonicalJson } from '@metad/foundation';
+import { canonicalJson, parseJson } from '@metad/foundation';
 import { isSecretField, valueAtPath, type KindDeclaration } from '@metad/kinds';
 import { isDataField } from '../consensus/kinds/bucket-dependencies.js';
 
@@ -78,7 +78,7 @@ export const hashValue = (value: string | null): number | null =>
 /** Like `hashValue`, for a value from the bucket, whose JSON may have another order or spacing. */
 export function hashStoredValue(value: string | null): number | null {
   try {
-    return hashValue(value === null ? null : canonicalJson(JSON.parse(value)));
+    return hashValue(value === null ? null : canonicalJson(parseJson(value)));
   } catch {
     return hashValue(value);
   }

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { DeclaredBuckets } from '@metad/state-machine';
+import { parseJson } from '@metad/foundation';
 import { BucketError } from './bucket-error.js';
 import type { BucketPorts, BucketStream, StreamState } from './bucket-ports.js';
 import { prepareStream, RESERVED_REVISIONS, type KnownRevisions } from './prepare-stream.js';
@@ -79,7 +80,7 @@ export class BucketStatusKey {
     this.revision = entry?.revision ?? 0;
     if (entry === null || entry.value === null) return null;
     try {
-      return statusSchema.parse(JSON.parse(entry.value));
+      return statusSchema.parse(parseJson(entry.value));
     } catch {
       return UNREADABLE;
     }

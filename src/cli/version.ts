@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { parseJson } from '@metad/foundation';
 
 /** Reads a file of this package, whose folder is the nearest one with a package.json above this module. */
 export function readPackageFile(path: string): string {
@@ -10,4 +11,4 @@ export function readPackageFile(path: string): string {
 }
 
 export const readPackageVersion = (): string =>
-  (JSON.parse(readPackageFile('package.json')) as { version: string }).version;
+  (parseJson(readPackageFile('package.json')) as { version: string }).version;

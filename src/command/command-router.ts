@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { LEVEL_OF, invalidFieldError, MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
 import { claimRouting, type DrivenCommand, type PrepareEntryPayload } from '@metad/state-machine';
-import { asPartitionId, isObject, type PartitionId } from '@metad/foundation';
+import { asPartitionId, isObject, parseJson, type PartitionId } from '@metad/foundation';
 import { isLockKind } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -250,6 +250,6 @@ function withStepPositions(
   return new MetadError(
     code,
     renumber(message),
-    JSON.parse(renumber(JSON.stringify(details))) as typeof details,
+    parseJson(renumber(JSON.stringify(details))) as typeof details,
   );
 }

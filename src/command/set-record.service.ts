@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type CommandReply, type NatsSubjectBuilders } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
-import type { NodeName, PartitionId } from '@metad/foundation';
+import { parseJson, type NodeName, type PartitionId } from '@metad/foundation';
 import {
   sealRequest,
   SET_RECORD_COMMAND_NAME,
@@ -64,7 +64,7 @@ export class SetRecordService {
     );
     const reply = await this.forwarder.sendToLeader(partition, subject, body);
     if (reply instanceof MetadError) throw reply;
-    return JSON.parse(Buffer.from(reply).toString()) as CommandReply;
+    return parseJson(Buffer.from(reply).toString()) as CommandReply;
   }
 
   /**

@@ -1,5 +1,5 @@
+import { forEachJsonToken, parseJson } from '@metad/foundation';
 import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
-import { forEachToken, nameAt } from './json-tokens.js';
 import { lineAt, readTextFile, type FileSource } from './text-file.js';
 
 const depthMax = 100;
@@ -15,7 +15,7 @@ export function parseJsonText(text: string): unknown {
   if (text.trim() === '') throw new SyntaxError('the file is empty');
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch (error) {
     throw describeSyntaxError(text, (error as Error).message);
   }
@@ -27,13 +27,19 @@ export function parseJsonText(text: string): unknown {
 export function lineOfJsonKey(text: string, key: string): number {
   let depth = 0;
   let line: number | undefined;
-  forEachToken(text, (type, start, end) => {
+  forEachJsonToken(text, (type, start, end) => {
     if (type === 'open') depth += 1;
     if (type === 'close') depth -= 1;
     if (type === 'name' && depth === 1 && nameAt(text, start, end) === key)
       line ??= lineAt(text, start);
   });
   return line ?? 1;
+}
+
+/** Returns the value of the name token at the given offsets. */
+function nameAt(text: string, start: number, end: number): string {
+  const name = text.slice(start + 1, end - 1);
+  return name.includes('\\') ? (parseJson(`"${name}"`) as string) : name;
 }
 
 const errorAt = (text: string, offset: number, reason: string): SyntaxError =>
@@ -44,7 +50,7 @@ export const rejectRepeatedJsonNames = (text: string): void => checkTokens(text,
 
 function checkTokens(text: string, isAllowedNumber = isExactNumber): void {
   const namesByDepth: Set<string>[] = [];
-  forEachToken(text, (type, start, end) => {
+  forEachJsonToken(text, (type, start, end) => {
     if (type === 'open') {
       if (namesByDepth.push(new Set()) > depthMax) {
         throw errorAt(text, start, `values are nested deeper than ${depthMax} levels`);
@@ -58,7 +64,7 @@ function checkTokens(text: string, isAllowedNumber = isExactNumber): void {
         throw errorAt(text, start, `the name ${JSON.stringify(name.slice(0, 64))} appears twice`);
       }
       names?.add(name);
-    } else if (!isAllowedNumber(text.slice(start, end))) {
+    } else if (type === 'number' && !isAllowedNumber(text.slice(start, end))) {
       throw errorAt(text, start, INEXACT_NUMBER_MESSAGE);
     }
   });
@@ -97,7 +103,7 @@ function findUnexpectedToken(text: string): number {
 
 function hasUnexpectedToken(prefix: string): boolean {
   try {
-    JSON.parse(prefix);
+    parseJson(prefix);
     return false;
   } catch (error) {
     return UNEXPECTED_TOKEN.test((error as Error).message);

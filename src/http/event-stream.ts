@@ -1,5 +1,6 @@
 import { parseLogPosition } from '@metad/contract';
 import type { Response } from 'express';
+import { parseJson } from '@metad/foundation';
 import type { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { Watcher, WatchSink } from '../watch/index.js';
 
@@ -48,7 +49,7 @@ export class EventStream implements WatchSink {
       return;
     }
     const text = Buffer.from(bytes).toString();
-    const message = JSON.parse(text) as Message;
+    const message = parseJson(text) as Message;
     const advances = message.event !== 'snapshot' && message.more !== true;
     if (message.position !== undefined && advances) this.reach(message.position);
     const id = advances ? this.idLine() : '';

@@ -1,7 +1,7 @@
 import { Controller, Get, Optional, Param, Query, Req, Res } from '@nestjs/common';
 import type * as express from 'express';
 import { invalidFieldError, MetadError } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { isWatchFilterName, kindNamedIn, parseWatchConsistency } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
@@ -87,7 +87,7 @@ function parseFilter(filter: unknown, fields: Readonly<Record<string, unknown>>)
 function parseJsonFilter(text: string): unknown {
   let filter: unknown;
   try {
-    filter = JSON.parse(text);
+    filter = parseJson(text);
   } catch {
     throw invalidFieldError('filter', 'is not JSON');
   }

@@ -1,5 +1,5 @@
 import { formatLogPosition, incarnationChangedError, MetadError } from '@metad/contract';
-import type { PartitionId } from '@metad/foundation';
+import { parseJson, type PartitionId } from '@metad/foundation';
 import type { CursorOrigin, HistoryScope, SqlRow } from '@metad/kinds/queries';
 import { horizonDetails } from '../events/horizon-details.js';
 import type { RetentionHorizon } from '../events/replay-ports.js';
@@ -47,7 +47,7 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
     values: readonly unknown[],
   ): Promise<QueryRowsWithPartitionCheckpoints> {
     const { rows, ...state } = await this.model.select(projection, withHorizons(text), values);
-    const all = JSON.parse((rows[0]?.[HORIZONS] ?? '[]') as string) as PartitionHorizon[];
+    const all = parseJson((rows[0]?.[HORIZONS] ?? '[]') as string) as PartitionHorizon[];
     this.horizons = all
       .filter(({ partition }) => this.partitions.includes(partition))
       .sort((a, b) => b.at - a.at);

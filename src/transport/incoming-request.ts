@@ -7,6 +7,7 @@ import {
   withRequestValue,
   type RequestBody,
 } from '@metad/contract/requests';
+import { parseJson } from '@metad/foundation';
 import type { Logger } from '../common/logger.js';
 import type { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { rejectRepeatedJsonNames } from '../files/json-file.js';
@@ -141,7 +142,7 @@ export abstract class IncomingRequest {
   copyOfBody(): Record<string, unknown> {
     try {
       // Parsing the bytes again is many times faster than `structuredClone`.
-      return JSON.parse(UTF8.decode(this.read().body)) as Record<string, unknown>;
+      return parseJson(UTF8.decode(this.read().body)) as Record<string, unknown>;
     } catch {
       return {};
     }

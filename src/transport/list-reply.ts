@@ -1,4 +1,5 @@
 import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
+import { parseJson } from '@metad/foundation';
 import { fitsInto } from './nats/broker-limits.js';
 
 /**
@@ -49,7 +50,7 @@ interface Answer {
  * separately.
  */
 function shortenReply(text: string, bytesMax: number): string {
-  const answer = JSON.parse(text) as Answer;
+  const answer = parseJson(text) as Answer;
   const { outcome, error, item } = answer;
   if (item !== undefined) return replyTooLarge(bytesMax);
   if (outcome !== undefined) Object.assign(answer, BRIEF_COMMAND_REPLY);
@@ -61,7 +62,7 @@ const BRIEF_COMMAND_REPLY = { brief: true, events: [], record: null, reads: unde
 
 /** Returns a command's reply without its events, record and reads, or null for any other reply. */
 export function shortenCommandReply(text: string): string | null {
-  const answer = JSON.parse(text) as Answer | null;
+  const answer = parseJson(text) as Answer | null;
   if (answer?.outcome === undefined) return null;
   return JSON.stringify({ ...answer, ...BRIEF_COMMAND_REPLY });
 }

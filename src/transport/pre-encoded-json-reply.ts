@@ -1,3 +1,5 @@
+import { parseJson } from '@metad/foundation';
+
 /**
  * A reply that is already encoded as JSON. Command replies are assembled from text that the state
  * machine has cached, or arrive as text from the leader, so encoding them again would be wasted.
@@ -11,7 +13,7 @@ export class PreEncodedJsonReply {
   ) {}
 
   toJSON(): unknown {
-    return this.value ?? JSON.parse(this.text);
+    return this.value ?? parseJson(this.text);
   }
 }
 

@@ -1,6 +1,6 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
-import type { PartitionId } from '@metad/foundation';
+import { parseJson, type PartitionId } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
@@ -40,7 +40,7 @@ export class LocalRecordReader {
     if (!kindMatchesFilter(filter, unparsed.kind)) return null;
     const { registry } = this.kinds.now;
     if (filter.tests !== null || mayLackFieldDefaults(unparsed.kind, registry)) {
-      const record = { ...unparsed, value: JSON.parse(unparsed.value) as JsonRecordData };
+      const record = { ...unparsed, value: parseJson(unparsed.value) as JsonRecordData };
       if (!recordMatchesFilter(filter, record)) return null;
       const complete = withFieldDefaults(record, registry);
       if (complete !== record) return this.textOf(complete);

@@ -2,7 +2,7 @@ import { Inject, Optional } from '@nestjs/common';
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import { invalidFieldError, MetadError, type QueryReply } from '@metad/contract';
 import { parseQueryRequest } from '@metad/contract/requests';
-import { asLogIndex, type PartitionId } from '@metad/foundation';
+import { asLogIndex, parseJson, type PartitionId } from '@metad/foundation';
 import type { z } from 'zod';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
@@ -138,7 +138,7 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
         // entry may exceed the size limit.
         if (page.items.length > 0 && page.bytes + bytes > page.bytesMax) return false;
         for (const text of texts) {
-          page.items.push(JSON.parse(text.toString()) as Record<string, unknown>);
+          page.items.push(parseJson(text.toString()) as Record<string, unknown>);
         }
         page.bytes += bytes;
         // A replica on another node omits the entries that have no selected change.

@@ -15,8 +15,8 @@ const built = join(repository, 'dist/src');
 const [program, folder = built] = process.argv.slice(2);
 
 /** `warmUp` runs as much of a node's start as needs no broker, database or data directory. */
-const SERVER = `import { serve } from './serve.js';
-export const run = ${program ? `() => import(${JSON.stringify(program)})` : 'serve'};
+const SERVER = `import { runMetad } from './serve.js';
+export const run = ${program ? `() => import(${JSON.stringify(program)})` : 'runMetad'};
 export async function warmUp() {
   const { main } = await import('./program.js');
   await main(['config', 'print'], {});

@@ -3,7 +3,13 @@
  * number ports, and formatting helpers. Nothing here performs I/O or reads the system time.
  */
 export { canonicalJson } from './canonical-json.js';
-export { parseJson, repairJsonParse } from './parse-json.js';
+export { forEachJsonToken, replaceJsonNumbers } from './json-tokens.js';
+export {
+  mayHaveEscapedKey,
+  mayMisreadEscapedKeys,
+  parseJson,
+  repairJsonParse,
+} from './parse-json.js';
 export { deepFreeze } from './deep-freeze.js';
 export { isObject } from './is-object.js';
 export { invariant, unreachable } from './invariant.js';

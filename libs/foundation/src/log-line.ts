@@ -1,4 +1,5 @@
 import { escapeControlCharacters } from './control-characters.js';
+import { parseJson } from './parse-json.js';
 
 /** One parsed line of a node's log output. */
 export interface LogLine {
@@ -28,7 +29,7 @@ const stackLinesMax = 12;
 
 export function parseLogLine(text: string): LogLine {
   try {
-    const fields = JSON.parse(text) as unknown;
+    const fields = parseJson(text);
     if (typeof fields === 'object' && fields !== null) {
       const { level, msg, ...rest } = fields as Record<string, unknown>;
       const number = typeof level === 'string' ? LEVELS[level] : level;

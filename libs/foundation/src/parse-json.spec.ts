@@ -1,6 +1,6 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
-import { parseJson, repairJsonParse } from './parse-json.js';
+import { mayMisreadEscapedKeys, parseJson, repairJsonParse } from './parse-json.js';
 
 /** In each pair, V8 takes the second key for the first. */
 const CONFUSED_KEYS = [
@@ -9,6 +9,8 @@ const CONFUSED_KEYS = [
   ['C:\\\\', 'C:\\x'],
   ['\\u', '\u0001x'],
 ];
+
+const FAULTY_NODE = '24.16.0';
 
 const nativeParse = JSON.parse;
 afterEach(() => void (JSON.parse = nativeParse));
@@ -55,15 +57,67 @@ describe('parseJson', () => {
   });
 });
 
+describe('parseJson, if JSON.parse was wrapped before the import', () => {
+  async function importWith(wrapper) {
+    jest.resetModules();
+    JSON.parse = wrapper;
+    return (await import('./parse-json.js')).parseJson;
+  }
+  const wrapper = () => 'wrapped';
+
+  it.each([
+    ['a function', wrapper],
+    ['a bound function', wrapper.bind(null)],
+    ['a proxy', new Proxy(nativeParse, { apply: wrapper })],
+    ['a function with a native look', Object.assign(() => 0, { toString: () => `${nativeParse}` })],
+  ])('does not call %s', async (_name, wrapper) => {
+    const parse = await importWith(wrapper);
+    expect(parse('{"a":[1]}')).toEqual({ a: [1] });
+    expect(JSON.parse).toBe(wrapper);
+  });
+
+  it('returns the values and errors of this context', async () => {
+    const parse = await importWith(wrapper);
+    const value = parse('{"__proto__":{"a":[{}]},"b":null}');
+    const [[name, inner]] = Object.entries(value);
+    expect([name, Object.keys(value).length]).toEqual(['__proto__', 2]);
+    const prototypes = [value, inner, inner.a, inner.a[0]].map(Object.getPrototypeOf);
+    const expected = [{}, {}, [], {}].map(Object.getPrototypeOf);
+    prototypes.forEach((prototype, at) => expect(prototype).toBe(expected[at]));
+    expect(() => parse('{')).toThrow(SyntaxError);
+    expect(parse(`${'['.repeat(20_000)}${']'.repeat(20_000)}`)).toBeInstanceOf(Array);
+    expectKeysToBeKept(parse, 'c');
+  });
+});
+
+describe('mayMisreadEscapedKeys', () => {
+  it('is true from Node 23 until the fix of each line', () => {
+    const faulty = ['23.0.0', '24.3.0', '24.23.9', '25.30.0', '26.0.0', '26.14.1'];
+    const correct = ['20.19.0', '22.13.0', '24.24.0', '24.100.0', '26.15.0', '27.0.0'];
+    expect([...faulty, ...correct].filter(mayMisreadEscapedKeys)).toEqual(faulty);
+  });
+});
+
 describe('repairJsonParse', () => {
+  it('changes nothing on a Node without the fault', () => {
+    repairJsonParse('24.24.0');
+    expect(JSON.parse).toBe(nativeParse);
+  });
+
+  it('keeps a wrapper that a preloaded module has installed', () => {
+    const wrapper = (JSON.parse = (text) => nativeParse(text));
+    repairJsonParse(FAULTY_NODE);
+    expect(JSON.parse).toBe(wrapper);
+  });
+
   it('makes JSON.parse keep escaped keys, also if it is called twice', () => {
-    repairJsonParse();
-    repairJsonParse();
+    repairJsonParse(FAULTY_NODE);
+    repairJsonParse(FAULTY_NODE);
     expectKeysToBeKept(JSON.parse, 'b');
   });
 
   it('keeps revivers, and arguments that are not strings', () => {
-    repairJsonParse();
+    repairJsonParse(FAULTY_NODE);
     expect(JSON.parse('[1]', (key, value) => (key === '0' ? 2 : value))).toEqual([2]);
     expect(JSON.parse(Buffer.from('[1]') as any)).toEqual([1]);
     expect(JSON.parse(null)).toBeNull();

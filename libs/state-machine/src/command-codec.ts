@@ -1,5 +1,5 @@
 import { LEVEL_OF } from '@metad/contract';
-import { invariant } from '@metad/foundation';
+import { invariant, parseJson } from '@metad/foundation';
 import type { LogTime } from '@metad/foundation';
 import { type DynamicKindsDiff } from '@metad/kinds/rules';
 import { type CarriedEntry } from './carried/carried-entry.js';
@@ -296,13 +296,13 @@ export function readEntryNeeds(data: Uint8Array): readonly EntryReference[] {
   const type = readEntryType(data);
   if (type !== 'resolve' && type !== 'forget') return [];
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
-  return (JSON.parse(bytes.toString('utf8', HEADER_BYTES)) as Payloads[typeof type]).needs;
+  return (parseJson(bytes.toString('utf8', HEADER_BYTES)) as Payloads[typeof type]).needs;
 }
 
 /** Reads the command of a `system` entry of any feature level. Returns null for other entries. */
 export function readSystemCommand(data: Uint8Array): Payloads['system'] | null {
   if (readEntryType(data) !== 'system') return null;
-  return JSON.parse(Buffer.from(data).toString('utf8', HEADER_BYTES)) as Payloads['system'];
+  return parseJson(Buffer.from(data).toString('utf8', HEADER_BYTES)) as Payloads['system'];
 }
 
 /** Decodes a log entry. Throws `UnreadableEntry` if this binary is too old to read it. */

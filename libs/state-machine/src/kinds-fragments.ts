@@ -7,6 +7,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import { sha256Hex } from '@metad/eventsourcing';
 import type { DynamicKindsDiff } from '@metad/kinds/rules';
+import { parseJson } from '@metad/foundation';
 import {
   encodeJsonLogEntry,
   type KindsFragmentEntryPayload,
@@ -52,7 +53,7 @@ export function encodeKindsEntries(
  * another diff replaces those collected so far.
  */
 export function applyKindsFragment(state: UserPartitionState, body: string): void {
-  const { generation, hash, offset, isLast, text } = JSON.parse(body) as KindsFragmentEntryPayload;
+  const { generation, hash, offset, isLast, text } = parseJson(body) as KindsFragmentEntryPayload;
   const collected = collectedText(state.partialKindsDiff, hash);
   if (generation <= state.kinds.generation || offset !== collected.length) return;
   if (isLast) applyKindDeclarationsChange(state, collected + text);

@@ -1,6 +1,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import type { DomainEvent, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
+import { parseJson } from '@metad/foundation';
 import { applyUnchecked } from './apply-unchecked.js';
 import type { RestoreOrRecoveryEntryPayload } from './command-codec.js';
 import { ReaderTable } from './readers/reader-table.js';
@@ -18,7 +19,7 @@ export function beginPartitionIncarnation(
   state: UserPartitionState,
   body: string,
 ): readonly RecordChange[] {
-  const payload = JSON.parse(body) as RestoreOrRecoveryEntryPayload;
+  const payload = parseJson(body) as RestoreOrRecoveryEntryPayload;
   const { versionsSkipped, versionFloor = 0, keepsFences = false } = payload;
   const { clock, index, term, level, records, kinds } = state;
   // The restore has resolved every part, and the logs will reuse the indexes that were lost.

@@ -1,5 +1,6 @@
 import {
   invariant,
+  parseJson,
   type CumulativeLeaderTimeMs,
   type LogIndex,
   type LogTime,
@@ -457,7 +458,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       return;
     }
     if (decoded.type === 'expiry') {
-      const payload = JSON.parse(decoded.body) as LeaseExpiryEntryPayload;
+      const payload = parseJson(decoded.body) as LeaseExpiryEntryPayload;
       if (payload.term === term && payload.inherited !== undefined)
         clock.inherit(payload.inherited);
     }
@@ -475,7 +476,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         this.applyExpiry(decoded);
         return undefined;
       case 'settings':
-        this.state.settings = JSON.parse(decoded.body) as StateMachineSettings;
+        this.state.settings = parseJson(decoded.body) as StateMachineSettings;
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'kinds':
@@ -489,27 +490,27 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'digest':
-        this.compare(JSON.parse(decoded.body) as StateDigestEntryPayload, stateDigest(this.state));
+        this.compare(parseJson(decoded.body) as StateDigestEntryPayload, stateDigest(this.state));
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'retain':
         if (this.isPaused) return this.refuseDuringPause();
-        return this.applyRetain(JSON.parse(decoded.body) as RetainEntryPayload);
+        return this.applyRetain(parseJson(decoded.body) as RetainEntryPayload);
       case 'erase':
         if (this.isPaused) return this.refuseDuringPause();
-        return this.applyErase(JSON.parse(decoded.body) as EraseEntryPayload);
+        return this.applyErase(parseJson(decoded.body) as EraseEntryPayload);
       case 'prepare':
-        return this.applyPrepare(JSON.parse(decoded.body) as PrepareEntryPayload);
+        return this.applyPrepare(parseJson(decoded.body) as PrepareEntryPayload);
       case 'resolve':
-        return this.applyResolve(JSON.parse(decoded.body) as ResolveEntryPayload);
+        return this.applyResolve(parseJson(decoded.body) as ResolveEntryPayload);
       case 'forget':
-        this.rules.participant.forget(JSON.parse(decoded.body) as ForgetEntryPayload);
+        this.rules.participant.forget(parseJson(decoded.body) as ForgetEntryPayload);
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'readers':
-        return this.applyReaders(JSON.parse(decoded.body) as ReadersEntryPayload);
+        return this.applyReaders(parseJson(decoded.body) as ReadersEntryPayload);
       case 'pause':
-        this.state.isPaused = (JSON.parse(decoded.body) as PauseEntryPayload).paused;
+        this.state.isPaused = (parseJson(decoded.body) as PauseEntryPayload).paused;
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'incarnation':
@@ -590,7 +591,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     this.lastNamespace = namespace;
     const request =
       attachment === undefined
-        ? (JSON.parse(decoded.body) as CommandRequest)
+        ? (parseJson(decoded.body) as CommandRequest)
         : (attachment as CommandAttachment).request;
     const execution = this.execution(decoded.isGathered);
     const result = this.rules.executor.execute(
@@ -647,11 +648,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   private applyRenewals(decoded: DecodedStateMachineEntry): CommandResult[] {
-    const { command, requests } = JSON.parse(decoded.body) as LeaseRenewalsEntryPayload;
+    const { command, requests } = parseJson(decoded.body) as LeaseRenewalsEntryPayload;
     const changes: RecordChange[] = [];
     const prolonged: RecordChange[] = [];
     const results = requests.map(({ namespace, body }) => {
-      const request = JSON.parse(body) as CommandRequest;
+      const request = parseJson(body) as CommandRequest;
       const execution = this.execution();
       const result = this.rules.executor.execute({ namespace, command, request }, null, execution);
       changes.push(...execution.changes);
@@ -663,7 +664,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   private applyExpiry(decoded: DecodedStateMachineEntry): void {
-    const payload = JSON.parse(decoded.body) as LeaseExpiryEntryPayload;
+    const payload = parseJson(decoded.body) as LeaseExpiryEntryPayload;
     const execution = this.execution();
     if (payload.term === this.state.term && !this.isPaused) {
       for (const expiring of payload.records) this.expireOne(expiring, execution);

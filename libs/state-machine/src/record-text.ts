@@ -4,6 +4,7 @@
 import { formatLogPosition, type CommandReply } from '@metad/contract';
 import { formatIsoTime, keyToJson, stringifyJsonCached } from '@metad/eventsourcing';
 import type { DomainEvent, StoredRecord } from '@metad/eventsourcing';
+import { parseJson } from '@metad/foundation';
 import { replyOutcomeName, replyPosition, rejectionToError, toApiRecordBody } from './outcome.js';
 import type {
   AcceptedCommandOutcome,
@@ -90,7 +91,7 @@ export function toCommandReply(
   scope: PartitionAndIncarnation,
   isBrief = false,
 ): CommandReply {
-  return JSON.parse(resultToJson(result, scope, isBrief)) as CommandReply;
+  return parseJson(resultToJson(result, scope, isBrief)) as CommandReply;
 }
 
 /**

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import { formatLogPosition, MetadError } from '@metad/contract';
-import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
+import { asLogIndex, asPartitionId, parseJson, type PartitionId } from '@metad/foundation';
 import { entryPartToJson, entryToJson, type Entry } from '@metad/raft';
 import { NATS_CONNECTION } from '../../common/tokens.js';
 import { readHistory } from '../../consensus/log/archive-backfill.js';
@@ -181,29 +181,29 @@ function describe(entry: Entry): Record<string, unknown> {
 function describeCommand(data: Uint8Array): Record<string, unknown> {
   const decoded = decodeStateMachineEntry(data, true);
   if (decoded.type === 'carried') {
-    const { commandId, command } = JSON.parse(decoded.body) as CarriedEntry;
+    const { commandId, command } = parseJson(decoded.body) as CarriedEntry;
     return { type: decoded.type, ...(commandId !== null && { commandId, command }) };
   }
   if (decoded.type === 'transcribed') {
-    const payload = JSON.parse(decoded.body) as TranscribedEntryPayload;
+    const payload = parseJson(decoded.body) as TranscribedEntryPayload;
     const { commandId = null, command } = payload.step === 'changes' ? payload.cause : {};
     return { type: decoded.type, ...(commandId !== null && { commandId, command }) };
   }
   if (decoded.type === 'prepare') {
-    const { commandId, command, namespace } = JSON.parse(decoded.body) as PrepareEntryPayload;
+    const { commandId, command, namespace } = parseJson(decoded.body) as PrepareEntryPayload;
     return { type: decoded.type, commandId, command, namespace };
   }
   if (decoded.type === 'resolve') {
-    const { part, commit } = JSON.parse(decoded.body) as ResolveEntryPayload;
+    const { part, commit } = parseJson(decoded.body) as ResolveEntryPayload;
     return { type: decoded.type, part, commit };
   }
   if (decoded.type === 'readers') {
-    const { namespace } = JSON.parse(decoded.body) as ReadersEntryPayload;
+    const { namespace } = parseJson(decoded.body) as ReadersEntryPayload;
     return { type: decoded.type, namespace };
   }
   if (decoded.type === 'pause')
-    return { type: decoded.type, ...(JSON.parse(decoded.body) as object) };
+    return { type: decoded.type, ...(parseJson(decoded.body) as object) };
   if (decoded.type !== 'command') return { type: decoded.type };
-  const { commandId } = JSON.parse(decoded.body) as { commandId: string };
+  const { commandId } = parseJson(decoded.body) as { commandId: string };
   return { type: decoded.type, commandId, command: decoded.command, namespace: decoded.namespace };
 }

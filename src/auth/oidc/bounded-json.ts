@@ -1,3 +1,5 @@
+import { parseJson } from '@metad/foundation';
+
 const timeoutMs = 5_000;
 const bytesMax = 256 * 1024;
 
@@ -22,5 +24,5 @@ export async function fetchJsonWithLimits(
     if (bytes > bytesMax) throw new Error(`the response is larger than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
-  return JSON.parse(Buffer.concat(chunks).toString());
+  return parseJson(Buffer.concat(chunks).toString());
 }

@@ -1,5 +1,6 @@
 import { userDisplayName } from '../browser/person-name.js';
 import { decodeJwt, jwtVerify, UnsecuredJWT, type JWTVerifyGetKey } from 'jose';
+import { parseJson } from '@metad/foundation';
 import { readGroupsClaim } from './groups-claim.js';
 import type { OpenIdProvider } from './open-id-provider.js';
 
@@ -66,7 +67,16 @@ export async function verifyIdToken(
   const { payload } = await jwtVerify(token, findKey, rules);
   return {
     name: userDisplayName(payload),
-    groups: readGroupsClaim(payload, groupsClaim),
+    groups: readGroupsClaim(parseClaims(token), groupsClaim),
     expiresAt: ((payload.exp ?? 0) + clockToleranceSeconds) * 1_000,
   };
+}
+
+/**
+ * Parses the claims of a verified token again, because `jose` uses the global `JSON.parse`, which may
+ * misread the name of a claim such as `https:\/\/example.com\/groups`.
+ */
+function parseClaims(token: string): object {
+  const [, claims = ''] = token.split('.');
+  return parseJson(new TextDecoder().decode(Buffer.from(claims, 'base64url'))) as object;
 }

@@ -1,4 +1,10 @@
-import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
+import {
+  asLogIndex,
+  parseJson,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import { readSnapshotClock, readSnapshotNeeds } from '@metad/state-machine';
 import {
   parseArchiveFileName,
@@ -245,7 +251,7 @@ function mustBeFree(fileSystem: FileSystem, directory: string): void {
 
 function parseOwner(text: string, directory: string): ClusterIdentityAndVersion {
   try {
-    const owner = JSON.parse(text) as ClusterIdentityAndVersion;
+    const owner = parseJson(text) as ClusterIdentityAndVersion;
     if (typeof owner.clusterId === 'string') return owner;
   } catch {
     // Another program wrote the file.

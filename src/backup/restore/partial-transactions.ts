@@ -1,4 +1,4 @@
-import type { PartitionId } from '@metad/foundation';
+import { parseJson, type PartitionId } from '@metad/foundation';
 import type { Entry } from '@metad/raft';
 import {
   decodeStateMachineEntry,
@@ -44,12 +44,12 @@ export class PartialTransactions {
     if (readEntryNeeds(data).every((need) => cut.isWithinLimits(need))) return;
     const { type, body } = decodeStateMachineEntry(data, true);
     if (type === 'resolve') {
-      const part = view.openPart((JSON.parse(body) as ResolveEntryPayload).part);
+      const part = view.openPart((parseJson(body) as ResolveEntryPayload).part);
       if (part !== null) this.add(part);
       return;
     }
     // The home forgets these transactions, but a shorter log may still have an open part of them.
-    for (const part of (JSON.parse(body) as ForgetEntryPayload).parts) {
+    for (const part of (parseJson(body) as ForgetEntryPayload).parts) {
       const record = view.commitRecord(part);
       if (record !== null) this.restoredTransactions.addCommitRecord(record);
     }

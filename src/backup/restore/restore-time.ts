@@ -1,4 +1,10 @@
-import { asLogIndex, asPartitionId, type LogTime, type PartitionId } from '@metad/foundation';
+import {
+  asLogIndex,
+  asPartitionId,
+  parseJson,
+  type LogTime,
+  type PartitionId,
+} from '@metad/foundation';
 import type { DynamicKindsDiff } from '@metad/kinds/rules';
 import {
   decodeStateMachineEntry,
@@ -81,13 +87,13 @@ const timeOf = (text: string): LogTime => (parseIsoTime(text) ?? 0) as LogTime;
 /** Returns the generation of the dynamic kinds that a log entry sets, or 0 if it sets none. */
 function kindsGenerationOf(data: Uint8Array): number {
   const { type, body } = decodeStateMachineEntry(data, false);
-  if (type === 'kinds') return (JSON.parse(body) as DynamicKindsDiff).generation;
+  if (type === 'kinds') return (parseJson(body) as DynamicKindsDiff).generation;
   if (type === 'kindsFragment') {
-    const { isLast, generation } = JSON.parse(body) as KindsFragmentEntryPayload;
+    const { isLast, generation } = parseJson(body) as KindsFragmentEntryPayload;
     return isLast ? generation : 0;
   }
   if (type !== 'system') return 0;
-  const command = JSON.parse(body) as SystemCommand;
+  const command = parseJson(body) as SystemCommand;
   if (command.type === 'ChangeKinds') return command.step.generation;
   return command.type === 'BeginIncarnation' ? (command.kinds?.generation ?? 0) : 0;
 }

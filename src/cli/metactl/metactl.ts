@@ -19,7 +19,7 @@ export function main(): Promise<void> {
  * The exit codes in `errors.ts` are part of the public interface.
  */
 export async function metactl(): Promise<void> {
-  repairJsonParse();
+  repairJsonParse(process.versions.node);
   const [first, ...rest] = process.argv.slice(2);
   const words = first === 'help' ? [...rest, '--help'] : process.argv.slice(2);
   const root = createMetactlProgram();

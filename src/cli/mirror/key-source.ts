@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { getHeapStatistics } from 'node:v8';
+import { parseJson } from '@metad/foundation';
 import { decodeText, EncodingError } from '../../files/text-decoding.js';
 
 /** Maximum duration of one request to the source store, including its response body. */
@@ -187,7 +188,7 @@ export function createDeadline(
 /** Parses a JSON response. Returns undefined if the text is not JSON. */
 export function parseResponse(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     return undefined;
   }

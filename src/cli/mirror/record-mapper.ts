@@ -1,4 +1,4 @@
-import { canonicalJson, isObject } from '@metad/foundation';
+import { canonicalJson, isObject, parseJson, replaceJsonNumbers } from '@metad/foundation';
 import { withoutManagedFields, type FieldDeclaration, type KindDeclaration } from '@metad/kinds';
 import { isExactNumber } from '../../files/exact-number.js';
 import { parseJsonText } from '../../files/json-file.js';
@@ -218,23 +218,18 @@ function select(
     .filter(({ value }) => value !== undefined);
 }
 
-/** Matches the strings and numbers of valid JSON, so that digits in strings are skipped. */
-const JSON_TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-
 /**
  * Parses a value. A number that a double cannot hold becomes Infinity, which `storable` rejects, so
  * that such a number does no harm in a member that the rule does not select.
  */
 function parseValue(text: string): unknown {
   const replaceInexact = (substitute: string): string =>
-    text.replace(JSON_TOKENS, (token) =>
-      token.startsWith('"') || isExactNumber(token) ? token : substitute,
-    );
+    replaceJsonNumbers(text, (number) => !isExactNumber(number), substitute);
   try {
-    JSON.parse(text);
+    parseJson(text);
     const zeroed = replaceInexact('0');
     const value = parseJsonText(zeroed);
-    return zeroed === text ? value : JSON.parse(replaceInexact('1e999'));
+    return zeroed === text ? value : parseJson(replaceInexact('1e999'));
   } catch (error) {
     throw new UnreadableValue(`the value is not valid JSON: ${(error as Error).message}`);
   }

@@ -3,6 +3,7 @@
 // has its spare value, or has filled its spare target.
 import { fieldPaths, isOptionalField, valueAtPath, type FieldDeclaration } from '@metad/kinds';
 import { checkInvariants, checkTransitions, fieldSchema } from '@metad/kinds/rules';
+import { parseJson } from '@metad/foundation';
 import { convertedData, withoutStaleFields } from '../metactl/declarative/computed-data.js';
 import type { RecordData } from '../metactl/declarative/record-document.js';
 import { withValueAt } from '../metactl/import/record-commands.js';
@@ -33,7 +34,7 @@ export function* interimStatesOf(
   const complete = (data: RecordData): RecordData =>
     convertedData(
       kind,
-      withoutStaleFields(kind, JSON.parse(JSON.stringify(data)) as RecordData, before),
+      withoutStaleFields(kind, parseJson(JSON.stringify(data)) as RecordData, before),
     );
   const passesChecks = (data: RecordData): boolean =>
     checkInvariants(kind, data) === null &&

@@ -18,6 +18,7 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
+import { parseJson } from '@metad/foundation';
 import { FILE_BYTES_MAX, readTextFile } from '../../files/text-file.js';
 import { parseYamlDocument } from '../../files/yaml-file.js';
 import { formatYaml } from '../../files/yaml-text.js';
@@ -103,7 +104,7 @@ export class SetupFolder {
     if (text === null) return null;
     return this.reportErrors(`read ${RECORD_PATH} in`, () => {
       try {
-        return recordSchema.parse(JSON.parse(text));
+        return recordSchema.parse(parseJson(text));
       } catch {
         // The parser's message could quote a secret.
         throw new Error('the file is damaged; delete it');

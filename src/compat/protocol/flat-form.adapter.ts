@@ -6,7 +6,7 @@ import {
   type PartitionMapData,
 } from '@metad/contract';
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { partitionKeyOf, resourceKindDeclaration } from '@metad/kinds';
 import {
   queryCatalogOf,
@@ -92,7 +92,7 @@ export class FlatFormAdapter extends OldNamesAdapter {
 
   override recordJson({ kind, ownership }: Omit<StoredRecord, 'value'>, json: string): string {
     if (!FIRST_RELEASE_KINDS.has(kind)) return json;
-    return JSON.stringify(flattenRecord(JSON.parse(json), () => ownership?.lease?.ttlMs));
+    return JSON.stringify(flattenRecord(parseJson(json), () => ownership?.lease?.ttlMs));
   }
 
   override change({ kind, key, type, data }: RecordChange): Pick<RecordChange, 'key' | 'data'> {

@@ -1,12 +1,10 @@
 import { randomInt } from 'node:crypto';
-import { repairJsonParse } from '@metad/foundation';
 import { PartitionStateMachine } from '@metad/state-machine';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { serveLogReplayRequests } from '@metad/raft';
 
 // Entry point of the worker thread that shares the Raft log replay with the main thread at startup.
 // `open-raft.ts` starts the thread.
-repairJsonParse();
 serveLogReplayRequests(
   (partition) =>
     new PartitionStateMachine({

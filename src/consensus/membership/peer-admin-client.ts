@@ -2,6 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { MetadError, type ErrorBody } from '@metad/contract';
 import { NatsRequester } from '@metad/client';
+import { parseJson } from '@metad/foundation';
 import { NATS_SUBJECTS_TOKEN } from '../../common/tokens.js';
 
 /** Stands in an admin request for any node that is ready. */
@@ -37,7 +38,7 @@ export class PeerAdminClient {
         nobody: outcome.kind === 'noResponders',
       });
     }
-    const reply = JSON.parse(Buffer.from(outcome.message.data).toString()) as Reply | ErrorBody;
+    const reply = parseJson(Buffer.from(outcome.message.data).toString()) as Reply | ErrorBody;
     if (typeof reply === 'object' && reply !== null && 'error' in reply) {
       const { code, message, details } = reply.error;
       throw new MetadError(code, message, details);

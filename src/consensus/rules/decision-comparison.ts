@@ -1,5 +1,5 @@
 import type { RecordChange, Rejection } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { parseJson, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { KindRegistry } from '@metad/kinds/rules';
 import { SnapshotCorruption, type Entry, type SnapshotMeta, type SnapshotStore } from '@metad/raft';
 import {
@@ -112,7 +112,7 @@ export class DecisionComparison {
       throw machine.differs ? this.createRangeDifference() : error;
     }
     if (mark !== null && machine.mark !== mark) {
-      const { agreed } = JSON.parse(decode(entry).body) as { agreed: StateDigestAtLogIndex | null };
+      const { agreed } = parseJson(decode(entry).body) as { agreed: StateDigestAtLogIndex | null };
       if (agreed?.index === mark.index) this.confirm(mark.index);
     }
     if (!result || !('duplicate' in result) || result.duplicate) return null;

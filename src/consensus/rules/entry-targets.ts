@@ -2,6 +2,7 @@ import type { JsonRecordData } from '@metad/eventsourcing';
 import { recordKeyOf } from '@metad/kinds';
 import { hasSteps, type KindRegistry } from '@metad/kinds/rules';
 import type { DecodedStateMachineEntry } from '@metad/state-machine';
+import { parseJson } from '@metad/foundation';
 
 interface Step {
   readonly command: string;
@@ -33,9 +34,9 @@ function stepsOf(
   { type, namespace, command, body }: DecodedStateMachineEntry,
   registry: KindRegistry,
 ): { namespace: string; commands?: readonly Step[] } {
-  if (type === 'prepare') return JSON.parse(body) as { namespace: string; commands?: Step[] };
+  if (type === 'prepare') return parseJson(body) as { namespace: string; commands?: Step[] };
   if (type !== 'command') return { namespace };
-  const { data } = JSON.parse(body) as Step;
+  const { data } = parseJson(body) as Step;
   const commands = hasSteps(registry, command) ? (data['commands'] as Step[]) : [{ command, data }];
   return { namespace, commands };
 }

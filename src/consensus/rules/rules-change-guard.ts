@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { hasSameJsonContent } from '@metad/eventsourcing';
-import type { PartitionId } from '@metad/foundation';
+import { parseJson, type PartitionId } from '@metad/foundation';
 import { findPermanentOptionChange } from '@metad/kinds/custom';
 import { ActiveKinds, referenceTargetErrors } from '@metad/kinds/rules';
 import { readWholeFile, realFileSystem, writeFileAtomically } from '@metad/raft';
@@ -142,7 +142,7 @@ export class RulesChangeGuard {
     const bytes = readWholeFile(realFileSystem, join(this.configuration.dataDir, RULES_FILE));
     if (bytes === null) return null;
     try {
-      return rulesFile.parse(JSON.parse(Buffer.from(bytes).toString())).rules;
+      return rulesFile.parse(parseJson(Buffer.from(bytes).toString())).rules;
     } catch (err) {
       this.logger.warn({ err }, `ignoring the damaged file ${RULES_FILE}`);
       return null;

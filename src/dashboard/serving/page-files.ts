@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { parseJson } from '@metad/foundation';
 
 const { resolve } = createRequire(import.meta.url);
 const served = /\.(html|css|js|svg|woff2)$/;
@@ -40,7 +41,7 @@ export function readDashboardStaticFiles() {
   const docs = page.replace('/main.js', '/docs/main.js').replace('/styles/views', '/docs/docs');
   files.set('/dashboard/docs.html', Buffer.from(docs));
   const [, importMap = ''] = /"importmap">([^]*?)<\/script>/.exec(page) ?? [];
-  const { imports } = JSON.parse(importMap) as { imports: Record<string, string> };
+  const { imports } = parseJson(importMap) as { imports: Record<string, string> };
   for (const [library, address] of Object.entries(imports)) {
     files.set(address, readFileSync(resolve(library)));
   }

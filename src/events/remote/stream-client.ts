@@ -1,4 +1,4 @@
-import type { TransferWindow } from '@metad/foundation';
+import { parseJson, type TransferWindow } from '@metad/foundation';
 import { PositionCompacted } from '../event-source.js';
 import type { ReplicaAccess } from '../replica-ports.js';
 import { pageTimeoutMs } from './protocol.js';
@@ -60,7 +60,7 @@ export async function* fetchLines(
 
 /** Parses a line of an answer. Throws `PositionCompacted` if the line reports that error. */
 export function parseLine<Value>(line: string): Value {
-  const value: unknown = JSON.parse(line);
+  const value: unknown = parseJson(line);
   const { compacted } = (value ?? {}) as Partial<CompactedAnswer>;
   if (compacted === undefined) return value as Value;
   throw new PositionCompacted(compacted.partition, compacted.after, compacted.horizon);

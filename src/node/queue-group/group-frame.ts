@@ -1,4 +1,5 @@
 import { FRAME_KIND } from '@metad/raft';
+import { parseJson } from '@metad/foundation';
 import {
   groupStatusSchema,
   type GroupStatus,
@@ -12,7 +13,7 @@ export const encodeGroupFrame = (status: GroupStatus): Uint8Array =>
 export function decodeGroupFrame({ buffer, byteOffset, length }: Uint8Array): GroupStatus | null {
   try {
     const text = Buffer.from(buffer, byteOffset, length).toString('utf8', 1);
-    return groupStatusSchema.parse(JSON.parse(text));
+    return groupStatusSchema.parse(parseJson(text));
   } catch {
     return null;
   }

@@ -1,4 +1,4 @@
-import type { PartitionId } from '@metad/foundation';
+import { parseJson, type PartitionId } from '@metad/foundation';
 import {
   isHistoryTable,
   type ProjectionTableDefinition,
@@ -44,7 +44,7 @@ export async function listVersionsBehind(
   });
   return rows.map(({ shape, ...version }) => ({
     ...version,
-    history: (JSON.parse(shape) as ProjectionTableDefinition[]).find(isHistoryTable) ?? null,
+    history: (parseJson(shape) as ProjectionTableDefinition[]).find(isHistoryTable) ?? null,
   }));
 }
 

@@ -1,6 +1,7 @@
 import { withErrorLimit } from '@metad/contract';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { z } from 'zod';
+import { parseJson } from '@metad/foundation';
 import { fitsInto, payloadBytesMaxOf } from './broker-limits.js';
 
 /**
@@ -38,7 +39,7 @@ export class BestEffortBroadcaster<Hint> {
 
   private read(text: string): Hint | null {
     try {
-      return withErrorLimit(this.schema).parse(JSON.parse(text));
+      return withErrorLimit(this.schema).parse(parseJson(text));
     } catch {
       return null;
     }

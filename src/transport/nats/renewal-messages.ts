@@ -1,5 +1,5 @@
 import { isExplicitRenewal, mayDescribeRenewal } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import type { Msg } from '@nats-io/transport-node';
 
 type Message = Pick<Msg, 'data'>;
@@ -12,7 +12,7 @@ export function containsRenewal({ data }: Message, command = ''): boolean {
   const text = Buffer.from(data.buffer, data.byteOffset, data.length).toString('latin1');
   if (!mayDescribeRenewal(command, text)) return false;
   try {
-    return [JSON.parse(text) as unknown].flat().some((body) => isRenewalBody(body, command));
+    return [parseJson(text)].flat().some((body) => isRenewalBody(body, command));
   } catch {
     // The command's handler reports a malformed body.
     return false;

@@ -1,5 +1,5 @@
 import { NAME_PATTERN } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import type { Msg } from '@nats-io/transport-node';
 
 /**
@@ -24,7 +24,7 @@ export function recipientOfWatchRequest(
 /** Returns no fields for a malformed request, so that one node of the queue group rejects it. */
 function readFields(text: string): Readonly<Record<string, unknown>> {
   try {
-    const body: unknown = JSON.parse(text);
+    const body: unknown = parseJson(text);
     return isObject(body) ? body : {};
   } catch {
     return {};

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { jetstream, jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/transport-node';
+import { parseJson } from '@metad/foundation';
 import { NatsServer, type NatsServerOptions } from '../../cluster/process/nats-server.js';
 import { connectTo } from '../../fixtures/broker/test-broker.js';
 import { eventually } from '../../fixtures/eventually.js';
@@ -77,7 +78,7 @@ export class JetStreamBrokers {
       .map((message) => ({
         key: message.subject.slice(`$KV.${bucket}.`.length),
         revision: message.seq,
-        value: message.header.get('KV-Operation') === 'DEL' ? null : message.json(),
+        value: message.header.get('KV-Operation') === 'DEL' ? null : parseJson(message.string()),
       }))
       .sort((a, b) => a.revision - b.revision);
   }

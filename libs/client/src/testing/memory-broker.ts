@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import type {
   WireConnection,
   WireMessage,
@@ -49,7 +50,7 @@ export class MemoryBroker {
     const connection = this.connect();
     connection.subscribe(pattern, {
       callback: (_error, message) => {
-        const reply = respond(JSON.parse(textOf(message.data)) as JsonMessageBody, message.subject);
+        const reply = respond(parseJson(textOf(message.data)) as JsonMessageBody, message.subject);
         if (reply !== null && message.reply) {
           connection.publish(message.reply, JSON.stringify(reply));
         }

@@ -7,7 +7,7 @@ import {
 } from '../field-errors.js';
 import { replaceInexactIntegers } from '../exact-json.js';
 import { MetadError } from '../errors.js';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 
 /**
  * A request body in two forms: `body` holds the bytes that are written to the Raft log, and `value`
@@ -86,7 +86,7 @@ function parseObject(text: string): Record<string, unknown> {
   let value: unknown;
   try {
     // Go encodes a nil map as `null`.
-    value = text === '' ? {} : (JSON.parse(text) ?? {});
+    value = text === '' ? {} : (parseJson(text) ?? {});
   } catch (error) {
     // V8 quotes the text around an unexpected token, which may be the value of a secret field.
     const reason = (error as SyntaxError).message.replace(/, (\.{3})?".*/s, '').slice(0, 120);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { deepFreeze } from '@metad/foundation';
+import { deepFreeze, parseJson } from '@metad/foundation';
 import { ABSENT_RECORD_STATE } from '../decider.js';
 import type {
   DecideContext,
@@ -175,7 +175,7 @@ function fold<V extends JsonRecordData, C extends RecordCommand, E extends Domai
 }
 
 /** Converts a value to plain JSON, so that event instances are compared by their data alone. */
-const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value ?? null));
+const plain = (value: unknown): unknown => parseJson(JSON.stringify(value ?? null));
 
 /** Creates a plain event object for a test. */
 export const createTestEvent = <Type extends string, Data extends JsonRecordData>(

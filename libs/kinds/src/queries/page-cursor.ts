@@ -1,6 +1,7 @@
 import { hash as digestOf } from 'node:crypto';
 import { z } from 'zod';
 import { invalidFieldError } from '@metad/contract';
+import { parseJson } from '@metad/foundation';
 import { toCanonicalTime } from '../index.js';
 
 /**
@@ -105,7 +106,7 @@ function isOfType(key: string | number, type: CursorKeyType = 'text'): boolean {
 function parse(text: string): PageCursor | null {
   if (!/^[A-Za-z0-9_-]{1,8192}$/.test(text)) return null;
   try {
-    return cursorSchema.parse(JSON.parse(Buffer.from(text, 'base64url').toString('utf8')));
+    return cursorSchema.parse(parseJson(Buffer.from(text, 'base64url').toString('utf8')));
   } catch {
     return null;
   }

@@ -320,7 +320,7 @@ const READ_COMMITTED_BY_DEFAULT = "default_transaction_isolation = 'read committ
 
 function typeParsers(timesAsText: boolean): CustomTypesConfig {
   const parsers = new TypeOverrides();
-  // `pg` keeps the `JSON.parse` that it found when it was imported, before `repairJsonParse`.
+  // `pg` would use the global `JSON.parse`, which may be wrapped or misread escaped keys.
   parsers.setTypeParser(types.builtins.JSON, parseJson);
   parsers.setTypeParser(types.builtins.JSONB, parseJson);
   if (timesAsText) parsers.setTypeParser(types.builtins.TIMESTAMPTZ, String);

@@ -1,6 +1,6 @@
 import { constants, deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { LogIndex } from '@metad/foundation';
+import { parseJson, type LogIndex } from '@metad/foundation';
 
 /** The length of text at which the newest entries are compressed into a block. */
 const blockLength = 32 * 1024;
@@ -55,7 +55,7 @@ export class EntryQueue {
     const text = block ? inflateRawSync(block.compressed).toString() : this.newestLines;
     const remaining = (block ?? this).end - after;
     const lines = text.trimEnd().split('\n').slice(-remaining);
-    return lines.slice(0, entriesMax).map((line) => JSON.parse(line) as AppliedEntry);
+    return lines.slice(0, entriesMax).map((line) => parseJson(line) as AppliedEntry);
   }
 
   /** Frees the blocks that have no entry after `index`. */

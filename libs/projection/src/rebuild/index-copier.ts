@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import { typeOrmRepositoryForSession } from '../postgres/repository.js';
 import { classifySqlError, runTogether, type SqlSession } from '../postgres/sql-database.js';
 import { describeFailure } from '../processor/delivery.js';
@@ -118,7 +119,7 @@ export class IndexCopier {
     const findFailure = (statement: string): string | null =>
       this.failures.get(statement) ?? this.rejections[rejectionsMax - 1] ?? null;
     const plans = [];
-    for (const shape of JSON.parse(live.shape) as ProjectionTableDefinition[]) {
+    for (const shape of parseJson(live.shape) as ProjectionTableDefinition[]) {
       const source = await this.readLiveTable(live, shape);
       const name = tableName(shape, this.version.version);
       const target = { name, indexes: await readTableIndexes(database, name) };

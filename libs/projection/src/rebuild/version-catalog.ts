@@ -2,6 +2,7 @@ import type { FindOptionsWhere } from 'typeorm';
 import { In } from 'typeorm/find-options/operator/In.js';
 import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
+import { parseJson } from '@metad/foundation';
 import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
 import { copyWholeMarks } from '../cut/whole-marks.js';
 import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
@@ -209,7 +210,7 @@ async function openLive(
 /** Returns the columns that a table has according to `shape`, a version's stored declaration. */
 const heldColumns = (shape: string, table: ProjectionTableDefinition): readonly Column[] =>
   (
-    (JSON.parse(shape) as ProjectionTableDefinition[]).find(({ name }) => name === table.name) ??
+    (parseJson(shape) as ProjectionTableDefinition[]).find(({ name }) => name === table.name) ??
     table
   ).columns;
 
@@ -385,7 +386,7 @@ async function dropTables(
   shape: string,
   rule: 'CASCADE' | 'RESTRICT',
 ): Promise<void> {
-  for (const table of JSON.parse(shape) as ProjectionTableDefinition[]) {
+  for (const table of parseJson(shape) as ProjectionTableDefinition[]) {
     const name = quoteIdentifier(tableName(table, version));
     await session.run({ text: `DROP TABLE IF EXISTS ${name} ${rule}` });
   }

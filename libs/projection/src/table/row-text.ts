@@ -2,7 +2,7 @@
  * Reads stored rows in the text format of `encodeCopyRow`. Most readers need only the hash of a row,
  * and one string costs the node much less than a value for each column.
  */
-import { canonicalJson } from '@metad/foundation';
+import { canonicalJson, parseJson } from '@metad/foundation';
 import { quoteIdentifier } from './statements.js';
 import {
   encodeCopyRow,
@@ -81,7 +81,7 @@ function parseCell({ type }: Column, text: string | null): ColumnValue {
       return text === 'true';
     case 'json':
     case 'textArray':
-      return canonicalJson(JSON.parse(text));
+      return canonicalJson(parseJson(text));
     case 'text':
     case 'sum':
       return text;

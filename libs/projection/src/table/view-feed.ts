@@ -6,6 +6,7 @@
  * trigger, the *feed*, repeats every write in the table that the view still shows. The view thus
  * agrees with the live checkpoints, and lacks only the new columns. Redirecting it drops the feed.
  */
+import { parseJson } from '@metad/foundation';
 import { runTogether, type SqlSession } from '../postgres/sql-database.js';
 import { quoteIdentifier } from './statements.js';
 import { PARTITION_COLUMN } from './table-definition.js';
@@ -97,6 +98,6 @@ async function findViewedTable(
     values: [name],
   });
   const [row] = rows;
-  const [shape] = JSON.parse(row?.shape ?? '[]') as ProjectionTableDefinition[];
+  const [shape] = parseJson(row?.shape ?? '[]') as ProjectionTableDefinition[];
   return row && shape ? { version: row.version, shape } : null;
 }

@@ -9,6 +9,7 @@ import {
 } from '@metad/eventsourcing';
 import {
   invariant,
+  parseJson,
   type CumulativeLeaderTimeMs,
   type LogIndex,
   type LogTime,
@@ -38,7 +39,7 @@ export function applyCarriedEntry(
   body: string,
 ): Omit<AppliedEntry, 'partition' | 'index' | 'term' | 'time'> {
   invariant(state.level >= LEVEL_OF.carriedEntries, 'a carried entry requires feature level 3');
-  const entry = JSON.parse(body) as Omit<CarriedEntry, 'time'>;
+  const entry = parseJson(body) as Omit<CarriedEntry, 'time'>;
   const { commandId, command, actor, reason, rejected, renewals = [] } = entry;
   // A fence of release 0.1 is a log index, and a new fence is a version. The version counter
   // must therefore reach the index, so that later owners get higher fences.

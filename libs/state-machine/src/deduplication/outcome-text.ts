@@ -4,7 +4,7 @@ import {
   type Rejection,
   type StoredRecord,
 } from '@metad/eventsourcing';
-import { invariant } from '@metad/foundation';
+import { invariant, parseJson } from '@metad/foundation';
 import type { AcceptedCommandOutcome, CommandOutcome } from '../outcome.js';
 import { eventsToJson } from '../record-text.js';
 
@@ -55,7 +55,7 @@ function encodeRecord(record: StoredRecord, outcome: CommandOutcome): string {
  * the JSON that `encodeCommandOutcome` wrote.
  */
 export function decodeCommandOutcome(text: string, brief: CommandOutcome): CommandOutcome {
-  const { events = [], rejection, record, ...flags } = JSON.parse(text) as EncodedOutcome;
+  const { events = [], rejection, record, ...flags } = parseJson(text) as EncodedOutcome;
   const outcome: CommandOutcome = brief.accepted
     ? { ...brief, events }
     : { ...brief, rejection: rejection ?? brief.rejection };

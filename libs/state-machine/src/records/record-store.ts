@@ -1,4 +1,4 @@
-import { invariant } from '@metad/foundation';
+import { invariant, parseJson } from '@metad/foundation';
 import {
   RecordSetDigest,
   recordHash,
@@ -381,7 +381,7 @@ export class RecordStore {
   private read(row: number, key?: string): StoredRecord {
     const late = this.late?.get(row);
     if (late !== undefined) return late.record;
-    return this.decode<StoredRecord['value']>(row, JSON.parse, key);
+    return this.decode(row, parseJson, key) as StoredRecord;
   }
 
   private decode<Value>(

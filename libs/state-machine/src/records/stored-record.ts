@@ -1,4 +1,9 @@
-import type { CumulativeLeaderTimeMs, LogIndex, LogTime } from '@metad/foundation';
+import {
+  parseJson,
+  type CumulativeLeaderTimeMs,
+  type LogIndex,
+  type LogTime,
+} from '@metad/foundation';
 import { stringifyJsonCached } from '@metad/eventsourcing';
 import type { Lease, StoredRecord } from '@metad/eventsourcing';
 import type { RecordHeap } from './record-heap.js';
@@ -157,7 +162,7 @@ export const readRecord = (
   from: RecordBytes,
   start: number,
   name: KindAndNamespace,
-): StoredRecord => decodeRecord<StoredRecord['value']>(from, start, name, JSON.parse);
+): StoredRecord => decodeRecord(from, start, name, parseJson) as StoredRecord;
 
 /**
  * Decodes the record at offset `start`. `decode` converts the JSON text of its value. A caller that

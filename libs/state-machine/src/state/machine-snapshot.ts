@@ -1,5 +1,5 @@
 import { LEVEL_OF } from '@metad/contract';
-import { invariant, type LogIndex, type Term } from '@metad/foundation';
+import { invariant, parseJson, type LogIndex, type Term } from '@metad/foundation';
 import { hashContent } from '@metad/eventsourcing';
 import type { DynamicKindSet } from '@metad/kinds/rules';
 import type { SnapshotMeta, StateSnapshot } from '@metad/raft';
@@ -247,7 +247,7 @@ export async function restorePartitionSnapshot(
   levels: FeatureLevels,
 ): Promise<void> {
   const reader = new SnapshotReader(chunks);
-  const header = JSON.parse(await reader.line()) as Header;
+  const header = parseJson(await reader.line()) as Header;
   assertFeatureLevelSupported(header.level, levels);
   readHeader(state, header);
   const footer = await readLines(state, reader);
@@ -294,7 +294,7 @@ async function peekHeader(chunks: AsyncIterable<Uint8Array>): Promise<Header> {
   const iterator = chunks[Symbol.asyncIterator]();
   try {
     const reader = new SnapshotReader({ [Symbol.asyncIterator]: () => iterator });
-    return JSON.parse(await reader.line()) as Header;
+    return parseJson(await reader.line()) as Header;
   } finally {
     await iterator.return?.();
   }
@@ -376,5 +376,5 @@ async function readBlocks(
 /** Parses the JSON of a snapshot line after checking the letter that tags the line. */
 function contentOf<Content>(letter: string, line: string): Content {
   invariant(line.startsWith(letter), 'the sections of a snapshot must be in the expected order');
-  return JSON.parse(line.slice(1)) as Content;
+  return parseJson(line.slice(1)) as Content;
 }

@@ -1,4 +1,4 @@
-import { invariant, type LogIndex, type LogTime } from '@metad/foundation';
+import { invariant, parseJson, type LogIndex, type LogTime } from '@metad/foundation';
 import { RecordSetDigest, hashContent, hasSameJsonContent } from '@metad/eventsourcing';
 import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
 import { decodeStateMachineEntry, type StateDigestEntryPayload } from '../command-codec.js';
@@ -67,10 +67,10 @@ export class SystemStateMachine extends DigestCheckedStateMachine implements Sta
     this.index = entry.index;
     this.time = time;
     if (type === 'digest') {
-      this.compare(JSON.parse(body) as StateDigestEntryPayload, this.digest());
+      this.compare(parseJson(body) as StateDigestEntryPayload, this.digest());
       return undefined;
     }
-    return this.decide(JSON.parse(body) as SystemCommand);
+    return this.decide(parseJson(body) as SystemCommand);
   }
 
   capture(): StateSnapshot {
@@ -86,7 +86,7 @@ export class SystemStateMachine extends DigestCheckedStateMachine implements Sta
   async restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const parts: Uint8Array[] = [];
     for await (const chunk of chunks) parts.push(chunk);
-    const image = JSON.parse(Buffer.concat(parts).toString('utf8')) as SystemImage;
+    const image = parseJson(Buffer.concat(parts).toString('utf8')) as SystemImage;
     assertFeatureLevelSupported(image.level, this.levels, image.state?.levelKnownBy);
     invariant(
       image.index === meta.index,

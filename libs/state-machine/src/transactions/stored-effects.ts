@@ -1,4 +1,5 @@
 import { hashContent, type ContentHash } from '@metad/eventsourcing';
+import { parseJson } from '@metad/foundation';
 import type { PartEffects } from './part-effects.js';
 
 /** The fields in which a snapshot stores the effects of a part. */
@@ -32,7 +33,7 @@ export class StoredEffects {
 
   read(): PartEffects {
     const { content } = this;
-    return 'effects' in content ? (JSON.parse(content.effects) as PartEffects) : content;
+    return 'effects' in content ? (parseJson(content.effects) as PartEffects) : content;
   }
 
   serialize(): SerializedEffects {

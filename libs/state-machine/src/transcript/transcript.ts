@@ -11,7 +11,13 @@ import {
   type RecordChange,
   type StoredRecord,
 } from '@metad/eventsourcing';
-import { invariant, type CumulativeLeaderTimeMs, type LogTime, type Term } from '@metad/foundation';
+import {
+  invariant,
+  parseJson,
+  type CumulativeLeaderTimeMs,
+  type LogTime,
+  type Term,
+} from '@metad/foundation';
 import { CLAIM_KIND, diffDynamicKinds, type DynamicKindSet } from '@metad/kinds/rules';
 import { raisePartitionFeatureLevel } from '../machine-settings.js';
 import { initialRetention, type Horizon } from '../retention/partition-retention.js';
@@ -61,7 +67,7 @@ export function addBaseRecord(state: UserPartitionState, marked: StoredRecord): 
 }
 
 export function applyTranscribedEntry(state: UserPartitionState, body: string): EntryEffect {
-  const payload = JSON.parse(body) as TranscribedEntryPayload;
+  const payload = parseJson(body) as TranscribedEntryPayload;
   if (state.transcript === null) openTranscript(state);
   switch (payload.step) {
     case 'changes': {

@@ -4,7 +4,13 @@ import {
   type ErasureScope,
   type StoredRecord,
 } from '@metad/eventsourcing';
-import { asLogIndex, asRaftTerm, type LogTime, type PartitionId } from '@metad/foundation';
+import {
+  asLogIndex,
+  asRaftTerm,
+  parseJson,
+  type LogTime,
+  type PartitionId,
+} from '@metad/foundation';
 import { CLAIM_KIND, type KindRegistry } from '@metad/kinds/rules';
 import { replayLog, type LogEntryArchive } from '@metad/raft';
 import {
@@ -169,7 +175,7 @@ export class FormerHistory {
     const decoder = new TextDecoder();
     for await (const run of this.scratch.read(this.former.partition, asLogIndex(first))) {
       for (const { index, data } of run) {
-        yield JSON.parse(decoder.decode(data)) as Item;
+        yield parseJson(decoder.decode(data)) as Item;
         if (index === last) return;
       }
     }

@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import { FILE_BYTES_MAX, lineAt, readTextFile } from '../../../files/text-file.js';
 import { AUDIT_EVENT_KINDS, type StoredAuditEvent } from '../../../audit/audit-event.js';
 import {
@@ -144,7 +145,7 @@ function readSavedRows(file: string): readonly SavedAuditRow[] {
   try {
     const content = readTextFile(file, FILE_BYTES_MAX.auditRows);
     const links = /^\s*\[/.test(content)
-      ? (JSON.parse(content) as SavedAuditRow[])
+      ? (parseJson(content) as SavedAuditRow[])
       : parseRowLines(content);
     if (links.every(({ place, hash }) => place >= 0 && typeof hash === 'string')) return links;
   } catch (error) {
@@ -157,7 +158,7 @@ function readSavedRows(file: string): readonly SavedAuditRow[] {
 function parseRowLines(content: string): SavedAuditRow[] {
   return Array.from(content.matchAll(/\S[^\n]*/g), ({ 0: line, index }) => {
     try {
-      const { node, kind, place, hash } = JSON.parse(line) as SavedAuditRow;
+      const { node, kind, place, hash } = parseJson(line) as SavedAuditRow;
       return { node, kind, place, hash };
     } catch {
       throw new Error(`line ${lineAt(content, index)} is not a JSON object`);

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { describeFileError } from '../../../files/file-error.js';
 import { UsageError } from '../../errors.js';
 
@@ -95,7 +95,7 @@ function isValid({ version, salt, lines, digest, counts }: ImportState): boolean
 
 function parse(text: string): ImportState | null {
   try {
-    return JSON.parse(text) as ImportState;
+    return parseJson(text) as ImportState;
   } catch {
     return null;
   }

@@ -1,5 +1,5 @@
 import { canonicalTime } from '@metad/eventsourcing';
-import { isObject } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { isScalarField, itemDeclaration, type FieldDeclaration } from '@metad/kinds';
 import { isExactNumber } from '../../../files/exact-number.js';
 import { parseJsonText } from '../../../files/json-file.js';
@@ -115,7 +115,7 @@ function parseTime(text: string): string {
 /** Returns undefined if the text is not JSON. Throws if it is JSON that cannot be stored exactly. */
 function parseJsonIfValid(text: string): unknown {
   try {
-    JSON.parse(text);
+    parseJson(text);
   } catch {
     return undefined;
   }

@@ -1,4 +1,4 @@
-import { asPartitionId } from '@metad/foundation';
+import { asPartitionId, parseJson } from '@metad/foundation';
 import { dumpLog, type DumpedLogRecord, type Entry } from '@metad/raft';
 import { UnreadableEntry, decodeStateMachineEntry } from '@metad/state-machine';
 import { offlineSubcommand } from '../action.js';
@@ -56,7 +56,7 @@ function describeEntry({ index, term, kind, change, data }: Entry): object {
 
 function parsed(body: string): unknown {
   try {
-    return JSON.parse(body);
+    return parseJson(body);
   } catch {
     return body;
   }

@@ -3,6 +3,7 @@ import { closeSync, ftruncateSync, openSync, readSync, unlinkSync, writeSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
+import { parseJson } from '@metad/foundation';
 
 const chunkBytes = 64 * 1024;
 
@@ -43,7 +44,7 @@ export class JsonSpool<Item> {
       position += bytes;
       const lines = (partialLine + decoder.write(chunk.subarray(0, bytes))).split('\n');
       partialLine = lines.pop() ?? '';
-      for (const line of lines) yield JSON.parse(line) as Item;
+      for (const line of lines) yield parseJson(line) as Item;
     }
   }
 

@@ -1,5 +1,6 @@
 import { LEVEL_OF } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
+import { parseJson } from '@metad/foundation';
 import type { KindDeclaration } from '../../index.js';
 import { withFieldHistory, type FieldHistory } from '../computed/field-history.js';
 import { buildKindDefinition } from '../define-kind.js';
@@ -206,7 +207,7 @@ export class ActiveKinds implements DynamicKindSet {
   after(text: string): ActiveKinds {
     const known = this.lastStep?.text === text ? this.lastStep.kinds.deref() : undefined;
     if (known !== undefined) return known;
-    const change = JSON.parse(text) as DynamicKindsDiff;
+    const change = parseJson(text) as DynamicKindsDiff;
     if (change.generation <= this.generation) return this;
     const kinds = this.changed(change);
     this.lastStep = { text, kinds: new WeakRef(kinds) };

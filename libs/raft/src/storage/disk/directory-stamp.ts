@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import { checksum } from '../wal/format/checksum.js';
 import { readWholeFile, writeFileAtomically, type FileSystem } from '../file-system-port.js';
 
@@ -58,7 +59,7 @@ function decode(bytes: Uint8Array): DataDirectoryIdentityFile | null {
   const [text = '', sum = ''] = new TextDecoder().decode(bytes).split('\n');
   const body = new TextEncoder().encode(text);
   const expected = checksum(body, 0, body.length).toString(16).padStart(8, '0');
-  return sum === expected ? (JSON.parse(text) as DataDirectoryIdentityFile) : null;
+  return sum === expected ? (parseJson(text) as DataDirectoryIdentityFile) : null;
 }
 
 interface FoundStamp {

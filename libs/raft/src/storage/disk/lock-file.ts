@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
+import { parseJson } from '@metad/foundation';
 import { LockedError } from '../file-system-port.js';
 
 /**
@@ -80,7 +81,7 @@ function isProcessAlive(holder: LockHolder): boolean {
 
 function readHolder(file: string | number): LockHolder | null {
   try {
-    const holder = JSON.parse(fs.readFileSync(file, 'utf8')) as Partial<LockHolder>;
+    const holder = parseJson(fs.readFileSync(file, 'utf8')) as Partial<LockHolder>;
     const { pid, started, host, nonce } = holder;
     const whole = typeof pid === 'number' && typeof started === 'string';
     if (!whole || typeof host !== 'string' || typeof nonce !== 'string') return null;

@@ -1,4 +1,5 @@
 import { hashContent } from '@metad/eventsourcing';
+import { parseJson } from '@metad/foundation';
 import { reject } from '../rules/decision.js';
 import { checkDeadline, checkHorizon } from '../rules/preconditions.js';
 import type { SourceCommand, SourceEntry, SourceRequest, SourceSettings } from '../source-types.js';
@@ -59,7 +60,7 @@ function applyDecoded(state: PartitionState, decoded: DecodedEntry): Effect {
       const sent = requests.map(({ namespace, body }) => ({
         namespace,
         command,
-        request: JSON.parse(body) as SourceRequest,
+        request: parseJson(body) as SourceRequest,
       }));
       return { type, command, ...executeAll(state, sent, level) };
     }

@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import type { SourceOutcome, SourceRememberedCommand, SourceSettings } from '../source-types.js';
 
 export const BRIEF_REJECTION_MESSAGE =
@@ -72,7 +73,7 @@ export class CommandMemory {
 }
 
 function expand({ command, full }: StoredCommand): SourceRememberedCommand {
-  return full === null ? command : { ...command, outcome: JSON.parse(full.json) as SourceOutcome };
+  return full === null ? command : { ...command, outcome: parseJson(full.json) as SourceOutcome };
 }
 
 function toBrief(outcome: SourceOutcome): SourceOutcome {

@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import { ByteCursor } from '../storage/byte-cursor.js';
 
 const ENTRY_TYPES = ['command', 'expiry', 'renewals', 'settings', 'system'] as const;
@@ -26,6 +27,6 @@ export function decodeEntry(data: Buffer): DecodedEntry {
   const readName = (): string =>
     type === 'command' ? cursor.bytes(cursor.u8()).toString('latin1') : '';
   const [namespace, command] = [readName(), readName()];
-  const payload: unknown = JSON.parse(cursor.bytes(cursor.remaining).toString());
+  const payload: unknown = parseJson(cursor.bytes(cursor.remaining).toString());
   return { type, level, time, namespace, command, payload };
 }

@@ -8,6 +8,7 @@
  *     E  the counts again, and the digest of the records
  */
 import { RecordSetDigest } from '@metad/eventsourcing';
+import { parseJson } from '@metad/foundation';
 import type { Rejection } from '../rules/decision.js';
 import type {
   SourceEvent,
@@ -72,7 +73,7 @@ export function restorePartitionState({ index, term, body }: Snapshot): Partitio
 function readLine(cursor: ByteCursor, tag = ''): unknown {
   const line = cursor.until('\n');
   if (!line.startsWith(tag)) throw new Error(`section ${tag} of the snapshot is missing`);
-  return JSON.parse(line.slice(tag.length));
+  return parseJson(line.slice(tag.length));
 }
 
 function readNullable(cursor: ByteCursor): number | null {
@@ -105,7 +106,7 @@ function readRecord(block: ByteCursor, names: readonly Name[]): SourceRecord {
   const [createdAt, updatedAt, keyBytes] = [cursor.f64(), cursor.f64(), cursor.u16()];
   cursor.skip(2); // The flags only say whether the key and the value are ASCII.
   const key = cursor.bytes(keyBytes).toString();
-  const value = JSON.parse(cursor.bytes(cursor.remaining).toString()) as SourceValue;
+  const value = parseJson(cursor.bytes(cursor.remaining).toString()) as SourceValue;
   return { kind, namespace, key, version, fence, value, createdAt, updatedAt, index, expiresAt };
 }
 

@@ -1,3 +1,4 @@
+import { parseJson } from '@metad/foundation';
 import type { SourceCluster } from '../source-types.js';
 import type { LogEntry } from '../storage/encoding.js';
 import type { Snapshot } from '../storage/snapshot-file.js';
@@ -19,7 +20,7 @@ interface InitCluster extends Pick<SourceCluster, 'clusterId' | 'incarnation' | 
 type SystemCommand = InitCluster | { type: 'RegisterNode'; node: string; identity: string };
 
 export function restoreSystemState({ index, body }: Snapshot): SystemState | null {
-  const stored = JSON.parse(body.toString()) as {
+  const stored = parseJson(body.toString()) as {
     format: number;
     index: number;
     state: SystemState | null;

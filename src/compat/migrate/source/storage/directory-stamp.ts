@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32c } from '@node-rs/crc32';
+import { parseJson } from '@metad/foundation';
 
 export const STAMP_FORMAT = 1;
 
@@ -20,6 +21,6 @@ export function readStamps(directory: string): (DirectoryStamp | null)[] {
     .map((path) => {
       const [json = '', checksum] = readFileSync(path, 'utf8').split('\n');
       const isIntact = checksum === crc32c(json).toString(16).padStart(8, '0');
-      return isIntact ? (JSON.parse(json) as DirectoryStamp) : null;
+      return isIntact ? (parseJson(json) as DirectoryStamp) : null;
     });
 }
