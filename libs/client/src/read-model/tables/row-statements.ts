@@ -1,4 +1,5 @@
 import type { QueryRunner } from 'typeorm';
+import { keepEscapedKeys } from './json-type-parser.js';
 import { DEFAULT, type Cell, type ColumnType } from './row-codec.js';
 import { outputText, quoteName, quoteNames } from './sql.js';
 import type { ColumnDefinition, TableDefinition } from './table-definition.js';
@@ -63,7 +64,7 @@ export class RowStatements {
     )) as { type: string; value: string | null }[];
     const client = (await runner.connect()) as PgClient;
     this.types = rows.map(({ type, value }) => ({
-      parse: client.getTypeParser(Number(type), 'text'),
+      parse: keepEscapedKeys(client.getTypeParser(Number(type), 'text')),
       defaultText: value,
     }));
     return this.types;
