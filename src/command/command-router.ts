@@ -8,7 +8,7 @@ import {
 } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
 import { claimRouting, type DrivenCommand, type PrepareEntryPayload } from '@metad/state-machine';
-import { asPartitionId, isObject, type PartitionId } from '@metad/foundation';
+import { asPartitionId, isObject, parseJson, type PartitionId } from '@metad/foundation';
 import { isLockKind } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -266,6 +266,6 @@ function withStepPositions(
   return new MetadError(
     code,
     renumber(message),
-    JSON.parse(renumber(JSON.stringify(details))) as typeof details,
+    parseJson(renumber(JSON.stringify(details))) as typeof details,
   );
 }
