@@ -5,7 +5,6 @@
  */
 import type { CallHandler, CanActivate, ExecutionContext, NestInterceptor } from '@nestjs/common';
 import type { Reflector } from '@nestjs/core';
-import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
 import { InFlightCommand } from '../command/in-flight-command.js';
 import type { KnownKinds } from '../consensus/known-kinds.js';
@@ -53,11 +52,28 @@ function commandContextOf(
     via: request.via,
     provedBy: request.provedBy,
   };
-  const args = [request.copyOfBody(), about];
-  const created = new ExecutionContextHost(args, context.getClass(), context.getHandler());
-  created.setType('rpc');
+  const created = createRpcContext(context, [request.copyOfBody(), about]);
   commandContexts.set(request, created);
   return created;
+}
+
+/** Returns a context with the handler of `original`. Like Nest's own, it can switch to any type. */
+function createRpcContext(original: ExecutionContext, args: unknown[]): ExecutionContext {
+  const argument = (index: number) => (): never => args[index] as never;
+  return {
+    getType: () => 'rpc' as never,
+    getClass: () => original.getClass(),
+    getHandler: () => original.getHandler(),
+    getArgs: () => args as never,
+    getArgByIndex: (index) => args[index] as never,
+    switchToRpc: () => ({ getData: argument(0), getContext: argument(1) }),
+    switchToHttp: () => ({
+      getRequest: argument(0),
+      getResponse: argument(1),
+      getNext: argument(2),
+    }),
+    switchToWs: () => ({ getClient: argument(0), getData: argument(1), getPattern: argument(1) }),
+  };
 }
 
 /** Returns a global guard that consults `guard` for commands and allows everything else. */

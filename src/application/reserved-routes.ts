@@ -1,14 +1,10 @@
 import { posix } from 'node:path';
-import { RequestMethod, type Type } from '@nestjs/common';
-import { MetadataScanner, type ModulesContainer } from '@nestjs/core';
+import { RequestMapping, RequestMethod, type Type } from '@nestjs/common';
+import { MetadataScanner, RouterModule, type ModulesContainer } from '@nestjs/core';
+import { createRouteReader, type RouteReader } from '@metad/foundation';
 
 /** Matches the paths of metad's HTTP API. Express ignores case when it routes a request. */
 export const API_PATH = /^\/api\/v1(\/|$)/i;
-
-/** The metadata keys of Nest's routes, which the entry point of `@nestjs/common` does not export. */
-const METHOD_METADATA = 'method';
-const PATH_METADATA = 'path';
-const MODULE_PATH = '__module_path__';
 
 interface Route {
   readonly method: RequestMethod;
@@ -20,11 +16,19 @@ export function findReservedRoutes(
   container: ModulesContainer,
   applicationModules: ReadonlySet<Type>,
 ): string[] {
+  const reader = createRouteReader({
+    declareRoute: (value, path, method) =>
+      void RequestMapping({ path, method })({}, 'handler', { value }),
+    declareModulePath: (module, path) => void new RouterModule(container, [{ path, module }]),
+  });
+  if (reader === null) return [];
   const ofNode: Route[] = [];
   const ofApplication: Route[] = [];
   for (const { metatype, controllers } of container.values()) {
-    const [prefix = ''] = pathsOf(metatype, MODULE_PATH + container.applicationId);
-    const routes = [...controllers.keys()].flatMap((type) => routesOf(type as Type, prefix));
+    const prefix = reader.prefixOf(metatype);
+    const routes = [...controllers.keys()].flatMap((type) =>
+      routesOf(reader, type as Type, prefix),
+    );
     (applicationModules.has(metatype) ? ofApplication : ofNode).push(...routes);
   }
   return ofApplication
@@ -38,16 +42,17 @@ function hides(own: Route, { method, path }: Route): boolean {
   return wildcard < 0 ? path === own.path : path.startsWith(own.path.slice(0, wildcard));
 }
 
-function routesOf(controller: Type, prefix: string): Route[] {
+function routesOf(reader: RouteReader, controller: Type, prefix: string): Route[] {
   const prototype = controller.prototype as Record<string, object>;
   return new MetadataScanner().getAllMethodNames(prototype).flatMap((name) => {
     const handler = prototype[name] ?? {};
-    const method = Reflect.getMetadata(METHOD_METADATA, handler) as RequestMethod;
-    return pathsOf(controller).flatMap((base) =>
-      pathsOf(handler).map((path) => ({ method, path: posix.join('/', prefix, base, path, '.') })),
-    );
+    const method = reader.methodOf(handler);
+    return reader
+      .pathsOf(controller)
+      .flatMap((base) =>
+        reader
+          .pathsOf(handler)
+          .map((path) => ({ method, path: posix.join('/', prefix, base, path, '.') })),
+      );
   });
 }
-
-const pathsOf = (target: object, key: string = PATH_METADATA): string[] =>
-  [(Reflect.getMetadata(key, target) as string | string[] | undefined) ?? []].flat();

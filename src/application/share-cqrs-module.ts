@@ -1,5 +1,6 @@
-import type { DynamicModule, Provider, Type } from '@nestjs/common';
+import { Module, type DynamicModule, type Provider, type Type } from '@nestjs/common';
 import { CqrsModule } from '@nestjs/cqrs';
+import { readModuleImports } from '@metad/foundation';
 import type { ApplicationNestComponents } from '../common/extensions.js';
 import type { Logger } from '../common/logger.js';
 import { NODE_CQRS_MODULE } from '../events/event-bus.module.js';
@@ -32,7 +33,7 @@ export async function shareCqrsModule(
         continue;
       }
       modules.add(module);
-      const declared = Reflect.getMetadata('imports', module) as Imports | undefined;
+      const declared = readModuleImports(module, Module) as Imports;
       for (const list of [declared, definition.imports]) if (list) lists.add(list);
     }
   }

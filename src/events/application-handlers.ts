@@ -1,8 +1,8 @@
 import { Inject, Injectable, type OnApplicationBootstrap, type Type } from '@nestjs/common';
 import { DiscoveryService, ModuleRef } from '@nestjs/core';
-import { UnhandledExceptionBus, type IEventHandler } from '@nestjs/cqrs';
+import { Saga, UnhandledExceptionBus, type IEventHandler } from '@nestjs/cqrs';
 import type { CommittedEvent, EventClass } from '@metad/eventsourcing';
-import type { Clock } from '@metad/foundation';
+import { describeProvider, readSagas, type Clock } from '@metad/foundation';
 import { handledEventsOf, isProjection } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
@@ -11,9 +11,6 @@ import { LostEventCounter } from './lost-event-counter.js';
 
 /** How long a handler may take for one event. After that, delivery continues with the next one. */
 export const eventHandlerTimeoutMs = 30_000;
-
-/** The metadata key under which `@Saga` stores its properties. `@nestjs/cqrs` does not export it. */
-const SAGA_METADATA = '__saga__';
 
 class HandlerTimeout extends Error {}
 
@@ -44,14 +41,14 @@ export class ApplicationHandlers implements OnApplicationBootstrap {
   }
 
   onApplicationBootstrap(): void {
-    for (const provider of this.discovery.getProviders()) {
+    for (const provider of this.discovery.getProviders().map(describeProvider)) {
       const instance = provider.instance as IEventHandler | null | undefined;
       const type = (instance?.constructor ?? provider.metatype) as Type<IEventHandler> | null;
       if (typeof type !== 'function' || provider.isAlias || isProjection(type)) continue;
-      this.hasSagas ||= Reflect.hasMetadata(SAGA_METADATA, type);
+      this.hasSagas ||= readSagas(type, Saga).length > 0;
       const events = handledEventsOf(type).filter(isCommittedEventClass);
       if (events.length === 0) continue;
-      const resolve = provider.isDependencyTreeStatic()
+      const resolve = provider.isStatic
         ? () => instance as IEventHandler
         : () => this.moduleRef.resolve(type, undefined, { strict: false });
       this.subscriptions.push({ name: type.name, events, resolve });

@@ -14,7 +14,6 @@ const libraries = new Map(Object.entries(paths).map(([name, [path]]) => [name, j
 const BUNDLED = [
   '@nestjs/common',
   '@nestjs/core',
-  '@nestjs/core/helpers/execution-context-host.js',
   '@nestjs/cqrs',
   '@nestjs/microservices',
   '@nestjs/platform-express',

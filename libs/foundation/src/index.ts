@@ -4,6 +4,16 @@
  */
 export { canonicalJson } from './canonical-json.js';
 export { parseJson, repairJsonParse } from './parse-json.js';
+export { unknownShapeError, warnOfUnknownShape } from './unknown-shape.js';
+export {
+  createRouteReader,
+  describeProvider,
+  namedDataSourceToken,
+  readHandledEvents,
+  readModuleImports,
+  readSagas,
+} from './nest-internals.js';
+export type { RouteReader } from './nest-internals.js';
 export { deepFreeze } from './deep-freeze.js';
 export { isObject } from './is-object.js';
 export { invariant, unreachable } from './invariant.js';

@@ -1,17 +1,14 @@
 import 'reflect-metadata';
 import { SetMetadata } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, type ModuleRef } from '@nestjs/core';
-import { CqrsModule, EventBus } from '@nestjs/cqrs';
+import { CqrsModule, EventBus, EventsHandler, Saga } from '@nestjs/cqrs';
 import type { RecordBody } from '@metad/contract';
+import { describeProvider, readHandledEvents, readSagas } from '@metad/foundation';
 import {
   eventArgumentsOf,
   type EventConstructor,
   type SubscribedWatchMessage,
 } from './event-arguments.js';
-
-// The metadata keys of `@EventsHandler` and `@Saga`, which Nest does not export.
-const EVENTS_HANDLER_METADATA = '__eventsHandler__';
-const SAGA_METADATA = '__saga__';
 
 /** The metadata key of `@ReadModel`. Subscriptions ignore the classes that have it. */
 export const READ_MODEL_METADATA = Symbol('metad:read-model');
@@ -65,7 +62,7 @@ export interface EventConsumer {
 
 /** Returns the arguments of a class's `@EventsHandler`. */
 export const eventClassesOf = (type: object): readonly EventConstructor[] =>
-  (Reflect.getMetadata(EVENTS_HANDLER_METADATA, type) ?? []) as EventConstructor[];
+  readHandledEvents(type, EventsHandler) as EventConstructor[];
 
 export const hasSkipReplays = (type: object): boolean => Reflect.hasMetadata(SKIP_REPLAYS, type);
 
@@ -73,19 +70,22 @@ export function discoverEventConsumers(
   discovery: DiscoveryService,
   moduleRef: ModuleRef,
 ): readonly EventConsumer[] {
-  const providers = discovery.getProviders().filter(({ isAlias }) => !isAlias);
+  const providers = discovery
+    .getProviders()
+    .map(describeProvider)
+    .filter(({ isAlias }) => !isAlias);
   // Without `CqrsModule`, or with a mock of its bus, nothing starts the sagas.
   const hasEventBus = [CqrsModule, EventBus].every((type) =>
     providers.some(({ instance }) => instance instanceof type),
   );
-  return providers.flatMap((wrapper) => {
-    const instance = wrapper.instance as Handler | null;
-    const type = instance?.constructor ?? wrapper.metatype;
+  return providers.flatMap((provider) => {
+    const instance = provider.instance as Handler | null;
+    const type = instance?.constructor ?? provider.metatype;
     if (typeof type !== 'function' || Reflect.hasMetadata(READ_MODEL_METADATA, type)) return [];
     const events = eventClassesOf(type);
-    const sagas = (Reflect.getMetadata(SAGA_METADATA, type) ?? []) as string[];
+    const sagas = readSagas(type, Saga) as string[];
     if (events.length + sagas.length === 0) return [];
-    const isStatic = wrapper.isDependencyTreeStatic();
+    const { isStatic } = provider;
     const handler = async (): Promise<Handler | null> =>
       isStatic
         ? instance
@@ -109,12 +109,12 @@ export function discoverEventConsumers(
       return [[event.happens, { handler: type.name, take }] as const];
     });
     // Nest reads sagas from the provider's class, so it starts none that a factory has created.
-    const startsSagas = hasEventBus && isStatic && wrapper.metatype === type;
+    const startsSagas = hasEventBus && isStatic && provider.metatype === type;
     return {
       type,
-      token: wrapper.token,
+      token: provider.token,
       instance: instance ?? {},
-      importedModules: [...(wrapper.host?.imports ?? [])].map((module) => module.instance),
+      importedModules: provider.importedModules(),
       listeners,
       sagas: startsSagas ? sagas : [],
     };

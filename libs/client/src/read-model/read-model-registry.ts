@@ -8,6 +8,7 @@ import {
 } from '@nestjs/common';
 import { DiscoveryService, ModuleRef } from '@nestjs/core';
 import { DataSource } from 'typeorm';
+import { describeProvider, namedDataSourceToken } from '@metad/foundation';
 import type { BackoffOptions } from '../call/backoff.js';
 import { checkOptions, integer, optional } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
@@ -88,7 +89,7 @@ export class ReadModelRegistry implements OnApplicationBootstrap, OnModuleDestro
   }
 
   private checkAllAreListed(): void {
-    for (const { metatype } of this.discoveryService.getProviders()) {
+    for (const { metatype } of this.discoveryService.getProviders().map(describeProvider)) {
       if (!isReadModelClass(metatype) || this.instances.has(metatype)) continue;
       throw new Error(
         `list ${metatype.name} in MetadataReadModelModule.forFeature, or it never runs`,
@@ -119,18 +120,19 @@ export class ReadModelRegistry implements OnApplicationBootstrap, OnModuleDestro
   }
 
   private findHandler(type: Type): ReadModelHandler {
-    const wrapper = this.discoveryService.getProviders().find(({ token }) => token === type);
-    if (wrapper === undefined) throw new Error(`add ${type.name} to the providers of a module`);
-    if (!wrapper.isDependencyTreeStatic() || wrapper.isTransient)
+    const providers = this.discoveryService.getProviders().map(describeProvider);
+    const provider = providers.find(({ token }) => token === type);
+    if (provider === undefined) throw new Error(`add ${type.name} to the providers of a module`);
+    if (!provider.isSingleton)
       throw new Error(`${type.name} must not be request-scoped or transient`);
-    return wrapper.instance as ReadModelHandler;
+    return provider.instance as ReadModelHandler;
   }
 
   private findDataSource(): DataSource {
     const { dataSource = 'default' } = this.options;
     if (typeof dataSource !== 'string') return dataSource;
     // These are the tokens of `@nestjs/typeorm`, on which the client does not depend.
-    const token = dataSource === 'default' ? DataSource : `${dataSource}DataSource`;
+    const token = dataSource === 'default' ? DataSource : namedDataSourceToken(dataSource);
     try {
       return this.moduleRef.get<DataSource>(token, { strict: false });
     } catch (cause) {

@@ -1,21 +1,12 @@
 import type { DataSource, EntityManager, QueryRunner } from 'typeorm';
 import { rejectOnAbort } from '../call/abort.js';
-
-/** The parts of node-postgres that are used here. The client does not depend on that package. */
-interface PgClient {
-  connect(): Promise<unknown>;
-  query(text: string, values: unknown[]): Promise<{ readonly rows: readonly unknown[] }>;
-  /** Fails the running statements, and keeps the pool from using the connection again. */
-  end(): Promise<void>;
-  on(event: 'error', listener: () => void): unknown;
-}
-
-interface PgPool {
-  readonly Client: new (options: object) => PgClient;
-  readonly options: object;
-  on(event: 'connect', listener: (client: PgClient) => void): unknown;
-  listeners(event: 'connect'): unknown[];
-}
+import {
+  asPgClient,
+  findPool,
+  isConnected,
+  type PgClient,
+  type PgPool,
+} from './typeorm-internals.js';
 
 export const timeoutMsDefault = 30_000;
 export const timeoutMsMin = 100;
@@ -35,18 +26,18 @@ const sqlStateOf = (error: unknown): unknown => (error as { code?: unknown } | n
 export class PostgresTransactions {
   private constructor(
     private readonly dataSource: DataSource,
-    private readonly pool: PgPool,
+    /** Null if TypeORM has an unknown shape. Its own transactions are then used. */
+    private readonly pool: PgPool | null,
     private readonly timeoutMs: number,
   ) {}
 
-  /** Returns null unless the data source is connected to PostgreSQL through node-postgres. */
+  /** Returns null unless the data source is connected to PostgreSQL. */
   static of(dataSource: DataSource, timeoutMs: number): PostgresTransactions | null {
-    if (dataSource.options.type !== 'postgres') return null;
-    const pool = (dataSource.driver as { master?: PgPool }).master;
-    if (pool?.Client === undefined) return null;
+    if (dataSource.options.type !== 'postgres' || !isConnected(dataSource)) return null;
+    const pool = findPool(dataSource);
     // The server may close a connection in the packet that opens it, before TypeORM has attached its
     // listener. An unhandled `error` event would end the process.
-    if (!pool.listeners('connect').includes(ignoreErrorEvents))
+    if (pool !== null && !pool.listeners('connect').includes(ignoreErrorEvents))
       pool.on('connect', ignoreErrorEvents);
     return new PostgresTransactions(dataSource, pool, timeoutMs);
   }
@@ -55,13 +46,18 @@ export class PostgresTransactions {
     work: (manager: EntityManager) => Promise<Result>,
     isolation?: 'READ COMMITTED',
   ): Promise<Result> {
-    const runner = this.dataSource.createQueryRunner('master');
-    const client = await this.connect(runner);
+    const { dataSource, pool } = this;
+    const runInTypeOrm = (): Promise<Result> =>
+      isolation ? dataSource.transaction(isolation, work) : dataSource.transaction(work);
+    if (pool === null) return runInTypeOrm();
+    const runner = dataSource.createQueryRunner('master');
+    const client = asPgClient(await this.connect(runner));
+    if (client === null) return runner.release().then(runInTypeOrm);
     let pid: number | undefined;
     let isLost = false;
     const stopHeartbeats = this.startHeartbeats(
       runner,
-      () => pid,
+      async () => pid !== undefined && (await this.isBusy(pool, pid)),
       () => {
         isLost = true;
         void client.end();
@@ -89,8 +85,8 @@ export class PostgresTransactions {
     }
   }
 
-  private async connect(runner: QueryRunner): Promise<PgClient> {
-    const connecting = runner.connect() as Promise<PgClient>;
+  private async connect(runner: QueryRunner): Promise<unknown> {
+    const connecting: Promise<unknown> = runner.connect();
     try {
       return await this.withTimeout(connecting, 'provide a connection');
     } catch (error) {
@@ -105,7 +101,7 @@ export class PostgresTransactions {
    */
   private startHeartbeats(
     runner: QueryRunner,
-    getPid: () => number | undefined,
+    isServerBusy: () => Promise<boolean>,
     onLost: () => void,
   ): () => void {
     /** The number of intervals for which the current heartbeat has waited, or 0 if there is none. */
@@ -115,8 +111,7 @@ export class PostgresTransactions {
       waited += 1;
       if (waited === 1) return runner.query('SELECT 1').then(reset, reset);
       if (waited !== heartbeatsPerTimeout + 1) return;
-      const pid = getPid();
-      const isBusy = pid !== undefined && (await this.isBusy(pid));
+      const isBusy = await isServerBusy();
       if (waited <= heartbeatsPerTimeout) return;
       if (isBusy) waited = 1;
       else onLost();
@@ -129,10 +124,10 @@ export class PostgresTransactions {
   }
 
   /** Asks over a new connection, because those of the pool may all be in use or lost. */
-  private async isBusy(pid: number): Promise<boolean> {
+  private async isBusy(pool: PgPool, pid: number): Promise<boolean> {
     let client: PgClient | undefined;
     const ask = async (): Promise<boolean> => {
-      client = new this.pool.Client(this.pool.options);
+      client = new pool.Client(pool.options);
       ignoreErrorEvents(client);
       await client.connect();
       // After `SET role`, PostgreSQL would hide what the sessions of the login role wait for.

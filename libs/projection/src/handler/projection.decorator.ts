@@ -1,5 +1,7 @@
 import 'reflect-metadata';
+import { EventsHandler } from '@nestjs/cqrs';
 import { CommittedEvent, type EventClass } from '@metad/eventsourcing';
+import { readHandledEvents } from '@metad/foundation';
 import type { ProjectionTableDefinition } from '../table/table-shape.js';
 import type {
   FailurePolicy,
@@ -7,11 +9,6 @@ import type {
   ProjectionHandler,
 } from './projection-handler.js';
 
-/**
- * The metadata key under which `@EventsHandler` stores its event classes. `@nestjs/cqrs` does not
- * export the key, so it is copied here, and a test checks that the copy is still correct.
- */
-const EVENTS_HANDLER_METADATA = '__eventsHandler__';
 const PROJECTION_METADATA = 'metad:projection';
 
 interface ProjectionOptions {
@@ -37,7 +34,7 @@ export const isProjection = (type: object): boolean =>
 
 /** Returns the classes that `@EventsHandler` lists on a class, or an empty list. */
 export const handledEventsOf = (handlerClass: object): readonly EventClass[] =>
-  (Reflect.getMetadata(EVENTS_HANDLER_METADATA, handlerClass) as EventClass[] | undefined) ?? [];
+  readHandledEvents(handlerClass, EventsHandler) as EventClass[];
 
 /** Returns the definition of a `@Projection` instance, or null for any other object. */
 export function getProjectionDefinition(instance: object): ProjectionDefinition | null {

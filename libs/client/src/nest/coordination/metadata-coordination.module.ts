@@ -6,6 +6,7 @@ import {
   type OnModuleDestroy,
 } from '@nestjs/common';
 import { DiscoveryModule, DiscoveryService, MetadataScanner } from '@nestjs/core';
+import { describeProvider } from '@metad/foundation';
 import type { MetadClient } from '../../metad-client.js';
 import { METADATA_CLIENT } from '../metadata-client.module.js';
 import { handlerStartersOf, type RunningHandler } from './decorators.js';
@@ -65,10 +66,9 @@ export class MetadataCoordinationModule implements OnApplicationBootstrap, OnMod
     // A provider that has aliases (`useExisting`) is listed several times.
     const seen = new Set<object>();
     for (const wrapper of [...this.discovery.getProviders(), ...this.discovery.getControllers()]) {
-      const provider: unknown = wrapper.instance;
+      const { instance: provider, isSingleton } = describeProvider(wrapper);
       if (typeof provider !== 'object' || provider === null || seen.has(provider)) continue;
       seen.add(provider);
-      const isSingleton = wrapper.isDependencyTreeStatic() && !wrapper.isTransient;
       for (const decorated of this.decoratedIn(provider)) yield { ...decorated, isSingleton };
     }
   }

@@ -2,10 +2,7 @@
 // would send for each value as a parameter of its own.
 
 import { isDate } from 'node:util/types';
-
-export interface DriverDefaults {
-  readonly parseInputDatesAsUTC?: boolean | undefined;
-}
+import type { DriverDefaults } from '../../typeorm/typeorm-internals.js';
 
 const NEEDS_QUOTES = /^$|^null$|[{},"\\ \t\n\r\v\f]/i;
 

@@ -1,16 +1,6 @@
-import { DataSource, type DataSourceOptions } from 'typeorm';
+import type { DataSource } from 'typeorm';
+import { deriveDataSource } from '../../typeorm/typeorm-internals.js';
 import type { EntityType } from './tables.js';
-
-/** The properties of TypeORM's PostgreSQL driver that connecting sets. */
-const CONNECTED_PROPERTIES = [
-  'master',
-  'version',
-  'database',
-  'searchSchema',
-  'isGeneratedColumnsSupported',
-];
-
-const doNothing = (): Promise<void> => Promise.resolve();
 
 /**
  * Returns a data source for the entities in `schema`, which borrows the primary's pool of `source`.
@@ -21,11 +11,7 @@ export async function openPrivateDataSource(
   schema: string,
   entities: readonly EntityType[],
 ): Promise<DataSource> {
-  const { replication: _, ...options } = source.options as DataSourceOptions & {
-    replication?: unknown;
-  };
-  const dataSource = new DataSource({
-    ...options,
+  return deriveDataSource(source, {
     schema,
     entities: [...new Set(entities)],
     namingStrategy: source.namingStrategy,
@@ -36,12 +22,5 @@ export async function openPrivateDataSource(
     migrations: [],
     subscribers: [],
     cache: false,
-  } as DataSourceOptions);
-  const { driver } = dataSource;
-  Object.assign(driver, { connect: doNothing, afterConnect: doNothing, disconnect: doNothing });
-  for (const property of CONNECTED_PROPERTIES) {
-    const get = (): unknown => Reflect.get(source.driver, property);
-    Object.defineProperty(driver, property, { get });
-  }
-  return dataSource.initialize();
+  }).initialize();
 }

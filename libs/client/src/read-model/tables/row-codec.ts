@@ -3,7 +3,8 @@
 // custom parsers and transformers apply, and every entity is a new copy.
 
 import { FindOperator, type Driver, type QueryRunner } from 'typeorm';
-import { parameterText, type DriverDefaults } from './parameter-text.js';
+import { driverDefaultsOf, type DriverDefaults } from '../../typeorm/typeorm-internals.js';
+import { parameterText } from './parameter-text.js';
 import type { ColumnDefinition, ColumnMetadata, TableDefinition } from './table-definition.js';
 import {
   keyConverter,
@@ -56,8 +57,7 @@ export class RowCodec {
     private readonly table: TableDefinition,
     private readonly driver: Driver,
   ) {
-    this.defaults =
-      (driver as { postgres?: { defaults?: DriverDefaults } }).postgres?.defaults ?? {};
+    this.defaults = driverDefaultsOf(driver);
     const indexed = new Set([table.primaryKey, ...table.indexes].flatMap(({ columns }) => columns));
     this.fields = table.columns.map((column) => ({
       column,

@@ -1,4 +1,5 @@
 import type { QueryRunner } from 'typeorm';
+import { typeParserOf } from '../../typeorm/typeorm-internals.js';
 import { DEFAULT, type Cell, type ColumnType } from './row-codec.js';
 import { outputText, quoteName, quoteNames } from './sql.js';
 import type { ColumnDefinition, TableDefinition } from './table-definition.js';
@@ -7,11 +8,6 @@ import type { ColumnDefinition, TableDefinition } from './table-definition.js';
 const statementLengthMax = 16 * 1024 * 1024;
 
 type Rows = readonly (readonly Cell[])[];
-
-/** The part of a node-postgres client that is used here. */
-interface PgClient {
-  getTypeParser(oid: number, format: 'text'): (text: string) => unknown;
-}
 
 export function lengthOf(cells: readonly Cell[]): number {
   let length = 0;
@@ -61,11 +57,12 @@ export class RowStatements {
     const rows = (await runner.query(
       `SELECT type, value FROM (VALUES ${selects.join(', ')}) t (n, type, value) ORDER BY n`,
     )) as { type: string; value: string | null }[];
-    const client = (await runner.connect()) as PgClient;
-    this.types = rows.map(({ type, value }) => ({
-      parse: client.getTypeParser(Number(type), 'text'),
-      defaultText: value,
-    }));
+    this.types = await Promise.all(
+      rows.map(async ({ type, value }) => ({
+        parse: await typeParserOf(runner, Number(type)),
+        defaultText: value,
+      })),
+    );
     return this.types;
   }
 

@@ -5,8 +5,8 @@
 // - Whatever the buffer cannot predict, it writes and then reads back.
 
 import type { EntityManager, QueryRunner } from 'typeorm';
+import { createGuardedManager } from '../../typeorm/typeorm-internals.js';
 import { findMetadata, nameOf } from './entity-checks.js';
-import { createGuardedManager } from './guarded-manager.js';
 import { RowCache } from './row-cache.js';
 import { RowCodec, type Cell, type EncodedKey } from './row-codec.js';
 import { lengthOf, RowStatements } from './row-statements.js';
@@ -137,8 +137,8 @@ export class TableBuffer implements Tables {
     const types =
       statements.types ?? (await this.run(transaction, () => statements.loadTypes(runner)));
     const row = table.codec.decodeRow(cells, types, runner);
-    if (definition.metadata.afterLoadListeners.length > 0)
-      await runner.broadcaster.broadcast('Load', definition.metadata, [row]);
+    for (const listener of definition.metadata.afterLoadListeners)
+      if (listener.isAllowed(row)) await listener.execute(row);
     return row as Row;
   }
 

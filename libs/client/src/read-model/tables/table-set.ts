@@ -20,7 +20,7 @@ import type { EntityType } from './tables.js';
 export class TableSet {
   private constructor(
     readonly schema: string,
-    /** A private data source on the user's pool. Destroying it leaves the pool open. */
+    /** A private data source on the user's pool. It need not be destroyed. */
     readonly dataSource: DataSource,
     /** Sorted by name, and including the junction tables of many-to-many relations. */
     readonly definitions: readonly TableDefinition[],

@@ -3,13 +3,13 @@
 
 import { isDate } from 'node:util/types';
 import { parseJson } from '@metad/foundation';
+import type { DriverDefaults } from '../../typeorm/typeorm-internals.js';
 import {
   formatArray,
   formatBytes,
   minutesEastOf,
   parameterText,
   wallClockOf,
-  type DriverDefaults,
 } from './parameter-text.js';
 import type { ColumnDefinition, TypeModifiers } from './table-definition.js';
 
