@@ -3,7 +3,7 @@ const lib = (name) => `^libs/${name}/`;
 const SPEC = '\\.spec\\.ts$';
 /** The files through which a library may be imported. */
 const LIBRARY_ENTRY =
-  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests|node-report|status)/)?index\\.ts$';
+  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests|node-report|status|typeorm)/)?index\\.ts$';
 
 /** The folders of rules that serve every kind. Each other folder holds one built-in kind. */
 const SHARED_RULES =
@@ -94,6 +94,13 @@ module.exports = {
         dynamic: false,
         dependencyTypesNot: ['type-only'],
       },
+    },
+    {
+      name: 'private-files-in-one-place',
+      comment: 'Any version of a library may move a file that its entry point does not name.',
+      severity: 'error',
+      from: { path: '^(src|libs)/', pathNot: '^libs/projection/src/typeorm/index\\.ts$' },
+      to: { path: 'node_modules/(typeorm|@nestjs/[^/]+|zod)/(?!dist/index|index)[^/]+/' },
     },
     {
       name: 'no-cycles',

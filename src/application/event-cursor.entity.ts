@@ -1,7 +1,5 @@
 import { bigintToNumberTransformer } from '@metad/projection';
-import { Column } from 'typeorm/decorator/columns/Column.js';
-import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
-import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { Column, Entity, PrimaryColumn } from '@metad/projection/typeorm';
 
 /**
  * Stores how far the events of one partition have been delivered to the application's event

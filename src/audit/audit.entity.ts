@@ -1,7 +1,5 @@
 import { bigintToNumberTransformer, createColumnReadTransformer } from '@metad/projection';
-import { Column } from 'typeorm/decorator/columns/Column.js';
-import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
-import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { Column, Entity, PrimaryColumn } from '@metad/projection/typeorm';
 import type { AuditEvent, AuditEventKind, StoredAuditEvent } from './audit-event.js';
 
 const asEpochMs = createColumnReadTransformer((time: Date) => time.getTime());

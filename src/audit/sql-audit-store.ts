@@ -1,10 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { classifySqlError, typeOrmRepositoryForSession, sqlStateOf } from '@metad/projection';
 import type { SqlDatabase, SqlSession } from '@metad/projection';
-import { IsNull } from 'typeorm/find-options/operator/IsNull.js';
-import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
-import { LessThanOrEqual } from 'typeorm/find-options/operator/LessThanOrEqual.js';
-import { Not } from 'typeorm/find-options/operator/Not.js';
+import { IsNull, LessThan, LessThanOrEqual, Not } from '@metad/projection/typeorm';
 import {
   AuditChain,
   createAuditGapEvent,

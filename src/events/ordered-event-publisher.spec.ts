@@ -1,3 +1,4 @@
+// @covers node_modules/@nestjs/common node_modules/@nestjs/core node_modules/@nestjs/cqrs
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { Global, Inject, Injectable, Module, Scope, type Provider } from '@nestjs/common';

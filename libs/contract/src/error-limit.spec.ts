@@ -1,7 +1,8 @@
-import { describe, expect, it } from '@jest/globals';
+// @covers node_modules/zod
+import { describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { z } from 'zod';
-import { withErrorLimit } from './error-limit.js';
+import { withErrorLimit } from './zod-internals.js';
 import { MAX_FIELD_ERRORS } from './field-errors.js';
 import { collectFieldErrors } from './schema-errors.js';
 
@@ -10,7 +11,7 @@ describe('the error limit', () => {
   const named = (values: unknown[]) => Object.fromEntries(values.map((one, at) => [`k${at}`, one]));
 
   it.each<[string, (leaf: z.ZodType<string>) => z.ZodType, unknown]>([
-    ['a list', (leaf) => z.array(leaf).max(5), invalid(5_000)],
+    ['a list', (leaf) => z.array(leaf).max(5_000), invalid(5_000)],
     ['the values of a map', (leaf) => z.record(z.string(), leaf), named(invalid(5_000))],
     ['the keys of a map', (leaf) => z.record(leaf, z.string()), named(invalid(5_000))],
     ['nested lists', (leaf) => z.array(z.array(leaf)), invalid(70).map(() => invalid(70))],
@@ -28,6 +29,23 @@ describe('the error limit', () => {
     const leaf = z.string().refine(() => (validated += 1) < 0);
     expect(collectFieldErrors(build(leaf), value, 'data')).not.toEqual([]);
     expect(validated).toBe(MAX_FIELD_ERRORS);
+  });
+
+  // Depending on its version, Zod checks the length before or after the elements.
+  it('stops validating a list that is too long', () => {
+    let validated = 0;
+    const list = z.array(z.string().refine(() => (validated += 1) < 0)).max(5);
+    expect(collectFieldErrors(list, invalid(5_000), 'data')).not.toEqual([]);
+    expect([0, MAX_FIELD_ERRORS]).toContain(validated);
+  });
+
+  it('leaves a schema of an unknown shape to Zod, with a warning', () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const list = z.array(z.number());
+    Object.defineProperty(list._zod, 'constr', { value: undefined });
+    expect(withErrorLimit(list).safeParse(invalid(50)).error.issues).toHaveLength(50);
+    expect(warn.mock.calls).toEqual([[expect.stringMatching(/parser.*Zod/), expect.anything()]]);
+    warn.mockRestore();
   });
 
   it('finds an error at the end of a long list', () => {

@@ -29,7 +29,7 @@ export {
 } from './command-order.js';
 export type { KeysReply, KeysRequest, KindKeys } from './command-order.js';
 export { expectsFence, isExplicitRenewal, mayDescribeRenewal } from './renewals.js';
-export { withErrorLimit } from './error-limit.js';
+export { withErrorLimit } from './zod-internals.js';
 export { collectFieldErrors, parseWithSchema } from './schema-errors.js';
 export type {
   CommandRequest,

@@ -1,3 +1,4 @@
+// @covers node_modules/zod
 import { describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
 import type { MetadError } from './errors.js';

@@ -1,4 +1,4 @@
-import { withErrorLimit } from './error-limit.js';
+import { discriminatorValuesOf, withErrorLimit } from './zod-internals.js';
 import {
   MAX_FIELD_ERRORS,
   invalidArgumentError,
@@ -26,12 +26,7 @@ interface Issue {
    * The zod schema that reported this validation issue. Error messages read an object's valid keys,
    * or a union's discriminator values, from this schema.
    */
-  readonly inst?: {
-    readonly _zod: {
-      readonly def: { readonly shape?: object };
-      readonly propValues?: Readonly<Record<string, ReadonlySet<unknown>>>;
-    };
-  };
+  readonly inst?: object;
 }
 
 /** The part of a zod schema's interface that request validation uses. */
@@ -106,6 +101,7 @@ const FORMATS: Readonly<Record<string, string>> = {
   uuid: 'a UUID',
   datetime: 'a time such as 2026-11-22T12:00:00Z',
 };
+const NOT_ALLOWED = 'has a value that is not allowed';
 const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
 
 /**
@@ -119,7 +115,10 @@ function describeIssue(issue: Issue): string {
   const { code, expected = '', format = '', values, origin = '', inst, errors = [] } = issue;
   switch (code) {
     case 'unrecognized_keys':
-      return Object.keys(inst?._zod.def.shape ?? {}).join(' ');
+      // A map with a fixed set of keys reports this issue too, and has no `shape`.
+      return inst !== undefined && 'shape' in inst
+        ? Object.keys(inst.shape as object).join(' ')
+        : '';
     case 'invalid_type':
       return `must be ${TYPES[expected] ?? expected}`;
     case 'invalid_format':
@@ -135,13 +134,14 @@ function describeIssue(issue: Issue): string {
     case 'invalid_union': {
       const { discriminator } = issue;
       if (discriminator !== undefined) {
-        return `must be ${listed([...(inst?._zod.propValues?.[discriminator] ?? [])])}`;
+        const allowed = discriminatorValuesOf(inst, discriminator);
+        return allowed === null ? NOT_ALLOWED : `must be ${listed(allowed)}`;
       }
       const reasons = errors.map(([first]) => first?.message?.replace(/^must be /, '') ?? '');
       return `must be ${listed([...new Set(reasons)])}`;
     }
     default:
-      return 'has a value that is not allowed';
+      return NOT_ALLOWED;
   }
 }
 

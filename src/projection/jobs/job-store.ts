@@ -15,9 +15,7 @@ import type {
   SqlDatabase,
   SqlSession,
 } from '@metad/projection';
-import { In } from 'typeorm/find-options/operator/In.js';
-import { Not } from 'typeorm/find-options/operator/Not.js';
-import { Raw } from 'typeorm/find-options/operator/Raw.js';
+import { In, Not, Raw } from '@metad/projection/typeorm';
 
 export type Job = ProjectionJobEntity;
 export type { ProjectionJobOptions };

@@ -1,6 +1,4 @@
-import { Column } from 'typeorm/decorator/columns/Column.js';
-import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
-import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { Column, Entity, PrimaryColumn } from '@metad/projection/typeorm';
 
 /** A projection that an operator has paused on all nodes that share the schema. */
 @Entity('projection_pause')

@@ -14,8 +14,8 @@ import type {
   SqlStatement,
   ViewReader,
 } from '@metad/projection';
-import type { Pool, PoolClient } from 'pg';
-import type { DataSource, QueryRunner, Repository } from 'typeorm';
+import { connectionOf, ignoreConnectionErrors } from '@metad/projection/typeorm';
+import type { QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import type { ProjectionAdapter } from '../projection-adapter.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';
@@ -185,7 +185,7 @@ async function describeLockWait(
 /** Presents a TypeORM query runner as an `SqlSession`, which rejects with the driver's errors. */
 const sessionOf = (runner: QueryRunner): SqlSession => ({
   async run<R extends object>({ text, values = [] }: SqlStatement): Promise<SqlResult<R>> {
-    const client = (await runner.connect()) as PoolClient;
+    const client = await connectionOf(runner);
     const { rows, rowCount } = await client.query(text, [...values]);
     return { rows: rows as R[], count: rowCount ?? 0 };
   },
@@ -201,16 +201,6 @@ async function openSchema(runner: QueryRunner, schema: string): Promise<void> {
   const found = (await runner.query(text, [schema])) as unknown[];
   if (found.length === 0) await runner.query(`CREATE SCHEMA ${quoteIdentifier(schema)}`);
   await runner.query(`SET LOCAL search_path = ${quoteIdentifier(schema)}`);
-}
-
-/**
- * Attaches an error listener to every new database connection, so that a connection that closes
- * early cannot crash the process. TypeORM attaches its own listener only later, when it takes the
- * connection from the pool.
- */
-function ignoreConnectionErrors(source: DataSource): void {
-  const { master } = source.driver as unknown as { readonly master: Pool };
-  master.on('connect', (client) => client.on('error', () => undefined));
 }
 
 async function rejectNewerSchema(runner: QueryRunner, schema: string): Promise<void> {

@@ -7,7 +7,7 @@ import {
 } from '@metad/projection';
 import type { FormerLayout, SystemState } from '@metad/state-machine';
 import { supersedes } from '@metad/raft';
-import { Raw } from 'typeorm/find-options/operator/Raw.js';
+import { Raw } from '@metad/projection/typeorm';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
 import { AvailableWriters } from './available-writers.js';

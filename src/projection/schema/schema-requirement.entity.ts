@@ -1,6 +1,4 @@
-import { Column } from 'typeorm/decorator/columns/Column.js';
-import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
-import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { Column, Entity, PrimaryColumn } from '@metad/projection/typeorm';
 
 /**
  * Records that a migration which is not backward compatible has run. A metad release that does not

@@ -1,3 +1,4 @@
+// @covers node_modules/@nestjs/common node_modules/@nestjs/core node_modules/@nestjs/cqrs
 import 'reflect-metadata';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import {
@@ -87,7 +88,8 @@ const subscription = (name: string, options: Partial<EventSubscriptionOptions> =
 
 async function start(imports: ModuleMetadata['imports'] = [], providers: Type[] = []) {
   const metad = MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
-  const root = moduleOf([...imports, metad, CqrsModule.forRoot()], providers);
+  // Nest 10 has no `forRoot`.
+  const root = moduleOf([...imports, metad, CqrsModule.forRoot?.() ?? CqrsModule], providers);
   const logger = { log() {}, error() {}, warn: (text: string) => warnings.push(text) };
   const app = await NestFactory.createApplicationContext(root, { logger, abortOnError: false });
   apps.push(app);

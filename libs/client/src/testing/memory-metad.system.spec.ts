@@ -1,3 +1,4 @@
+// @covers node_modules/zod
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { defineKind } from '@metad/kinds';
 import type { MetadClient } from '../metad-client.js';

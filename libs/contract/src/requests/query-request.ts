@@ -1,4 +1,4 @@
-import { withErrorLimit } from '../error-limit.js';
+import { withErrorLimit } from '../zod-internals.js';
 import { collectFieldErrors } from '../schema-errors.js';
 import { invalidArgumentError } from '../field-errors.js';
 import { DEFAULT_API_LIMITS } from '../limits.js';

@@ -1,6 +1,6 @@
 import type { RecordChange } from '@metad/eventsourcing';
 import { asPartitionId, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
-import { Any } from 'typeorm/find-options/operator/Any.js';
+import { Any } from '../typeorm/index.js';
 import { FencedError } from '../checkpoint/checkpoint.js';
 import { reloadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import { currentDatabaseTimeSql } from '../postgres/columns.js';

@@ -1,7 +1,5 @@
 import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
-import { Column } from 'typeorm/decorator/columns/Column.js';
-import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
-import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { Column, Entity, PrimaryColumn } from '../typeorm/index.js';
 import { bigintToNumberTransformer, createColumnReadTransformer } from '../postgres/columns.js';
 
 export type DeadLetterState = 'waiting' | 'retried' | 'skipped';

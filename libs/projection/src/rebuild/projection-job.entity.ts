@@ -1,6 +1,4 @@
-import { Column } from 'typeorm/decorator/columns/Column.js';
-import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
-import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { Column, Entity, PrimaryColumn } from '../typeorm/index.js';
 import { bigintToNumberTransformer, createColumnReadTransformer } from '../postgres/columns.js';
 
 export type ProjectionJobState = 'running' | 'paused' | 'ready' | 'done' | 'failed' | 'cancelled';

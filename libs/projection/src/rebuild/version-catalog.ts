@@ -1,7 +1,5 @@
 import type { FindOptionsWhere } from 'typeorm';
-import { In } from 'typeorm/find-options/operator/In.js';
-import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
-import { Not } from 'typeorm/find-options/operator/Not.js';
+import { In, LessThan, Not } from '../typeorm/index.js';
 import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
 import { copyWholeMarks } from '../cut/whole-marks.js';
 import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';

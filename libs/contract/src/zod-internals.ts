@@ -1,15 +1,18 @@
-import { MAX_FIELD_ERRORS } from './field-errors.js';
-
-/*
- * Zod has no option to stop at the first errors. It validates every element of a list and builds an
- * issue for each error, which takes seconds for a request that consists of invalid elements. This
- * module changes the lists and maps of a schema so that they skip their remaining elements once
- * they have found as many errors as a reply can report.
+/**
+ * All code that depends on Zod's `_zod` property.
  *
- * A changed schema accepts the same values and reports the same first errors. Its definition, from
- * which the JSON Schema is generated, stays as it is. The module depends on the `_zod` property
- * that Zod provides for libraries; error-limit.spec.ts compares the result with unchanged schemas.
+ * Zod has no option to stop at the first errors. It validates every element of a list and builds an
+ * issue for each error. `withErrorLimit` changes the lists and maps of a schema so that they skip
+ * their remaining elements once they have found as many errors as a reply can report. For a 1 MB
+ * list of 500,000 invalid elements, `safeParse` then takes 35 ms of CPU time instead of 1.7 s
+ * (Zod 4.3 on Node 24).
+ *
+ * A changed schema accepts the same values and reports the same first errors, which
+ * error-limit.spec.ts checks. Its definition, from which the JSON Schema is generated, stays as it
+ * is. A schema of an unknown shape causes a warning, and is left unchanged.
  */
+import { isObject, warnOfUnknownShape } from '@metad/foundation';
+import { MAX_FIELD_ERRORS } from './field-errors.js';
 
 /** The value that Zod is validating, and the issues found in it so far. */
 interface Payload {
@@ -24,6 +27,8 @@ interface Schema {
     readonly def: Readonly<Record<string, unknown>> & {
       readonly shape?: Readonly<Record<string, unknown>>;
     };
+    /** The values of each property by which a union tells its options apart. */
+    readonly propValues?: Readonly<Record<string, unknown>>;
     readonly constr: new (definition: object) => Schema;
     /** Validates the type of a collection and its elements. */
     parse: Parser;
@@ -47,17 +52,43 @@ const limited = new WeakSet<object>();
 export function withErrorLimit<Root extends object>(root: Root): Root {
   if (limited.has(root)) return root;
   limited.add(root);
-  if (!isSchema(root)) return root;
+  if (!isSchema(root)) {
+    warnOfUnlimitedErrors();
+    return root;
+  }
   const { def } = root._zod;
   const parts = [...Object.values(def).flat(), ...Object.values(def.shape ?? {})];
   for (const part of parts) if (isSchema(part)) withErrorLimit(part);
   const entrySchemas = ENTRY_SCHEMAS[def['type'] as string];
-  if (entrySchemas !== undefined) limitCollection(root, entrySchemas);
+  if (entrySchemas === undefined) return root;
+  if ([root, ...entrySchemas.map((name) => def[name])].every(hasParsers))
+    limitCollection(root, entrySchemas);
+  else warnOfUnlimitedErrors();
   return root;
 }
 
 const isSchema = (value: unknown): value is Schema =>
-  typeof value === 'object' && value !== null && '_zod' in value;
+  isObject(value) && isObject(value['_zod']) && isObject(value['_zod']['def']);
+
+const hasParsers = (value: unknown): boolean =>
+  isSchema(value) &&
+  [value._zod.constr, value._zod.parse, value._zod.run].every((part) => typeof part === 'function');
+
+const warnOfUnlimitedErrors = (): void =>
+  warnOfUnknownShape(
+    'Zod',
+    'the parser of a schema',
+    'validation does not stop at the first errors',
+  );
+
+/** Returns the values that the discriminator of a union may have, or null with a warning. */
+export function discriminatorValuesOf(union: unknown, discriminator: string): unknown[] | null {
+  const byProperty = isSchema(union) ? union._zod.propValues : undefined;
+  const values = isObject(byProperty) ? byProperty[discriminator] : undefined;
+  if (values instanceof Set) return [...(values as Set<unknown>)];
+  warnOfUnknownShape('Zod', 'the options of a union', 'errors do not list the allowed values');
+  return null;
+}
 
 /** Replaces a collection's parser with that of a copy whose entry schemas can be skipped. */
 function limitCollection({ _zod: internals }: Schema, entrySchemas: readonly string[]): void {
@@ -65,7 +96,8 @@ function limitCollection({ _zod: internals }: Schema, entrySchemas: readonly str
   let issues: Payload['issues'] = [];
   const isFull = (): boolean => issues.length >= MAX_FIELD_ERRORS;
 
-  const definition: Record<string, unknown> = { ...internals.def, checks: [] };
+  // The copy keeps the checks, because newer versions of Zod check a list's length in `parse`.
+  const definition: Record<string, unknown> = { ...internals.def };
   for (const name of entrySchemas) {
     const entry = (definition[name] as Schema)._zod;
     const skippable = Object.create(entry) as Schema['_zod'];
