@@ -43,4 +43,28 @@ describe('the changes of a repository', () => {
     write('b/new.ts');
     expect(readChanges(folder, 'HEAD~1')).toEqual([['one.ts', 'b/new.ts'], moved]);
   });
+
+  it('include the importers of the packages that the lock file changes', () => {
+    const lock = (own, pool) => {
+      const packages = {
+        '': { version: own, dependencies: { pg: '*', 'pg-other': '*' } },
+        'node_modules/pg': { version: '1', dependencies: { pool: '*' } },
+        'node_modules/pg-other': { version: '1' },
+        'node_modules/pool': { version: pool },
+      };
+      write('package-lock.json', JSON.stringify({ version: own, packages }));
+    };
+    write('c/static.ts', "import { Pool } from 'pg';");
+    write('c/lazy.ts', "await import('pg/lib/client.js');");
+    write('c/other.ts', "import 'pg-other'; describe('pg');");
+    lock('1', '1');
+    commit();
+    lock('2', '1');
+    commit();
+    lock('2', '2');
+    const affected = ['package-lock.json', 'node_modules/pg', 'c/lazy.ts', 'c/static.ts'];
+    expect(readChanges(folder, 'HEAD~1')).toEqual([affected, ['package-lock.json']]);
+    commit();
+    expect(readChanges(folder, 'HEAD~2')).toEqual([[], affected, ['package-lock.json']]);
+  });
 });
