@@ -13,6 +13,10 @@ const LEFT_OUT = {
   system: [`^(?!.*(${SYSTEM_ONLY}|\\.shared\\.spec\\.ts$))`],
 };
 
+/** A run against the installed packages takes its suites from both sets. */
+const usesInstalled = process.env.METAD_TEST_INSTALLED !== undefined;
+const leftOut = usesInstalled ? [] : (LEFT_OUT[set] ?? []);
+
 /**
  * The number of suites that run at once. System suites spend some of their time waiting, but three
  * keep two cores busy. With more, the nodes starve and spend CPU time on elections and retries.
@@ -24,7 +28,7 @@ export default {
   extensionsToTreatAsEsm: ['.ts'],
   roots: ROOTS.map((folder) => `<rootDir>/${folder}`),
   testMatch: ['**/*.spec.ts'],
-  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/(.*/)?dist/', ...(LEFT_OUT[set] ?? [])],
+  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/(.*/)?dist/', ...leftOut],
   transform: {
     '^.+\\.ts$': [
       '<rootDir>/test/jest/transform.mjs',
@@ -48,7 +52,10 @@ export default {
   },
   globalSetup: '<rootDir>/test/jest/bundle-packages.mjs',
   resolver: '<rootDir>/test/jest/resolver.cjs',
-  setupFilesAfterEnv: ['<rootDir>/test/jest/equal-bytes.cjs'],
+  setupFilesAfterEnv: [
+    '<rootDir>/test/jest/equal-bytes.cjs',
+    ...(usesInstalled ? ['<rootDir>/test/jest/load-nest.mjs'] : []),
+  ],
   testSequencer: '<rootDir>/test/jest/sequencer.mjs',
   testResultsProcessor: '<rootDir>/test/jest/plain-results.cjs',
   coverageProvider: 'v8',

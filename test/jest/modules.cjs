@@ -37,4 +37,12 @@ const bundleFolder = join(root, 'node_modules/.cache/metad-jest', hash.digest('h
 /** Loads one of Jest's own packages, which are not direct dependencies of this repository. */
 const fromJest = createRequire(createRequire(require.resolve('jest')).resolve('@jest/core'));
 
-module.exports = { BUNDLED, bundleFolder, fromJest, isInBundledPackage, libraries, root };
+module.exports = {
+  BUNDLED,
+  bundleFolder,
+  fromJest,
+  isInBundledPackage,
+  libraries,
+  packageOf,
+  root,
+};

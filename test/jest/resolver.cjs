@@ -1,14 +1,26 @@
 /** Resolves this repository's imports to TypeScript sources and to the bundled packages. */
 const { existsSync } = require('node:fs');
 const { join, resolve, sep } = require('node:path');
+const { findInstalledFile, findInstallingProject, usesInstalled } = require('./installed.cjs');
 const { BUNDLED, bundleFolder, isInBundledPackage, libraries, root } = require('./modules.cjs');
 
 module.exports = (specifier, options) => {
   const { basedir, defaultResolver } = options;
   // Other code, such as the build of a release, keeps its own dependencies.
   const isOurs = `${basedir}${sep}`.startsWith(root + sep) && !basedir.includes('node_modules');
-  return (isOurs && resolveOwnImport(specifier, basedir)) || defaultResolver(specifier, options);
+  if (!isOurs) return defaultResolver(specifier, options);
+  if (usesInstalled) return resolveInstalled(specifier, options);
+  return resolveOwnImport(specifier, basedir) ?? defaultResolver(specifier, options);
 };
+
+function resolveInstalled(specifier, options) {
+  const { basedir, defaultResolver } = options;
+  const isPackage = /^[@\w]/.test(specifier) && !libraries.has(specifier);
+  const project = isPackage ? findInstallingProject(specifier, basedir) : undefined;
+  if (project !== undefined) return defaultResolver(specifier, { ...options, basedir: project });
+  const file = resolveOwnImport(specifier, basedir) ?? defaultResolver(specifier, options);
+  return (file.endsWith('.ts') && findInstalledFile(file, basedir)) || file;
+}
 
 function resolveOwnImport(specifier, basedir) {
   if (specifier.startsWith('.') && specifier.endsWith('.js')) {

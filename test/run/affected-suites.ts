@@ -3,7 +3,7 @@
  * imports do not show what they test. Their folders do: `test/system/projection` tests
  * `src/projection` and `libs/projection`.
  */
-import type { Suite } from './suites.js';
+import { isDependency, type Suite } from './suites.js';
 
 /** An input of more suites than this is a common fixture, for which the core stands in. */
 const inputUsersMax = 30;
@@ -28,7 +28,9 @@ function commonDepth(a: readonly string[], b: readonly string[]): number {
 
 /** Returns how closely a suite tests a file: 0 if not at all, and more for a narrower match. */
 function closeness(suite: Suite, file: string): number {
-  if (file === suite.path) return Number.MAX_SAFE_INTEGER;
+  // Many suites import a package, so those that test its private parts come first.
+  if (isDependency(file)) return suite.covers.includes(file) ? Number.MAX_SAFE_INTEGER : 0;
+  if (file === suite.path) return Number.MAX_SAFE_INTEGER - 1;
   if (file.endsWith('.spec.ts')) return 0;
   const named = [...suite.covers, ...suite.inputs].filter((path) => contains(path, file));
   // A page affects only the suites that read it.

@@ -6,6 +6,7 @@ import { seededRandom } from '@metad/foundation';
 import { totalCpuSeconds } from '../../benchmark/load/processor-use.js';
 import { packageRoot } from '../cluster/process/metad-node.js';
 import { recordDurations } from './durations.js';
+import { installPackages, type DependencyVersions } from './installations.js';
 import { runJest } from './jest.js';
 import { readOptions, type RunOptions } from './options.js';
 import { partsOf } from './parts.js';
@@ -13,7 +14,7 @@ import { formatPlan, planRun } from './plan.js';
 import { repeatFailedSuites } from './repeat.js';
 import { startServers } from './servers.js';
 import { Staller } from './staller.js';
-import { readSystemSuites } from './suites.js';
+import { readDependencySuites, readSystemSuites } from './suites.js';
 import { summarize, type RunSummary } from './summary.js';
 
 /**
@@ -31,6 +32,9 @@ import { summarize, type RunSummary } from './summary.js';
  *     --all             adds the tests that only a release has to pass
  *     --part <name>     runs one part of the system set
  *     --since <commit>  runs the core and the system suites that the later changes affect
+ *     --dependencies newest|oldest
+ *                       runs the suites that cover a dependency against the installed tarballs
+ *     --release <name>  takes those tarballs from a release
  *     --list            prints the selected system suites and runs nothing
  *     --keep <file>     saves the results for `main.js report`
  *     --record          saves the time of each suite, by which later runs are scheduled
@@ -51,9 +55,9 @@ function report(runs: readonly RunSummary[]): void {
   process.exitCode = isGreen ? 0 : 1;
 }
 
-async function run(options: RunOptions): Promise<RunSummary> {
+async function run(options: RunOptions, env: NodeJS.ProcessEnv = {}): Promise<RunSummary> {
   const { isGate, keep, recordsDurations } = options;
-  const first = await runOnce(options);
+  const first = await runOnce(options, env);
   // A suite that runs alone is faster, so only the times of the first run are recorded.
   if (recordsDurations) recordDurations(first);
   const summary = isGate
@@ -66,8 +70,12 @@ async function run(options: RunOptions): Promise<RunSummary> {
 }
 
 /** Runs Jest with servers of its own, so that a repeated suite finds nothing of the first run. */
-async function runOnce(options: RunOptions): Promise<RunSummary> {
-  const { set, stallSeed, allowsSkips, isFull, isGate, jest } = options;
+async function runOnce(options: RunOptions, addedEnv: NodeJS.ProcessEnv = {}): Promise<RunSummary> {
+  const { set, stallSeed, allowsSkips, isFull, isGate, dependencies, release, jest } = options;
+  const flags = [
+    ...(dependencies === null ? [] : ['--dependencies', dependencies]),
+    ...(release === null ? [] : ['--release', release]),
+  ];
   const folder = mkdtempSync(join(tmpdir(), 'metad-test-run-'));
   chmodSync(folder, 0o711); // PostgreSQL runs as another user.
   // From Node 22 on, the many processes of a run share their compiled code through this folder.
@@ -75,6 +83,7 @@ async function runOnce(options: RunOptions): Promise<RunSummary> {
   const servers = set === 'system' ? await startServers(folder) : null;
   const env = {
     ...servers?.env,
+    ...addedEnv,
     METAD_SEED: String(seed),
     METAD_TEST_SET: set,
     METAD_TEST_RUN_DIR: folder,
@@ -93,7 +102,7 @@ async function runOnce(options: RunOptions): Promise<RunSummary> {
     });
     const seconds = (performance.now() - startedAt) / 1_000;
     const cpuSeconds = process.platform === 'linux' ? totalCpuSeconds([process.pid]) : null;
-    return { set, seed, seconds, cpuSeconds, suites, error, allowsSkips };
+    return { set, flags, seed, seconds, cpuSeconds, suites, error, allowsSkips };
   } finally {
     staller?.end();
     if (staller) process.stdout.write(`\n${staller.stalls} stalls, seed ${stallSeed}\n`);
@@ -120,7 +129,23 @@ function readSavedRun(file: string): RunSummary {
   }
 }
 
+async function runInstalled(options: RunOptions, versions: DependencyVersions): Promise<void> {
+  const selected = readDependencySuites(options.jest);
+  print(formatPlan({ selected, leftOut: [] }));
+  if (options.listsOnly) return;
+  if (selected.length === 0) throw new Error('none of these suites covers a dependency');
+  const folder = mkdtempSync(join(tmpdir(), 'metad-installed-'));
+  try {
+    print(await installPackages(folder, versions, options.release));
+    const jest = [...options.jest, '--runTestsByPath', ...selected.map(({ path }) => path)];
+    report([await run({ ...options, jest }, { METAD_TEST_INSTALLED: folder })]);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
 async function runSet(options: RunOptions): Promise<void> {
+  if (options.dependencies !== null) return runInstalled(options, options.dependencies);
   const { set, isGate, part, since, listsOnly, jest } = options;
   const isSelection = set === 'system' && (isGate || part !== null || since !== null || listsOnly);
   if (!isSelection) return report([await run(options)]);
@@ -132,7 +157,10 @@ async function runSet(options: RunOptions): Promise<void> {
 }
 
 function listPrograms(options: RunOptions): string[] {
-  const { selected } = planRun(options, readSystemSuites(options.jest));
+  const selected =
+    options.dependencies === null
+      ? planRun(options, readSystemSuites(options.jest)).selected
+      : readDependencySuites(options.jest);
   return [...new Set(selected.flatMap(({ programs }) => programs))].sort();
 }
 

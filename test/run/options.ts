@@ -1,3 +1,5 @@
+import type { DependencyVersions } from './installations.js';
+
 export interface RunOptions {
   readonly set: 'quick' | 'system';
   /** The seed that decides which processes are suspended and for how long, or null for none. */
@@ -11,6 +13,10 @@ export interface RunOptions {
   readonly part: string | null;
   /** If not null, only the core and the system suites that the changes since this commit affect run. */
   readonly since: string | null;
+  /** If not null, the suites that cover a dependency run against the packages, installed with these. */
+  readonly dependencies: DependencyVersions | null;
+  /** The release whose packages are installed for `dependencies`, or null for this checkout. */
+  readonly release: string | null;
   /** If true, the selected system suites are printed, and none runs. */
   readonly listsOnly: boolean;
   /** The file in which the results are saved, or null. */
@@ -43,6 +49,15 @@ export function readOptions([set, ...args]: readonly string[], randomSeed: numbe
   if (set === 'quick' && (part !== null || since !== null || listsOnly)) {
     throw new Error('--part, --since and --list apply only to the system set');
   }
+  const dependencies = take('--dependencies', /^[^-]/);
+  const release = take('--release', /^[^-]/);
+  if (dependencies !== null && dependencies !== 'newest' && dependencies !== 'oldest')
+    throw new Error('--dependencies needs the value newest or oldest');
+  if (dependencies !== null && (set === 'quick' || isGate || part !== null || since !== null))
+    throw new Error(
+      '--dependencies applies only to the system set, without --gate, --part or --since',
+    );
+  if (release !== null && dependencies === null) throw new Error('--release needs --dependencies');
   return {
     set,
     stallSeed: stall === null ? null : Number(stall || randomSeed),
@@ -51,6 +66,8 @@ export function readOptions([set, ...args]: readonly string[], randomSeed: numbe
     isGate,
     part,
     since,
+    dependencies,
+    release,
     listsOnly,
     keep: take('--keep', /./),
     recordsDurations: take('--record') !== null,

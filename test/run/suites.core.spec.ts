@@ -3,10 +3,17 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { affectedSuites, foldersOf } from './affected-suites.js';
+import { pathsAffectedBy } from './changes.js';
 import { readDurations } from './durations.js';
 import { gateSecondsMax, selectForGate } from './gate.js';
 import { partOf, partSecondsMax, partsOf } from './parts.js';
-import { isCoreSuite, listSuites, readSystemSuites, totalSeconds } from './suites.js';
+import {
+  isCoreSuite,
+  listSuites,
+  readDependencySuites,
+  readSystemSuites,
+  totalSeconds,
+} from './suites.js';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path) => readFileSync(join(root, path), 'utf8');
@@ -30,7 +37,7 @@ describe('the system suites', () => {
   });
 
   it('cover only paths that exist', () => {
-    const covered = suites.flatMap(({ covers }) => covers);
+    const covered = [...suites, ...readDependencySuites()].flatMap(({ covers }) => covers);
     expect(covered.filter((path) => !existsSync(join(root, path)))).toEqual([]);
   });
 
@@ -48,6 +55,34 @@ describe('the system suites', () => {
   it('test every folder of the product', () => {
     const isUntested = (folder) => affectedSuites([[`${folder}/file.ts`]], suites).length === 0;
     expect(productFolders.filter(isUntested)).toEqual([]);
+  });
+
+  const { packages } = JSON.parse(read('package-lock.json'));
+  const affectedByEntry = (folder) => {
+    const changed = { ...packages, [folder]: { ...packages[folder], version: 'next' } };
+    return affectedSuites([pathsAffectedBy(root, packages, changed)], suites);
+  };
+  const affectedByPackage = (name) => affectedByEntry(`node_modules/${name}`);
+
+  it("are not affected by metad's own version in the lock file", () => {
+    expect(affectedByEntry('')).toEqual([]);
+  });
+
+  it('test every dependency of the product', () => {
+    const names = Object.keys(JSON.parse(read('package.json')).dependencies);
+    expect(names.filter((name) => affectedByPackage(name).length === 0)).toEqual([]);
+  });
+
+  it.each([
+    ['@nats-io/transport-node', 'test/system/transport/broker-identity.spec.ts'],
+    ['@nats-io/nuid', 'test/system/transport/broker-identity.spec.ts'],
+    ['typeorm', 'test/system/client/read-model/tables.spec.ts'],
+  ])('that test the private parts of %s are in the gate when it changes', (name, path) => {
+    expect(pathsOf(selectForGate(suites, affectedByPackage(name)))).toContain(path);
+  });
+
+  it('are all affected by the compiler', () => {
+    expect(affectedByPackage('@swc/core')).toHaveLength(suites.length);
   });
 
   // Any other suite that divided its cases would lose the share of the set in which it is not run.

@@ -92,6 +92,15 @@ export function readSystemSuites(args: readonly string[] = []): Suite[] {
   return listSuites('system', args).map((path) => readSuite(path, recorded[path]));
 }
 
+/** Returns the suites of both sets that cover a dependency, such as `node_modules/typeorm`. */
+export function readDependencySuites(args: readonly string[] = []): Suite[] {
+  const { quick = {}, system = {} } = readDurations();
+  return [...new Set([...listSuites('quick', args), ...listSuites('system', args)])]
+    .filter((path) => readSource(path).covers.some(isDependency))
+    .map((path) => readSuite(path, system[path] ?? quick[path]));
+}
+
+export const isDependency = (path: string): boolean => path.startsWith('node_modules/');
 export const isCoreSuite = ({ path }: Suite): boolean => path.endsWith('.core.spec.ts');
 export const bootsMachines = ({ path }: Suite): boolean => path.endsWith('.machine.spec.ts');
 export const totalSeconds = (suites: readonly Suite[]): number =>

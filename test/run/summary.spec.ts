@@ -133,10 +133,20 @@ describe('a failed suite of the gate', () => {
 });
 
 describe('the options of a test run', () => {
+  it.each([
+    ['--dependencies latest', /newest or oldest/],
+    ['--dependencies newest --gate', /without --gate/],
+    ['--release 0.9', /needs --dependencies/],
+  ])('reject %s', (args, message) => {
+    expect(() => readOptions(['system', ...args.split(' ')], 42)).toThrow(message);
+  });
+
   it('are removed from the arguments for Jest', () => {
     const args = ['system', '--stall', '--no-skips', '--all', 'test/a', '--keep', 'f', '-t', 'one'];
     expect(readOptions(args, 42)).toEqual({
       set: 'system',
+      dependencies: null,
+      release: null,
       stallSeed: 42,
       allowsSkips: false,
       isFull: true,

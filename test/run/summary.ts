@@ -22,6 +22,8 @@ export interface SuiteResult {
 /** The results of one run of one test set. */
 export interface RunSummary {
   readonly set: string;
+  /** The options without which a suite would run against other code, such as `--dependencies`. */
+  readonly flags?: readonly string[];
   readonly seed: number;
   readonly seconds: number;
   /** The CPU time of all suites, Jest and the shared servers. Only Linux reports it. */
@@ -50,7 +52,8 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) =
 /** Returns the lines of the summary, which end with `N passed, N failed`, and the verdict. */
 export function summarize(runs: readonly RunSummary[]): { lines: string[]; isGreen: boolean } {
   const lines = runs.map(
-    ({ set, seconds, suites }) => `${set}: ${suites.length} suites in ${seconds.toFixed(0)} s`,
+    ({ set, flags = [], seconds, suites }) =>
+      `${[set, ...flags].join(' ')}: ${suites.length} suites in ${seconds.toFixed(0)} s`,
   );
   const addSection = (title: string, items: readonly string[]): void => {
     if (items.length > 0) lines.push('', title, ...items.map((item) => `  ${item}`));
@@ -113,8 +116,8 @@ const failedSuites = (run: RunSummary): string[] =>
       ...firstLines(suite.message, failureLinesShown),
     ]);
 
-const repeatCommand = ({ set, seed }: RunSummary, suite: SuiteResult): string =>
-  `METAD_SEED=${seed} ${set === 'quick' ? 'npm test' : 'npm run test:system'} -- ${nameOf(suite)}`;
+const repeatCommand = ({ set, flags = [], seed }: RunSummary, suite: SuiteResult): string =>
+  `METAD_SEED=${seed} ${set === 'quick' ? 'npm test' : 'npm run test:system'} -- ${[...flags, nameOf(suite)].join(' ')}`;
 
 /** A CI system may keep only the end of the output, so the summary repeats how a failure begins. */
 const firstLines = (message: string, count: number): string[] =>

@@ -1,3 +1,4 @@
+// @covers node_modules/typeorm
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { DataSource, EntitySchema } from 'typeorm';
 import { EventSubscription } from '../../../libs/client/src/cqrs/event-subscription.js';

@@ -1,4 +1,5 @@
 // @covers migrations
+// @covers node_modules/typeorm
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -82,7 +82,8 @@ export function useModelRig(memoryOptions = {}) {
     ) {
       @Module({
         imports: [
-          CqrsModule.forRoot(),
+          // Nest 10 has no `forRoot`.
+          CqrsModule.forRoot?.() ?? CqrsModule,
           TypeOrmModule.forRoot({ type: 'postgres', url: database.url, ...typeOrm }),
           MetadataClientModule.forRoot({ namespace, ...connection }),
           MetadataReadModelModule.forRoot({ backoff: { baseMs: 5, capMs: 500 }, ...options }),

@@ -1,3 +1,4 @@
+// @covers node_modules/typeorm node_modules/@nestjs/core
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';

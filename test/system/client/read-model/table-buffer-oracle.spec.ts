@@ -1,5 +1,6 @@
 // The buffer must behave as TypeORM's own repository does, on tables that TypeORM itself has created.
 // @covers libs/client/src/read-model/tables
+// @covers node_modules/typeorm
 
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -262,7 +263,8 @@ const OTHER_TYPES: Case[] = [
   ['timestamptz[]', { type: 'timestamptz', array: true }, arrayOf(moment)],
   ['a transformer', { type: 'numeric', precision: 9, scale: 1, transformer: cents }, fc.nat(9999)],
   ['a numeric default', { type: 'numeric', precision: 4, scale: 2, default: 1.5 }, decimal],
-  ['a jsonb default', { type: 'jsonb', default: { bb: "'", a: 1 } }, json],
+  // TypeORM 0.3.0 cannot create the oracle's table if this default has a quote; see tables.spec.ts.
+  ['a jsonb default', { type: 'jsonb', default: { bb: 'b', a: 1 } }, json],
   [
     'an SQL default',
     { type: 'interval', default: () => `interval '36 hours'` },

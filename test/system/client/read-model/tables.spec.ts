@@ -1,4 +1,5 @@
 // @covers libs/client/src/read-model/tables
+// @covers node_modules/typeorm
 
 import 'reflect-metadata';
 import { randomBytes } from 'node:crypto';
@@ -76,7 +77,8 @@ describe('a table set', () => {
       replication: { master: { url: database.url }, slaves: [] },
       logger: recordStatements(statements),
     });
-    owner.setOptions({ synchronize: true, dropSchema: true });
+    // In TypeORM 0.3.0, `setOptions` would replace the driver with one that is not connected.
+    Object.assign(owner.options, { synchronize: true, dropSchema: true });
     let tables!: TableSet;
     expect(
       await verbsOf(async () => (tables = await TableSet.open(owner, 'none', entities))),
@@ -85,6 +87,16 @@ describe('a table set', () => {
     await tables.dataSource.destroy();
     expect(await owner.query('SELECT 2 AS n')).toEqual([{ n: 2 }]);
     await owner.destroy();
+  });
+
+  it('keeps a quote in the default of a jsonb column', async () => {
+    const Thing = schemaOf({ value: { type: 'jsonb', default: { text: "'" } } });
+    const tables = await createTables(source, [Thing]);
+    const row = await runBatch(tables, (buffer) => {
+      buffer.put(Thing, { id: 1 });
+      return buffer.get(Thing, { id: 1 });
+    });
+    expect(row).toEqual({ id: 1, value: { text: "'" } });
   });
 
   @Entity()
