@@ -9,7 +9,7 @@ const { packageOf, root } = require('./modules.cjs');
 const folder = process.env.METAD_TEST_INSTALLED;
 
 /** Tests in these folders use the server's libraries and dependencies, and all others the client's. */
-const SERVER_TESTS = /^(src|libs\/projection|test\/system\/projection)(\/|$)/;
+const SERVER_TESTS = /^(src|libs\/projection|test\/system\/(projection|transport))(\/|$)/;
 
 const projectsFor = (basedir) =>
   SERVER_TESTS.test(relative(root, basedir)) ? ['server', 'client'] : ['client', 'server'];

@@ -1,4 +1,5 @@
 // @covers src/config libs/foundation
+// @covers node_modules/@nats-io/transport-node
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @covers src/config libs/foundation libs/client/src/wire
+// @covers node_modules/@nats-io/transport-node
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

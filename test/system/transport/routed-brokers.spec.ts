@@ -1,3 +1,4 @@
+// @covers node_modules/@nats-io/transport-node
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
