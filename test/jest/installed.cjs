@@ -9,7 +9,7 @@ const { packageOf, root } = require('./modules.cjs');
 const folder = process.env.METAD_TEST_INSTALLED;
 
 /** Tests in these folders use the server's libraries and dependencies, and all others the client's. */
-const SERVER_TESTS = /^(src|libs\/projection|test\/system\/(projection|transport))(\/|$)/;
+const SERVER_TESTS = /^(src|libs\/projection|test\/system\/projection)(\/|$)/;
 
 const projectsFor = (basedir) =>
   SERVER_TESTS.test(relative(root, basedir)) ? ['server', 'client'] : ['client', 'server'];
@@ -25,9 +25,12 @@ function findInstalledFile(source, basedir) {
     .find(existsSync);
 }
 
-/** Returns the project from which a test loads another package, if one has installed it. */
+/**
+ * Returns the project from which a test loads another package, if one has installed it. Tests pass
+ * their NATS connections to the server's code, and get the client's version from `nats-library.ts`.
+ */
 const findInstallingProject = (specifier, basedir) =>
-  projectsFor(basedir)
+  (specifier.startsWith('@nats-io/') ? ['server'] : projectsFor(basedir))
     .map((name) => join(folder, name))
     .find((project) => existsSync(join(project, 'node_modules', packageOf(specifier))));
 

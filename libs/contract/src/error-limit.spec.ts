@@ -2,8 +2,8 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { z } from 'zod';
-import { withErrorLimit } from './zod-internals.js';
 import { MAX_FIELD_ERRORS } from './field-errors.js';
+import { withErrorLimit } from './index.js';
 import { collectFieldErrors } from './schema-errors.js';
 
 describe('the error limit', () => {
