@@ -14,7 +14,6 @@ const libraries = new Map(Object.entries(paths).map(([name, [path]]) => [name, j
 const BUNDLED = [
   '@nestjs/common',
   '@nestjs/core',
-  '@nestjs/core/helpers/execution-context-host.js',
   '@nestjs/cqrs',
   '@nestjs/microservices',
   '@nestjs/platform-express',
@@ -38,4 +37,12 @@ const bundleFolder = join(root, 'node_modules/.cache/metad-jest', hash.digest('h
 /** Loads one of Jest's own packages, which are not direct dependencies of this repository. */
 const fromJest = createRequire(createRequire(require.resolve('jest')).resolve('@jest/core'));
 
-module.exports = { BUNDLED, bundleFolder, fromJest, isInBundledPackage, libraries, root };
+module.exports = {
+  BUNDLED,
+  bundleFolder,
+  fromJest,
+  isInBundledPackage,
+  libraries,
+  packageOf,
+  root,
+};

@@ -1,8 +1,6 @@
 import type { FindOptionsWhere } from 'typeorm';
-import { In } from 'typeorm/find-options/operator/In.js';
-import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
-import { Not } from 'typeorm/find-options/operator/Not.js';
 import { parseJson } from '@metad/foundation';
+import { In, LessThan, Not } from '../typeorm/index.js';
 import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
 import { copyWholeMarks } from '../cut/whole-marks.js';
 import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
