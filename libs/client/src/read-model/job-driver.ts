@@ -1,27 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import type { EntityManager } from 'typeorm';
 import { countEntriesBetween, createLoadingMarker, hasReached } from '../cqrs/checkpoint.js';
+import { findJobCause, findReasonToWait, hasMoreHistory, type RebuildFacts } from './job-rules.js';
 import {
-  describeTrim,
-  describeWaiting,
-  findJobCause,
-  findMissingBase,
-  findObstacle,
-  findReasonToWait,
-  hasMoreHistory,
-  type RebuildFacts,
-} from './job-rules.js';
+  findNecessaryJob,
+  findNextStep,
+  findReasonNotToCompare,
+  isAtLimit,
+  reportOf,
+  withCommonLimit,
+  withLimit,
+  type JobResult,
+} from './job-steps.js';
 import type { ModelDefinition } from './model-definition.js';
-import { createFeedRow, positionOf, type Job, type ModelState } from './model-state.js';
+import { createFeedRow, type Job, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
-import { furthestOf, isSameIncarnation } from './positions.js';
-import type { ReadModelReport } from './read-model-handle.js';
-import {
-  applyDifferences,
-  compareTables,
-  OutsideForeignKeyError,
-  type TableDifferences,
-} from './tables/index.js';
+import { isSameIncarnation } from './positions.js';
+import { applyDifferences, compareTables, OutsideForeignKeyError } from './tables/index.js';
 
 export interface JobDependencies {
   readonly model: Pick<ModelDefinition, 'version'>;
@@ -35,7 +30,6 @@ export interface JobDependencies {
 
 type Rows = Partial<ModelState>;
 type Step = (state: ModelState, manager: EntityManager) => Rows | Promise<Rows>;
-type Result = { readonly report: ReadModelReport } | { readonly error: string };
 
 /** The live tables wait at their limit while the scratch tables read at most about this many entries. */
 const limitLagMax = 10_000;
@@ -46,12 +40,8 @@ const outcomesMax = 8;
 const TRANSIENT_ERROR = /^(08|25|40|53|55P03|57P)/;
 
 /**
- * Takes a read model's jobs through their steps. Every instance does so, each step is one transaction
- * that first checks the state, and so any instance continues after a crash.
- *
- *     start → the scratch tables catch up → both feeds get one limit → both reach it → conclude
- *
- * The limit is what lets a job compare the two sets of tables at exactly one position.
+ * Performs the steps that `findNextStep` derives. Every instance does so. Each step is one transaction
+ * that first checks the state, so any instance continues after a crash.
  */
 export class JobDriver {
   /** The end of the log that the scratch tables of a generation must pass before they get a limit. */
@@ -62,25 +52,27 @@ export class JobDriver {
 
   /** Takes the next step if one is due. Returns the new state, or null if there was nothing to do. */
   async advance(state: ModelState): Promise<ModelState | null> {
-    const { model, live, build } = state;
-    if (model.job === null) return this.startIfNecessary(state);
-    const position = positionOf(build);
-    const isStuck = position === null || build.failure !== null;
-    if ((live.limit ?? build.limit) !== null && (isStuck || this.isLimitOverdue(state)))
-      return this.step(state, (now) => withLimit(now, null));
-    if (position === null) return null;
-    const early = this.findEarlyResult(state, model.job);
-    if (early !== null) return this.step(state, (now, manager) => this.end(now, manager, early));
-    if (isStuck || describeWaiting(state) !== null) return null;
-    if (build.limit === null) {
-      if (!(await this.hasCaughtUp(build.generation, position))) return null;
-      return this.step(state, (now) => (now.build.limit === null ? withCommonLimit(now) : {}));
+    const { hasOnBase } = this.dependencies;
+    const isLimitOverdue = this.isLimitOverdue(state.build.limit);
+    const step = findNextStep(state, { hasOnBase, isLimitOverdue });
+    switch (step.type) {
+      case 'none':
+        return null;
+      case 'start':
+        return this.startNecessaryJob();
+      case 'catch-up':
+        if (!(await this.hasCaughtUp(state.build.generation, step.position))) return null;
+        return this.step(state, (now) => (now.build.limit === null ? withCommonLimit(now) : {}));
+      case 'reach-limit':
+        for (const feed of step.feeds) this.dependencies.requestProgress(feed);
+        return null;
+      case 'lift-limit':
+        return this.step(state, (now) => withLimit(now, null));
+      case 'conclude':
+        return this.conclude(state);
+      case 'end-early':
+        return this.step(state, (now, manager) => this.end(now, manager, step.result));
     }
-    if (isAtLimit(state)) return this.conclude(state);
-    for (const feed of ['live', 'build'] as const)
-      if (!hasReached(positionOf(state[feed]), build.limit))
-        this.dependencies.requestProgress(feed);
-    return null;
   }
 
   /** Returns the rows of a new job. The caller holds the rows `model` and `build`. */
@@ -95,7 +87,7 @@ export class JobDriver {
   }
 
   /** Returns the rows after the job has ended. The caller holds all rows. */
-  async end(state: ModelState, manager: EntityManager, result: Result): Promise<ModelState> {
+  async end(state: ModelState, manager: EntityManager, result: JobResult): Promise<ModelState> {
     const { model, live } = state;
     const { job } = model;
     if (job === null) return state;
@@ -113,14 +105,9 @@ export class JobDriver {
     };
   }
 
-  private async startIfNecessary(state: ModelState): Promise<ModelState | null> {
-    const findCause = ({ model, live }: ModelState): Job['cause'] | null => {
-      const cause = findJobCause(live);
-      return model.job === null && cause !== model.halt?.cause ? cause : null;
-    };
-    if (findCause(state) === null) return null;
+  private startNecessaryJob(): Promise<ModelState> {
     return this.dependencies.store.update(['model', 'build'], (now, manager) => {
-      const cause = findCause(now);
+      const cause = findNecessaryJob(now);
       return cause === null ? {} : this.start(now, manager, { type: 'rebuild', cause });
     });
   }
@@ -134,20 +121,10 @@ export class JobDriver {
     );
   }
 
-  /** Returns the result of a job that is pointless to finish. */
-  private findEarlyResult(state: ModelState, job: Job): Result | null {
-    const { horizon } = state.build;
-    if (job.type === 'verify' && horizon !== null)
-      return { report: reportOf(state, null, describeTrim(horizon)) };
-    const error = this.dependencies.hasOnBase ? null : findMissingBase(state);
-    return error === null ? null : { error };
-  }
-
-  /** A limit is also overdue if the scratch tables have begun again, and left the live ones alone with it. */
-  private isLimitOverdue({ live, build }: ModelState): boolean {
-    if (build.limit === null) return live.limit !== null;
+  private isLimitOverdue(limit: string | null): boolean {
+    if (limit === null) return false;
     const now = performance.now();
-    if (this.limitSeen?.limit !== build.limit) this.limitSeen = { limit: build.limit, at: now };
+    if (this.limitSeen?.limit !== limit) this.limitSeen = { limit, at: now };
     if (now - this.limitSeen.at < limitMsMax) return false;
     this.limitSeen = null;
     return true;
@@ -217,42 +194,6 @@ export class JobDriver {
     };
   }
 }
-
-const withLimit = ({ live, build }: ModelState, limit: string | null): Rows => ({
-  live: { ...live, limit },
-  build: { ...build, limit },
-});
-
-/** Neither feed has passed the limit, so applying the scratch tables takes no reader back in time. */
-function withCommonLimit(state: ModelState): Rows {
-  const [live, build] = [positionOf(state.live), positionOf(state.build)];
-  if (build === null) return {};
-  const limit = furthestOf(build, live);
-  const isComparable = live !== null && isSameIncarnation(live, build);
-  return isComparable ? withLimit(state, limit) : { build: { ...state.build, limit } };
-}
-
-/** Returns true if both feeds have come as near to their limit as they can. */
-function isAtLimit(state: ModelState): boolean {
-  const { limit } = state.build;
-  if (!hasReached(positionOf(state.build), limit)) return false;
-  return hasReached(positionOf(state.live), limit) || findObstacle(state) !== null;
-}
-
-const findReasonNotToCompare = (state: ModelState): string | null =>
-  hasReached(positionOf(state.live), state.build.limit) ? null : findObstacle(state);
-
-const reportOf = (
-  { build }: ModelState,
-  differences: TableDifferences | null,
-  notCompared: string | null,
-): ReadModelReport => ({
-  differingRows: differences?.differingRows ?? null,
-  firstDifferences: differences?.firstDifferences ?? [],
-  notCompared,
-  skippedEntries: build.skippedEntries,
-  firstSkipped: build.firstSkipped,
-});
 
 /** Returns true for an error that repeating the transaction would not mend. */
 function isPermanent(error: unknown): error is Error {
