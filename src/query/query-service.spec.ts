@@ -9,11 +9,11 @@ import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.
 import { createQueryService } from './testing/create-query-service.js';
 import { spreadMap } from './testing/spread-map.js';
 
-const tables = new Map([1, 2].map((partition) => [asPartitionId(partition), asLogIndex(9)]));
+const checkpoints = new Map([1, 2].map((partition) => [asPartitionId(partition), asLogIndex(9)]));
 /** Partition 1 has lost its quorum. */
 const barrier = {
   incarnation: () => 'abc',
-  partitions: () => [...tables.keys()],
+  partitions: () => [...checkpoints.keys()],
   appliedIndex: () => asLogIndex(9),
   listIndex: async (partition) => {
     if (partition === 2) return asLogIndex(9);
@@ -22,7 +22,7 @@ const barrier = {
   lagMs: () => 0,
 } as Partial<ReadBarrier> as ReadBarrier;
 const tables: ProjectionTables = {
-  select: async () => ({ rows: [], at: tables }),
+  select: async () => ({ rows: [], at: checkpoints }),
   waitUntilOpened: () => undefined,
   awaitAbsorbed: async () => undefined,
   writtenIndex: () => 0,
@@ -77,7 +77,7 @@ it('encodes the items of a page once, and gives HTTP the same reply as NATS', as
     service,
     instances: { toJSON },
   }));
-  const select = async () => ({ rows, at: tables });
+  const select = async () => ({ rows, at: checkpoints });
   const service = createQueryService(new KnownKinds(), lookup, barrier, { ...tables, select });
   const reply = await service.execute('prod', 'ListServices', { limit: 2, consistency: 'any' });
   const text = encodeJson(reply);
@@ -105,7 +105,7 @@ describe('a cursor from another incarnation', () => {
       incarnation: incarnation.bind({ directory }),
       sharesEntry: sharesEntry.bind({ directory }),
     };
-    const select = async () => ({ rows: [row, row], at: tables });
+    const select = async () => ({ rows: [row, row], at: checkpoints });
     const node = createQueryService(
       new KnownKinds(),
       lookup,

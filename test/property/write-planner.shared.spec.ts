@@ -132,6 +132,7 @@ function createCluster(featureLevel = 5) {
   }
   let output;
   const session = {
+    beginAdministration() {},
     namespace: 'prod',
     printer: {
       format: 'json',
