@@ -9,7 +9,7 @@ import {
   it,
   jest,
 } from '@jest/globals';
-import { DataSource, EntitySchema } from 'typeorm';
+import { EntitySchema, type DataSource } from 'typeorm';
 import {
   EventCheckpoint,
   repositoryInCheckpointTransaction,
