@@ -83,7 +83,8 @@ const CONSUMERS = {
     const application = await Test.createTestingModule({
       imports: [
         { module: class ClientModule {}, global: true, providers, exports: [METADATA_CLIENT] },
-        CqrsModule.forRoot(),
+        // Nest 10 has no `forRoot`.
+        CqrsModule.forRoot?.() ?? CqrsModule,
         MetadataEventsModule.forRoot({ name: 'cells', checkpoints }),
       ],
       providers: [Handler],
