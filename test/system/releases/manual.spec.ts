@@ -23,18 +23,19 @@ import { runJest } from '../../run/jest.js';
 
 /** The release's suites that use these files, each with a pattern for the names of the tests that do so. */
 const SUITES = {
-  'test/system/guides.spec.ts': '.',
-  'test/system/operations-guides.spec.ts': '.',
-  'test/system/cli-declarative.spec.ts': 'what the guide shows',
-  'test/system/sql.spec.ts': 'docs/guides/sql.md',
-  'test/system/undo.spec.ts': 'docs/operations/undo.md',
-  'test/system/go-module/guide.spec.ts': '.',
-  'test/system/buckets/operations.spec.ts': 'deploy/nats/metad.conf',
-  'test/system/permissions.spec.ts': '.',
-  'test/system/one-kind.spec.ts': '.',
+  'test/system/docs/guides.spec.ts': '.',
+  'test/system/docs/operations-guides.spec.ts': '.',
+  'test/system/client/read-model/guide.spec.ts': '.',
+  'test/system/cli/declarative.spec.ts': 'what the guide shows',
+  'test/system/projection/sql.spec.ts': 'docs/guides/sql.md',
+  'test/system/cli/undo.spec.ts': 'docs/operations/undo.md',
+  'test/system/go/guide.spec.ts': '.',
+  'test/system/bucket/operations.spec.ts': 'deploy/nats/metad.conf',
+  'test/system/deploy/permissions.spec.ts': '.',
+  'test/system/transport/one-kind.spec.ts': '.',
   'test/system/secrets/access.spec.ts': '.',
-  'test/system/account-import.spec.ts': '.',
-  'test/system/observability.spec.ts': 'name only metrics and labels',
+  'test/system/transport/account-import.spec.ts': '.',
+  'test/system/telemetry/observability.spec.ts': 'name only metrics and labels',
 };
 
 const RELEASED_PATHS = [
@@ -44,7 +45,7 @@ const RELEASED_PATHS = [
   // These fixtures depend on the text of the broker's configuration.
   'test/fixtures/secured',
   // One of them generates the broker's roles with this.
-  'src/cli/init',
+  'src/cli/setup',
   'test/system',
 ];
 /** Jest compiles only the sources below its root, so links would not do for these. */
@@ -57,9 +58,6 @@ const listLinkedPaths = () => [
   ...['node_modules', 'tools/packages'],
   ...readdirSync(join(currentBuild.root, 'dist')).map((name) => `dist/${name}`),
 ];
-
-/** The only output that the release's programs print in addition. The changelog announces it. */
-const NEW_WARNING = '.* WARN.*subscription placements handles HistoryLost but not RecordFound';
 
 const suiteTimeoutMs = 1_200_000;
 
@@ -106,7 +104,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
         ],
         cwd: root,
         // With UPDATE_GUIDES, the suites would accept any output.
-        env: { UPDATE_GUIDES: '0', GUIDE_NEW_WARNING: NEW_WARNING },
+        env: { UPDATE_GUIDES: '0' },
         folder: mkdtempSync(join(root, 'results-')),
       });
       expect(error).toBeNull();

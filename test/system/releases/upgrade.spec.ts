@@ -139,7 +139,7 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
     await cluster.stop('n3');
     const older = launch('n3', 'earlier');
     expect(await pace.slowlyDuring(older.exited())).toBe(1);
-    expect(older.text).toMatch(/cannot read feature level \d .*: upgrade this node to/);
+    expect(older.text).toMatch(/cannot read feature level \d+ .*: upgrade this node to/);
     await pace.slowlyDuring(launch('n3', 'later').ready());
 
     await hosting?.expectRulesEnforced();
