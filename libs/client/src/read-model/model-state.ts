@@ -36,15 +36,19 @@ export interface ModelRow extends ModelIdentity {
   readonly outcomes: readonly JobOutcome[];
   /** The keys of the entries that an operator has skipped. */
   readonly skips: readonly string[];
+  /** The key of the latest conflict in the live tables. It starts no further rebuild. */
+  readonly conflictKey?: string;
 }
 
-/** Why a job runs: the live tables do not exist, cannot follow the log, or hold an erased namespace. */
-export type JobCause = 'request' | 'first-build' | 'lost' | 'erased';
+/** Why a job runs: the live tables do not exist, cannot follow the log, hold an erased namespace, or have a conflict. */
+export type JobCause = 'request' | 'first-build' | 'lost' | 'erased' | 'conflict';
 
 export interface Job {
   readonly id: string;
   readonly type: 'rebuild' | 'verify';
   readonly cause: JobCause;
+  /** The keys of the conflicts in the scratch tables. None of them makes the job begin again twice. */
+  readonly conflictKeys?: readonly string[];
   /** Set if the scratch tables of that generation must not be applied until they are activated. */
   readonly waiting: {
     readonly generation: string;
@@ -65,8 +69,8 @@ export interface FeedRow {
   readonly checkpoint: string | null;
   /** A position that the feed must reach exactly, and not pass. */
   readonly limit: string | null;
-  /** The failure of a handler at the checkpoint, with the key by which it can be skipped. */
-  readonly failure: (ReadModelError & { readonly key: string }) | null;
+  /** The failure of a handler at the checkpoint, with the key by which it can be skipped. A conflict is one between two rows. */
+  readonly failure: (ReadModelError & { readonly key: string; readonly isConflict?: true }) | null;
   /**
    * A key for the last handled event of each partition. It outlasts a change of the layout, which
    * changes all positions.
@@ -87,6 +91,8 @@ export interface FeedRow {
   readonly handled: number;
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelError[];
+  /** The first tables outside the feed's schema that its handlers have changed. */
+  readonly outsideTables?: readonly string[];
 }
 
 /** Returns the row of empty tables. */

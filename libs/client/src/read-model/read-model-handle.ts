@@ -20,6 +20,8 @@ export interface ReadModelError {
   /** The record for which a handler fails, or null if the failure is not a handler's. */
   readonly record: { readonly kind: string; readonly id: string } | null;
   readonly position: string | null;
+  /** The first ten records of the failing command, if it has several. `skip` passes the whole command. */
+  readonly records?: readonly { readonly kind: string; readonly id: string }[];
 }
 
 export interface ReadModelProgress {
@@ -43,6 +45,8 @@ export interface ReadModelStatus {
   /** The running job, or null. */
   readonly progress: ReadModelProgress | null;
   readonly lastError: ReadModelError | null;
+  /** The first ten tables outside the model's schema that its handlers have changed, if there are any. */
+  readonly outsideTables?: readonly string[];
   /** What the model waits for, and what an operator can do about it, or null. */
   readonly waitingReason: string | null;
   /** The time of the horizon if the live tables were built from a trimmed log, or null. */
@@ -58,6 +62,8 @@ export interface ReadModelReport {
   /** The number of skipped entries that the job has passed, and the first of them. */
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelError[];
+  /** The first ten tables outside its schema that the job has changed, if any. They are not compared. */
+  readonly outsideTables?: readonly string[];
 }
 
 export interface ReadModelWaitOptions {
@@ -94,6 +100,6 @@ export interface ReadModelHandle {
   activate(options?: ReadModelWaitOptions): Promise<ReadModelReport>;
   /** Ends the running job, or discards the result for which the model waits. */
   cancel(): Promise<void>;
-  /** Passes the entry that `status().lastError` names. Rejects if the model no longer fails there. */
+  /** Passes the command that `status().lastError` names. Rejects if the model no longer fails there. */
   skip(lastError: Pick<ReadModelError, 'record' | 'position'>): Promise<void>;
 }
