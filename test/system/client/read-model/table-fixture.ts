@@ -46,7 +46,7 @@ export async function runBatch<Result>(
 ): Promise<Result> {
   try {
     return await inTransaction(tables, async (manager) => {
-      buffer.begin(manager, writesAtOnce);
+      buffer.begin(manager, writesAtOnce ? 'at-once' : 'batched');
       try {
         const result = await work(buffer);
         await buffer.flush();

@@ -377,7 +377,7 @@ describe('a table buffer', () => {
     const tables = await createTables(source, entities);
     const buffer = new TableBuffer(tables);
     await inTransaction(tables, async (manager) => {
-      buffer.begin(manager, false);
+      buffer.begin(manager, 'batched');
       buffer.put(Meter, meter(1));
       buffer.end();
     });

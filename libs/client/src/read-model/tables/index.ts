@@ -1,3 +1,4 @@
+export { addRemedy, isConflict } from './database-errors.js';
 export {
   applyDifferences,
   compareTables,
@@ -6,7 +7,7 @@ export {
   type TableDifferences,
 } from './differences.js';
 export { findSharedEntities } from './entity-checks.js';
-export { TableBuffer } from './table-buffer.js';
+export { TableBuffer, type WriteMode } from './table-buffer.js';
 export { describeMismatch, type TablesDescription } from './table-description.js';
 export { TableSet } from './table-set.js';
 export type { EntityType, RowToPut, Tables } from './tables.js';

@@ -2,7 +2,7 @@ import type { QueryRunner } from 'typeorm';
 import { typeParserOf } from '../../typeorm/typeorm-internals.js';
 import { keepEscapedKeys } from './json-type-parser.js';
 import { DEFAULT, type Cell, type ColumnType } from './row-codec.js';
-import { outputText, quoteName, quoteNames } from './sql.js';
+import { outputText, quoteName, quoteNames, quoteText, withSchemaFirst } from './sql.js';
 import type { ColumnDefinition, TableDefinition } from './table-definition.js';
 
 /** A statement ends with the row that exceeds this. PostgreSQL's own limit is 1 GB. */
@@ -24,7 +24,10 @@ export class RowStatements {
   /** Null until `loadTypes` has ended. */
   types: readonly ColumnType[] | null = null;
 
-  constructor(private readonly table: TableDefinition) {
+  constructor(
+    private readonly table: TableDefinition,
+    private readonly schema: string,
+  ) {
     const { path, columns, keyColumns } = table;
     const unnest = (listed: readonly ColumnDefinition[]): string => {
       const arrays = listed.map((_, index) => `unnest($${index + 1}::text[])`);
@@ -55,9 +58,12 @@ export class RowStatements {
       const value = `((${defaultSql ?? 'NULL'})::${type})`;
       return `(${index}, pg_typeof(${value})::oid::text, ${outputText(value)})`;
     });
-    const rows = (await runner.query(
-      `SELECT type, value FROM (VALUES ${selects.join(', ')}) t (n, type, value) ORDER BY n`,
-    )) as { type: string; value: string | null }[];
+    const load = (): Promise<{ type: string; value: string | null }[]> =>
+      runner.manager.query(
+        `SELECT type, value FROM (VALUES ${selects.join(', ')}) t (n, type, value) ORDER BY n`,
+      );
+    const hasCast = this.table.columns.some(({ defaultSql }) => defaultSql?.includes('::'));
+    const rows = await (hasCast ? withSchemaFirst(runner.manager, this.schema, load) : load());
     this.types = await Promise.all(
       rows.map(async ({ type, value }) => ({
         parse: keepEscapedKeys(await typeParserOf(runner, Number(type))),
@@ -79,6 +85,18 @@ export class RowStatements {
 
   delete(runner: QueryRunner, keys: Rows): Promise<void> {
     return write(runner, this.deleteSql, keys, []);
+  }
+
+  /**
+   * Deletes the stored rows that `rows` are about to replace, which frees their unique values. It deletes
+   * nothing if a foreign key references the table, because the deletion could cascade.
+   */
+  vacate(runner: QueryRunner, rows: Rows): Promise<void> {
+    const { path, columns, keyColumns } = this.table;
+    const keys = rows.map((row) => keyColumns.map((key) => row[columns.indexOf(key)] as Cell));
+    const sql = `${this.deleteSql} AND NOT EXISTS
+      (SELECT FROM pg_constraint WHERE contype = 'f' AND confrelid = ${quoteText(path)}::regclass)`;
+    return write(runner, sql, keys, []);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { EntityManager } from 'typeorm';
+import { explainRowSecurity } from './database-errors.js';
 
 export const quoteName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
@@ -21,6 +22,28 @@ export async function hasRows(manager: EntityManager, path: string): Promise<boo
   return (await manager.query<unknown[]>(`SELECT 1 FROM ${path} LIMIT 1`)).length > 0;
 }
 
+/** Puts `schema` first in the `search_path` until the transaction ends. Returns the former path. */
+export async function searchFirst(manager: EntityManager, schema: string): Promise<string> {
+  const [{ former }] = await manager.query<[{ former: string }]>(
+    `SELECT former, set_config('search_path', concat_ws(', ', $1::text, nullif(former, '')), true)
+     FROM current_setting('search_path') former`,
+    [quoteName(schema)],
+  );
+  return former;
+}
+
+/** Lets the expressions of an entity name the types of `schema`, such as its enums, without a schema. */
+export async function withSchemaFirst<Result>(
+  manager: EntityManager,
+  schema: string,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const former = await searchFirst(manager, schema);
+  const result = await work();
+  await manager.query(`SELECT set_config('search_path', $1, true)`, [former]);
+  return result;
+}
+
 /** Makes the statements of `work` fail if a policy of row-level security could hide a row. */
 export async function withAllRows<Result>(
   manager: EntityManager,
@@ -30,7 +53,10 @@ export async function withAllRows<Result>(
     `SELECT current_setting('row_security') AS former`,
   );
   await manager.query('SET LOCAL row_security = off');
-  const result = await work();
+  const result = await work().catch((error: unknown) => {
+    explainRowSecurity(error);
+    throw error;
+  });
   await manager.query(`SELECT set_config('row_security', $1, true)`, [former]);
   return result;
 }

@@ -6,11 +6,12 @@
 
 import type { EntityManager, QueryRunner } from 'typeorm';
 import { createGuardedManager } from '../../typeorm/typeorm-internals.js';
+import { explainRowSecurity } from './database-errors.js';
 import { findMetadata, nameOf } from './entity-checks.js';
 import { RowCache } from './row-cache.js';
 import { RowCodec, type Cell, type EncodedKey } from './row-codec.js';
 import { lengthOf, RowStatements } from './row-statements.js';
-import { quoteName } from './sql.js';
+import { searchFirst } from './sql.js';
 import type { TableDefinition } from './table-definition.js';
 import type { TableSet } from './table-set.js';
 import type { EntityType, RowToPut, Tables } from './tables.js';
@@ -23,11 +24,20 @@ const evictedShare = 1 / 8;
 const CHANGE_BYTES = 128;
 const CELL_BYTES = 32;
 
+/**
+ * - `batched` writes the changes of many calls with a few statements.
+ * - `at-once` makes every put and delete its own statement, at the next `get`, `manager` or `flush`.
+ * - `replacing` waits as long as it can, deletes all changed rows, and then inserts them one by one.
+ *   Only the last change of a row counts, so rows can exchange their unique values.
+ */
+export type WriteMode = 'batched' | 'at-once' | 'replacing';
+
 interface Change {
   readonly type: 'put' | 'delete';
   /** The row of a put, or the key of a delete. */
   readonly cells: readonly Cell[];
   readonly mayBeRejected: boolean;
+  readonly origin: unknown;
 }
 
 interface BufferedTable {
@@ -49,7 +59,7 @@ interface Write {
 
 interface Transaction {
   readonly runner: QueryRunner;
-  readonly writesAtOnce: boolean;
+  readonly mode: WriteMode;
   /** Settles when the last statement so far has ended. It never rejects. */
   idle: Promise<unknown>;
   running: number;
@@ -62,6 +72,12 @@ const ignore = (): void => {};
 
 /** Keeps rows across transactions, and writes the changes of many calls with a few statements. */
 export class TableBuffer implements Tables {
+  /** What the following changes result from. The caller sets it. */
+  origin: unknown = null;
+  /** In the mode `replacing`, the origin of the change that PostgreSQL has rejected, or null. */
+  rejectedOrigin: unknown = null;
+  /** Counts the statements that handlers have sent through `manager`. */
+  handlerStatements = 0;
   private readonly bytesMax: number;
   private readonly buffered: readonly BufferedTable[];
   private readonly byEntity = new Map<unknown, BufferedTable>();
@@ -81,14 +97,14 @@ export class TableBuffer implements Tables {
     this.buffered = tables.definitions.map((definition) => ({
       definition,
       codec: new RowCodec(definition, tables.dataSource.driver),
-      statements: new RowStatements(definition),
+      statements: new RowStatements(definition, tables.schema),
       cache: new RowCache(),
       pending: new Map(),
       version: 0,
     }));
   }
 
-  /** True if `flush` is due. One handler call can exceed the bound, because `put` cannot wait. */
+  /** One handler call can exceed the bound, because `put` cannot wait. */
   get isFull(): boolean {
     return (
       this.unwrittenBytes > Math.min(unwrittenBytesMax, this.bytesMax) ||
@@ -96,18 +112,22 @@ export class TableBuffer implements Tables {
     );
   }
 
-  /**
-   * Binds the buffer to the transaction of `manager`. With `writesAtOnce`, every put and delete
-   * becomes its own statement, at the next `get`, `manager` or `flush`.
-   */
-  begin(manager: EntityManager, writesAtOnce: boolean): void {
+  /** True if `flush` must precede the next handler call. One log entry bounds the mode `replacing`. */
+  get isFlushDue(): boolean {
+    const { mode } = this.requireTransaction();
+    return mode === 'batched' ? this.isFull : mode === 'at-once';
+  }
+
+  /** Binds the buffer to the transaction of `manager`. */
+  begin(manager: EntityManager, mode: WriteMode): void {
     if (this.transaction !== null) throw new Error('the buffer is already bound to a transaction');
     const runner = manager.queryRunner;
     if (!runner?.isTransactionActive) throw new Error('the buffer needs an open transaction');
     const idle = Promise.resolve();
+    this.rejectedOrigin = null;
     this.transaction = {
       runner,
-      writesAtOnce,
+      mode,
       idle,
       running: 0,
       failure: null,
@@ -131,7 +151,7 @@ export class TableBuffer implements Tables {
     const encoded = table.codec.encodeKey(key);
     let cells = encoded.id === null ? undefined : table.cache.get(encoded.id);
     if (cells === undefined) cells = await this.read(transaction, table, encoded);
-    else if (transaction.writesAtOnce) await this.run(transaction, () => Promise.resolve());
+    else if (transaction.mode === 'at-once') await this.run(transaction, () => Promise.resolve());
     if (cells === null) return null;
     const { statements, definition } = table;
     const types =
@@ -146,7 +166,7 @@ export class TableBuffer implements Tables {
     const transaction = this.requireTransaction();
     const table = this.findTable(entity);
     const { id, cells, isConverted, mayBeRejected } = table.codec.encodeRow(row);
-    this.add(transaction, table, id, { type: 'put', cells, mayBeRejected });
+    this.add(transaction, table, id, { type: 'put', cells, mayBeRejected, origin: this.origin });
     if (id !== null) table.cache.set(id, isConverted ? cells : undefined);
   }
 
@@ -154,7 +174,12 @@ export class TableBuffer implements Tables {
     const transaction = this.requireTransaction();
     const table = this.findTable(entity);
     const { id, cells } = table.codec.encodeKey(key);
-    this.add(transaction, table, id, { type: 'delete', cells, mayBeRejected: false });
+    this.add(transaction, table, id, {
+      type: 'delete',
+      cells,
+      mayBeRejected: false,
+      origin: this.origin,
+    });
     if (id !== null) table.cache.set(id, null);
   }
 
@@ -163,10 +188,7 @@ export class TableBuffer implements Tables {
     const { runner } = transaction;
     await this.runOutside(transaction, async () => {
       if (transaction.hasSearchPath) return;
-      await runner.query(
-        `SELECT set_config('search_path', concat_ws(', ', $1::text, nullif(current_setting('search_path'), '')), true)`,
-        [quoteName(this.tables.schema)],
-      );
+      await searchFirst(runner.manager, this.tables.schema);
       transaction.hasSearchPath = true;
     });
     return createGuardedManager(this.tables.dataSource, runner, async (statement) =>
@@ -221,7 +243,7 @@ export class TableBuffer implements Tables {
   }
 
   private add(
-    { writesAtOnce }: Transaction,
+    { mode }: Transaction,
     table: BufferedTable,
     id: string | null,
     change: Change,
@@ -229,14 +251,14 @@ export class TableBuffer implements Tables {
     table.version += 1;
     const { cells } = change;
     this.unwrittenBytes += CHANGE_BYTES + CELL_BYTES * cells.length + 2 * lengthOf(cells);
-    if (id === null || writesAtOnce) {
+    if (id === null || mode === 'at-once') {
       this.enqueue(table);
       this.queue.push({ table, changes: [change] });
       // The key may be another spelling of any known key.
       if (id === null) forget(table);
       return;
     }
-    if (table.pending.get(id)?.mayBeRejected) this.enqueue(table);
+    if (mode === 'batched' && table.pending.get(id)?.mayBeRejected) this.enqueue(table);
     table.pending.delete(id);
     table.pending.set(id, change);
   }
@@ -274,6 +296,7 @@ export class TableBuffer implements Tables {
     transaction: Transaction,
     statement: () => Promise<unknown>,
   ): Promise<unknown> {
+    this.handlerStatements += 1;
     this.enqueueAll();
     this.buffered.forEach(forget);
     const [outcome] = await this.run(transaction, () => Promise.allSettled([statement()]));
@@ -289,14 +312,12 @@ export class TableBuffer implements Tables {
     const result = transaction.idle.then(async () => {
       try {
         if (transaction.failure !== null) throw transaction.failure.error;
-        for (const { table, changes } of writes) {
-          // Deleting first frees the unique values that the other rows may have taken over.
-          await table.statements.delete(runner(), cellsOf(changes, 'delete'));
-          await table.statements.upsert(runner(), cellsOf(changes, 'put'));
-        }
+        if (transaction.mode === 'replacing') await this.replaceRows(runner, writes);
+        else for (const write of writes) await writeRows(runner, write);
         this.requireTransaction(transaction);
         return await work();
       } catch (error) {
+        explainRowSecurity(error);
         transaction.failure ??= { error };
         throw error;
       } finally {
@@ -305,6 +326,21 @@ export class TableBuffer implements Tables {
     });
     transaction.idle = result.catch(ignore);
     return result;
+  }
+
+  private async replaceRows(runner: () => QueryRunner, writes: readonly Write[]): Promise<void> {
+    for (const { table, changes } of writes) {
+      await table.statements.delete(runner(), cellsOf(changes, 'delete'));
+      await table.statements.vacate(runner(), cellsOf(changes, 'put'));
+    }
+    for (const { table, changes } of writes) {
+      for (const change of changes) {
+        await writeRows(runner, { table, changes: [change] }).catch((error: unknown) => {
+          this.rejectedOrigin = change.origin;
+          throw error;
+        });
+      }
+    }
   }
 
   private cachedBytes(): number {
@@ -320,6 +356,12 @@ export class TableBuffer implements Tables {
       if (excess > 0) cache.evict(excess);
     }
   }
+}
+
+async function writeRows(runner: () => QueryRunner, { table, changes }: Write): Promise<void> {
+  // Deleting first frees the unique values that the other rows may have taken over.
+  await table.statements.delete(runner(), cellsOf(changes, 'delete'));
+  await table.statements.upsert(runner(), cellsOf(changes, 'put'));
 }
 
 function forget(table: BufferedTable): void {

@@ -1,10 +1,13 @@
 import type { EntityManager } from 'typeorm';
-import { qualify, quoteName, quoteText } from './sql.js';
+import { addRemedy, isUnresolvedName } from './database-errors.js';
+import { extensionsOf, installExtensions } from './extensions.js';
+import { qualify, quoteName, quoteText, withSchemaFirst } from './sql.js';
 import type { ColumnDefinition, IndexDefinition, TableDefinition } from './table-definition.js';
 
 interface SchemaDefinition {
   readonly schema: string;
   readonly definitions: readonly TableDefinition[];
+  readonly installsExtensions: boolean;
 }
 
 /** Returns those of the names that a table, index or type has. The query locks no table. */
@@ -27,9 +30,9 @@ export async function findExisting(
 }
 
 /**
- * Creates the missing enum types, tables and indexes. `fill` runs before the indexes are created,
- * which is faster, and lets it remove the duplicates that would prevent a unique index. It receives
- * the names that existed before.
+ * Creates the missing extensions, enum types, tables and indexes. `fill` runs before the indexes are
+ * created, which is faster, and lets it remove the duplicates that would prevent a unique index. It
+ * receives the names that existed before.
  */
 export async function createMissing<Result>(
   manager: EntityManager,
@@ -46,12 +49,44 @@ export async function createMissing<Result>(
       return `CREATE TYPE ${qualify(tables.schema, name)} AS ENUM (${listed})`;
     });
   const newTables = tables.definitions.filter(isMissing).flatMap(createTable);
-  for (const statement of [...new Set(enumTypes), ...newTables]) await manager.query(statement);
+  // An extension is installed in the first schema of the path, which must not be one that a job drops.
+  if (newTables.length > 0 && tables.installsExtensions)
+    await installExtensions(manager, extensionsOf(tables.definitions));
+  await runDefinitions(manager, tables, [...new Set(enumTypes), ...newTables]);
   const result = await fill(existing);
-  for (const table of tables.definitions)
-    for (const index of [table.primaryKey, ...table.indexes].filter(isMissing))
-      await manager.query(createIndex(table, index, isMissing(table)));
+  const indexes = tables.definitions.flatMap((table) =>
+    [table.primaryKey, ...table.indexes]
+      .filter(isMissing)
+      .map((index) => createIndex(table, index, isMissing(table))),
+  );
+  await runDefinitions(manager, tables, indexes);
   return result;
+}
+
+async function runDefinitions(
+  manager: EntityManager,
+  { schema, definitions }: SchemaDefinition,
+  statements: readonly string[],
+): Promise<void> {
+  if (statements.length === 0) return;
+  try {
+    await withSchemaFirst(manager, schema, async () => {
+      for (const statement of statements) await manager.query(statement);
+    });
+  } catch (error) {
+    if (isUnresolvedName(error)) addRemedy(error, describeMissingObject(definitions));
+    throw error;
+  }
+}
+
+function describeMissingObject(tables: readonly TableDefinition[]): string {
+  const commands = extensionsOf(tables).map((name) => `CREATE EXTENSION ${name}`);
+  const hasEnums = tables.some(({ columns }) => columns.some(({ enumType }) => enumType !== null));
+  const remedy =
+    commands.length > 0
+      ? `An administrator must run ${commands.join('; ')} in a schema of the role's search_path`
+      : "Whatever an entity names must exist in a schema of the role's search_path";
+  return hasEnums ? `Name the model's own enum types without a schema. ${remedy}` : remedy;
 }
 
 function createTable({ path, columns, checks, metadata }: TableDefinition): string[] {

@@ -24,6 +24,8 @@ export class TableSet {
     readonly dataSource: DataSource,
     /** Sorted by name, and including the junction tables of many-to-many relations. */
     readonly definitions: readonly TableDefinition[],
+    /** False if the user's data source has `installExtensions: false`. */
+    readonly installsExtensions: boolean,
   ) {}
 
   /** Runs no statement. Rejects with the cause if an entity cannot belong to a read model. */
@@ -45,7 +47,8 @@ export class TableSet {
       if (findMetadata(dataSource, entity) === undefined)
         throw unfitEntityError(nameOf(entity), 'it has no @Entity decorator');
     for (const metadata of dataSource.entityMetadatas) checkMetadata(metadata, schema);
-    return new TableSet(schema, dataSource, defineTables(dataSource, schema));
+    const { installExtensions = true } = source.options;
+    return new TableSet(schema, dataSource, defineTables(dataSource, schema), installExtensions);
   }
 
   /** Returns JSON that depends neither on the schema nor on the order of the declarations. */
@@ -53,7 +56,7 @@ export class TableSet {
     return describeTables(this.definitions);
   }
 
-  /** Creates the missing tables, enum types and declared indexes. The schema must exist. */
+  /** Creates the missing extensions, tables, enum types and declared indexes. The schema must exist. */
   createMissing(manager: EntityManager): Promise<void> {
     return createMissing(manager, this, () => Promise.resolve());
   }

@@ -1,0 +1,37 @@
+/**
+ * Decides what `skip` passes. A log entry can hold several commands, such as the rewrites of a kind
+ * change, and only the failing command is passed.
+ */
+import { skipKeyOf } from './feed-row.js';
+import type { RecordMessage } from './model-caller.js';
+
+/** The messages of one command, which a model receives together or not at all. */
+export type Command = readonly RecordMessage[];
+
+/** Release 0.9 passes the whole entry if it finds a key, so it must not find that of one command. */
+const COMMAND_SUFFIX = ':command';
+
+/** An event without a command, such as an expiry, stands alone. */
+export function splitIntoCommands(entry: readonly RecordMessage[]): Command[] {
+  const commands = new Map<unknown, RecordMessage[]>();
+  for (const message of entry) {
+    const id = (message.event === 'change' ? message.commandId : null) ?? message;
+    const command = commands.get(id) ?? [];
+    commands.set(id, command);
+    command.push(message);
+  }
+  return [...commands.values()];
+}
+
+/** Returns the key that `skip` stores if the model fails at `message`. */
+export const failureKeyOf = (message: RecordMessage, entry: readonly Command[]): string =>
+  skipKeyOf(message) + (entry.length > 1 ? COMMAND_SUFFIX : '');
+
+/** A key without the suffix allows every failing command of its entry to be passed, as it did in release 0.9. */
+export const isSkipped = (
+  skips: readonly string[],
+  command: Command,
+  entry: readonly Command[],
+): boolean =>
+  command.some((message) => skips.includes(skipKeyOf(message) + COMMAND_SUFFIX)) ||
+  entry.flat().some((message) => skips.includes(skipKeyOf(message)));
