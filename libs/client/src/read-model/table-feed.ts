@@ -56,7 +56,7 @@ export class TableFeed {
     this.source = isLive
       ? new LiveMessages(this.log, (reason, signal) => this.reportLost(reason, signal))
       : new BuildMessages(this.log, model.needs);
-    this.applier = new BatchApplier(name, store, buffer, caller);
+    this.applier = new BatchApplier(name, store, buffer, caller, dependencies);
     this.checkpoints = new FeedCheckpoints(name, store, buffer, {
       onSaved: (row, before) => this.onSaved(row, before),
       onFailed: (before) => this.reportFailure(before),
@@ -135,7 +135,9 @@ export class TableFeed {
     const { failure } = this.applier;
     this.applier.failure = null;
     if (failure === null) return;
-    if (failure.key === before.failure?.key && failure.message === before.failure.message) return;
+    // An instance of release 0.9 reports a conflict without marking it.
+    const known = before.failure?.isConflict === failure.isConflict ? before.failure : null;
+    if (failure.key === known?.key && failure.message === known.message) return;
     await this.annotate(before, { failure });
   }
 
