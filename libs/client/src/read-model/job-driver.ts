@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { EntityManager } from 'typeorm';
 import { countEntriesBetween, createLoadingMarker, hasReached } from '../cqrs/checkpoint.js';
+import { retryConflict } from './conflict-retries.js';
 import { findJobCause, findReasonToWait, hasMoreHistory, type RebuildFacts } from './job-rules.js';
 import {
   findNecessaryJob,
@@ -60,6 +61,8 @@ export class JobDriver {
         return null;
       case 'start':
         return this.startNecessaryJob();
+      case 'retry-conflict':
+        return retryConflict(step.key, this, this.dependencies);
       case 'catch-up':
         if (!(await this.hasCaughtUp(state.build.generation, step.position))) return null;
         return this.step(state, (now) => (now.build.limit === null ? withCommonLimit(now) : {}));

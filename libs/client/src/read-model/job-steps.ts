@@ -7,6 +7,7 @@
  * compare the two sets of tables at exactly one position.
  */
 import { hasReached } from '../cqrs/checkpoint.js';
+import { findConflictStep } from './conflict-retries.js';
 import type { FeedName } from './feed-checkpoints.js';
 import {
   describeTrim,
@@ -27,6 +28,8 @@ export type JobStep =
   | { readonly type: 'none' }
   /** The model needs a rebuild that nobody has requested. */
   | { readonly type: 'start'; readonly cause: JobCause }
+  /** Two rows conflict, which a new snapshot may resolve. */
+  | { readonly type: 'retry-conflict'; readonly key: string }
   /** The scratch tables are at `position`, and get a limit once that is near the end of the log. */
   | { readonly type: 'catch-up'; readonly position: string }
   /** These feeds have not reached the limit yet. */
@@ -51,9 +54,11 @@ export function findNextStep(state: ModelState, facts: StepFacts): JobStep {
   const { model, build } = state;
   if (model.job === null) {
     const cause = findNecessaryJob(state);
-    return cause === null ? NONE : { type: 'start', cause };
+    return cause === null ? (findConflictStep(state) ?? NONE) : { type: 'start', cause };
   }
   if (isLimitUseless(state, facts)) return { type: 'lift-limit' };
+  const conflictStep = findConflictStep(state);
+  if (conflictStep !== null) return conflictStep;
   const position = positionOf(build);
   if (position === null) return NONE;
   const result = findEarlyResult(state, model.job, facts);
@@ -122,4 +127,5 @@ export const reportOf = (
   notCompared,
   skippedEntries: build.skippedEntries,
   firstSkipped: build.firstSkipped,
+  ...(build.outsideTables && { outsideTables: build.outsideTables }),
 });
