@@ -5,6 +5,8 @@ import { JobDriver } from './job-driver.js';
 import { describeWaiting, findJobCause } from './job-rules.js';
 import { ModelLog } from './model-log.js';
 import { positionOf, type FeedRow, type ModelState } from './model-state.js';
+import { describeUniqueConstraints } from './model-warnings.js';
+import { describeOutsideWrites } from './outside-writes.js';
 import { PositionWaits } from './position-waits.js';
 import { isSameIncarnation } from './positions.js';
 import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
@@ -94,6 +96,7 @@ export class ModelRunner {
     };
     return {
       ...this.conditionOf(state),
+      ...describeOutsideWrites(state),
       position: positionOf(live),
       lag: lagOf(live),
       progress: model.job && { job: model.job.type, handled: build.handled, lag: lagOf(build) },
@@ -126,8 +129,9 @@ export class ModelRunner {
     const local = this.levelError ? null : this.feeds.find((feed) => feed.localError)?.localError;
     const failure = live.failure ?? build.failure ?? local ?? this.error;
     if (failure !== null) {
-      const { message, time, record, position } = failure;
-      return { state: 'failing', lastError: { message, time, record, position }, waitingReason };
+      const { message, time, record, position, records } = failure;
+      const lastError = { message, time, record, position, ...(records && { records }) };
+      return { state: 'failing', lastError, waitingReason };
     }
     const hasJob = model.job !== null || findJobCause(live) !== null;
     const activity = live.checkpoint === null ? 'building' : hasJob ? 'rebuilding' : 'following';
@@ -223,5 +227,7 @@ export class ModelRunner {
       `${model.title} needs the history of a spread namespace, whose events are ordered only within ` +
         'each partition. Gather the namespace if a row depends on the order of different records',
     );
+    for (const text of describeUniqueConstraints(model, this.dependencies.store.live))
+      logger.warn(text);
   }
 }

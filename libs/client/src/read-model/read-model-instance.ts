@@ -14,6 +14,7 @@ import { ModelRequests } from './model-requests.js';
 import { ModelRunner, type RunnerDependencies } from './model-runner.js';
 import { registeredIdOf } from './model-state.js';
 import { ModelStore } from './model-store.js';
+import { describeIgnoredEvents } from './model-warnings.js';
 import {
   READING_METHODS,
   type ReadModelError,
@@ -135,6 +136,7 @@ export class ReadModelInstance implements ReadModelHandle {
     const { signal } = this.stopping;
     const { handler, dataSource, schemaPrefix, timeoutMs, ...shared } = this.findSurroundings();
     checkHandler(model, handler);
+    for (const text of describeIgnoredEvents(model)) shared.logger.warn(text);
     const schemas = schemasOf(schemaPrefix, model);
     const live = await TableSet.open(dataSource, schemas.live, model.entities);
     const build = await TableSet.open(dataSource, schemas.build, model.entities);
