@@ -6,7 +6,15 @@ import { NestFactory } from '@nestjs/core';
 import { CqrsModule, EventsHandler } from '@nestjs/cqrs';
 import { TypeOrmModule } from '@nestjs/typeorm';
 import { Column, Entity, Index, PrimaryColumn } from 'typeorm';
-import { ResourceAssigned, ResourceReleased } from '@metad/client/cqrs';
+import {
+  OwnershipClaimed,
+  OwnershipExpired,
+  OwnershipReleased,
+  OwnershipRenewed,
+  OwnershipTransferred,
+  ResourceAssigned,
+  ResourceReleased,
+} from '@metad/client/cqrs';
 import { MetadataClientModule } from '@metad/client/nest';
 import { getReadModelToken, MetadataReadModelModule, ReadModel } from '@metad/client/read-model';
 import { MemoryMetad } from '@metad/client/testing';
@@ -46,7 +54,15 @@ export function historyModel({ version = 1, hasOnBase = true, hooks = {} as any 
 
 export function recordsModel() {
   @ReadModel({ name: 'current', version: 1, entities: [Assignment], needs: 'records' })
-  @EventsHandler(ResourceAssigned, ResourceReleased)
+  @EventsHandler(
+    ResourceAssigned,
+    ResourceReleased,
+    OwnershipClaimed,
+    OwnershipRenewed,
+    OwnershipTransferred,
+    OwnershipReleased,
+    OwnershipExpired,
+  )
   class Current {
     handle({ change: { id, record } }, tables) {
       if (record === null) tables.delete(Assignment, { id });
