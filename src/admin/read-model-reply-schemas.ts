@@ -23,13 +23,23 @@ const failedEntry = z.object({
 const failure = failedEntry.extend({
   message: text.describe('Text from the application, shortened if it is long'),
   time: text.meta({ format: 'date-time' }),
+  records: z
+    .array(z.object({ kind: text, id: text }))
+    .optional()
+    .describe('The first records of the failing command, if it has several'),
 });
+
+const outsideTables = z
+  .array(text)
+  .optional()
+  .describe("The first tables outside the model's schema that its handlers have changed");
 
 const condition = identity.extend({
   state: z.enum(STATES),
   position: text.nullable().describe('The live tables contain the log up to this position'),
   holdsErasedRows: z.boolean().describe('True while the tables have rows of an erased namespace'),
   differingRows: count.describe('What the latest verification has found, until a rebuild'),
+  outsideTables,
   job: z
     .object({
       jobId: text,
@@ -70,6 +80,7 @@ const report = z.object({
   notCompared: text.nullable().describe('Why the live tables were not compared'),
   skippedEntries: count,
   firstSkipped: z.array(failure),
+  outsideTables,
 });
 
 const jobReply = identity.extend({ jobId: text }).meta({ title: 'Admin_ReadModelJobReply' });

@@ -46,9 +46,13 @@ export function describeModelError({
   lastError,
   waitingReason,
   differingRows,
-}: Pick<ReadModelSummary, 'lastError' | 'waitingReason' | 'differingRows'>): string | null {
+  outsideTables,
+}: Pick<ReadModelSummary, 'lastError' | 'waitingReason' | 'differingRows' | 'outsideTables'>):
+  | string
+  | null {
   const difference = differingRows > 0 ? `rows that differ from a replay: ${differingRows}` : null;
-  if (lastError === null) return waitingReason ?? difference;
+  const outside = outsideTables && `changes tables outside its schema: ${outsideTables.join(', ')}`;
+  if (lastError === null) return waitingReason ?? difference ?? outside ?? null;
   const { record, message } = lastError;
   return record === null ? message : `${record.kind} ${record.id}: ${message}`;
 }

@@ -443,7 +443,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'skip <name>',
-        'pass the entry at which a handler fails',
+        'pass the command at which a handler fails',
         from(readModels, 'skipReadModelEntry'),
       ],
       [

@@ -12,6 +12,7 @@ import { refusal, type ModelRequests } from './model-requests.js';
 import type { ModelRunner } from './model-runner.js';
 import { positionOf, type JobOutcome, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
+import { describeOutsideWrites } from './outside-writes.js';
 
 /** A status waits for this long until the tables have reached the end of the log. */
 const catchUpMsMax = 400;
@@ -91,6 +92,7 @@ export class AdministratorRequests {
       position,
       holdsErasedRows: live.isErased,
       differingRows: countDifferences(model.outcomes),
+      ...describeOutsideWrites(stored),
     };
     return { state, ...tables, job, lastError, waitingReason };
   }

@@ -14,6 +14,8 @@ export interface ReadModelFailure {
   /** The record for which a handler fails, or null if the failure is not a handler's. */
   readonly record: { readonly kind: string; readonly id: string } | null;
   readonly position: string | null;
+  /** The first records of the failing command, if it has several. `skip` passes the whole command. */
+  readonly records?: readonly { readonly kind: string; readonly id: string }[] | undefined;
 }
 
 export interface ReadModelJob {
@@ -38,6 +40,8 @@ export interface ReadModelCondition {
   readonly holdsErasedRows: boolean;
   /** The rows in which the latest verification has found a difference, unless a rebuild has followed. */
   readonly differingRows: number;
+  /** The first tables outside the model's schema that its handlers have changed, if there are any. */
+  readonly outsideTables?: readonly string[] | undefined;
   readonly job: ReadModelJob | null;
   readonly lastError: ReadModelFailure | null;
   readonly waitingReason: string | null;
@@ -57,6 +61,8 @@ export interface ReadModelJobReport {
   readonly notCompared: string | null;
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelFailure[];
+  /** The first tables outside its schema that the job has changed, if any. They are not compared. */
+  readonly outsideTables?: readonly string[] | undefined;
 }
 
 /** How a job has ended. It has either a report or an error. */

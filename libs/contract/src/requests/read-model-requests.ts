@@ -42,13 +42,18 @@ export const failedEntrySchema = z.object({
   position,
 });
 
-const failure = failedEntrySchema.extend({ message: text, time: z.iso.datetime() });
+const failure = failedEntrySchema.extend({
+  message: text,
+  time: z.iso.datetime(),
+  records: examples(z.object({ kind: name, id: text })).optional(),
+});
 
 const condition = z.object({
   state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
   position,
   holdsErasedRows: z.boolean(),
   differingRows: count,
+  outsideTables: examples(text).optional(),
   job: z
     .object({
       jobId: name,
@@ -76,6 +81,7 @@ const report = z.object({
   notCompared: text.nullable(),
   skippedEntries: count,
   firstSkipped: examples(failure),
+  outsideTables: examples(text).optional(),
 });
 
 /** Unknown fields are dropped, so that a later client may send more. */

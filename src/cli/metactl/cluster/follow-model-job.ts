@@ -1,6 +1,7 @@
 import {
   MetadError,
   type ReadModelJobOutcome,
+  type ReadModelFailure,
   type ReadModelJobReply,
   type ReadModelShowReply,
 } from '@metad/contract';
@@ -65,7 +66,7 @@ export async function followModelJob(
     `metactl read-model ${action} ${name} --model-version ${version} -n ${namespace}`;
   if (result.state === 'waiting') printer.note(`to apply the new tables: ${command('activate')}`);
   if (result.state === 'failing')
-    printer.note(`the job keeps trying; to pass the entry: ${command('skip')}`);
+    printer.note(`the job keeps trying; to pass the command: ${command('skip')}`);
   process.exitCode = exitCodeOf(verb, result);
 }
 
@@ -101,10 +102,17 @@ function verdictOf(verb: string, { state, reason, report }: Result): OutputTable
     }),
     ...(skippedEntries > 0 && {
       'skipped entries': skippedEntries,
-      'first skipped': firstSkipped.map(({ record }) => `${record?.kind} ${record?.id}`).join('; '),
+      'first skipped': firstSkipped.map(describeSkippedRecords).join('; '),
     }),
+    ...(report.outsideTables && { 'changed outside tables': report.outsideTables.join(', ') }),
   };
 }
+
+export const describeSkippedRecords = ({
+  record,
+  records,
+}: Pick<ReadModelFailure, 'record' | 'records'>): string =>
+  (records ?? [record]).map((one) => `${one?.kind} ${one?.id}`).join(', ');
 
 function exitCodeOf(verb: string, { state, report }: Result): ExitCode {
   if (state === 'failed' || state === 'failing') return EXIT_CODES.serverFault;

@@ -25,7 +25,7 @@ import {
   type OutputTableColumn,
 } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
-import { followModelJob } from './follow-model-job.js';
+import { describeSkippedRecords, followModelJob } from './follow-model-job.js';
 
 /** A request may include several surveys of the instances, each of which can wait for a silent one. */
 const requestTimeoutMs = 30_000;
@@ -176,7 +176,7 @@ export const skipReadModelEntry = subcommandWithRequestTimeout(
     printer.record({
       model: name,
       version,
-      skipped: `${skipped.record?.kind} ${skipped.record?.id}`,
+      skipped: describeSkippedRecords(lastError ?? skipped),
       position: skipped.position,
     });
     printer.note(

@@ -9,7 +9,10 @@ interface FailureParts {
 }
 
 /** Renders the error of a read model, with a link to the record for which its handler fails. */
-export const FailureDetails = ({ namespace, failure: { message, time, record } }: FailureParts) => (
+export const FailureDetails = ({
+  namespace,
+  failure: { message, time, record, records },
+}: FailureParts) => (
   <div class="model-failure">
     <p class="small">
       Failing since <time>{formatDateTime(time)}</time>
@@ -23,5 +26,10 @@ export const FailureDetails = ({ namespace, failure: { message, time, record } }
       )}
     </p>
     <samp class="long-value">{message}</samp>
+    {records && (
+      <p class="small long-value">
+        Its command changes {records.map(({ kind, id }) => `${kind} ${id}`).join(', ')}.
+      </p>
+    )}
   </div>
 );

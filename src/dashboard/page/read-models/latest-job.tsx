@@ -31,18 +31,21 @@ export function LatestJob({ namespace, name, id }: ListedModel) {
   );
 }
 
-function Examples({ firstDifferences, firstSkipped }: ReadModelJobReport) {
+function Examples({ firstDifferences, firstSkipped, outsideTables = [] }: ReadModelJobReport) {
   const rows = firstDifferences.map(
     ({ table, key, type, columns }) =>
       `${table} ${key}: ${type}${columns.length > 0 ? ` (${columns.join(', ')})` : ''}`,
   );
-  const skipped = firstSkipped.map(({ record, message }) =>
-    record === null ? message : `${record.kind} ${record.id}: ${message}`,
+  const skipped = firstSkipped.map(({ record, records = record && [record], message }) =>
+    records === null
+      ? message
+      : `${records.map(({ kind, id }) => `${kind} ${id}`).join(', ')}: ${message}`,
   );
   return (
     <>
       <ExampleList title="First rows" lines={rows} />
       <ExampleList title="First skipped entries" lines={skipped} />
+      <ExampleList title="Changed tables outside the schema" lines={outsideTables} />
     </>
   );
 }

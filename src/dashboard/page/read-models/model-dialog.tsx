@@ -41,7 +41,7 @@ export const PANEL_ACTIONS: readonly ModelAction[] = [
     title: 'Skip',
     object: 'the entry',
     look: 'danger',
-    does: 'Passes the failing entry. The tables lack its change until the handler is corrected and the model is rebuilt.',
+    does: 'Passes the failing command. The tables lack its change until the handler is corrected and the model is rebuilt.',
     isPossible: ({ lastError }) => lastError !== null && lastError.record !== null,
     content: ({ namespace, lastError }) =>
       lastError && <FailureDetails namespace={namespace} failure={lastError} />,
