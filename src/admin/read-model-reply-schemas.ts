@@ -25,6 +25,16 @@ const failure = failedEntry.extend({
   time: text.meta({ format: 'date-time' }),
 });
 
+const gap = z
+  .object({
+    since: text.meta({ format: 'date-time' }).nullable().describe('Null if the start is unknown'),
+    until: text.meta({ format: 'date-time' }),
+    hasLostEvents: z.boolean().describe('True if the tables may have events that a restore lost'),
+    message: text.describe('States the period and its consequences'),
+  })
+  .meta({ title: 'Admin_ReadModelGap' })
+  .nullable();
+
 const condition = identity.extend({
   state: z.enum(STATES),
   position: text.nullable().describe('The live tables contain the log up to this position'),
@@ -42,6 +52,8 @@ const condition = identity.extend({
     .nullable(),
   lastError: failure.nullable(),
   waitingReason: text.nullable(),
+  gap: gap.optional().describe('The period that resume has passed since the tables were built'),
+  gapIfResumed: gap.optional().describe('The period that resume would pass, if it is possible'),
 });
 
 const summary = condition
@@ -89,6 +101,7 @@ export const READ_MODEL_REPLY_SCHEMAS = {
   'read-model.rebuild': jobReply,
   'read-model.verify': jobReply,
   'read-model.activate': jobReply,
+  'read-model.resume': identity.extend({ gap: gap.describe('Null if nothing was missed') }),
   'read-model.cancel': jobReply,
   'read-model.skip': identity.extend({ skipped: failedEntry }),
   'read-model.drop': identity.extend({

@@ -1,4 +1,5 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
+import type { KindDefaults } from '@metad/contract';
 import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
 import { parseJson, type PartitionId } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
@@ -8,7 +9,12 @@ import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { PartitionImage } from '../events/event-source.js';
 import type { RecordScope } from '../events/replay-ports.js';
 import { recordToJson, unparsedRecordToJson, type UnparsedRecord } from '@metad/state-machine';
-import { kindMatchesFilter, recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
+import {
+  describeDefaults,
+  kindMatchesFilter,
+  recordMatchesFilter,
+  type WatchFilter,
+} from '@metad/kinds/queries';
 import { mayLackFieldDefaults, presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
 
 export interface EncodedEventRecord {
@@ -75,6 +81,11 @@ export class LocalRecordReader {
   /** Returns the generation of the kind declarations, on which the partitions of a filter depend. */
   kindsGeneration(): number {
     return this.kinds.now.generation;
+  }
+
+  /** Identifies the defaults that this node fills into the current records of these kinds. */
+  describeDefaults(kinds: readonly string[]): KindDefaults {
+    return describeDefaults(kinds, this.kinds.now);
   }
 
   /**

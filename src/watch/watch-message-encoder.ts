@@ -1,5 +1,5 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
-import { formatLogPosition, type ModelQuestion } from '@metad/contract';
+import { formatLogPosition, type ModelQuestion, type KindDefaults } from '@metad/contract';
 import {
   formatIsoTime,
   type AppliedEntry,
@@ -142,8 +142,13 @@ export class WatchMessageEncoder {
   }
 
   /** Only the end of a base has `horizons`. */
-  snapshotEnd(position: string, messages: number, horizons?: readonly BaseHorizon[]): Uint8Array {
-    return encode({ event: 'snapshot-end', position, messages, horizons });
+  snapshotEnd(
+    position: string,
+    messages: number,
+    horizons?: readonly BaseHorizon[],
+    defaults?: KindDefaults,
+  ): Uint8Array {
+    return encode({ event: 'snapshot-end', position, messages, horizons, defaults });
   }
 
   /**

@@ -8,7 +8,13 @@ export type WatchPartitionStatusSource = Pick<
 >;
 export type WatchRecordSource = Pick<
   LocalRecordReader,
-  'capture' | 'captureBase' | 'countRecords' | 'bodyText' | 'matchingBodyText' | 'encodeEventRecord'
+  | 'capture'
+  | 'captureBase'
+  | 'countRecords'
+  | 'bodyText'
+  | 'matchingBodyText'
+  | 'encodeEventRecord'
+  | 'describeDefaults'
 >;
 
 /** The destination of one watcher's messages: a NATS inbox or an HTTP response. */

@@ -14,6 +14,7 @@ import { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchMessageEncoder } from './watch-message-encoder.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
+import { ModelInquiries } from './readers/model-inquiries.js';
 import { NodeReaderPorts } from './readers/node-reader-ports.js';
 import { ReadModelMetricsProvider } from './readers/read-model-metrics.provider.js';
 import { ReadModelOperations } from './readers/read-model.operations.js';
@@ -43,6 +44,7 @@ import { RefusalDelayer } from './refusal-delayer.js';
     InboxDelivery,
     KindChangeOperations,
     LocalRecordReader,
+    ModelInquiries,
     NodeReaderPorts,
     {
       provide: NamedReaders,

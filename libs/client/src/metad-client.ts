@@ -118,7 +118,7 @@ import type {
   WatchMessage,
   WatchOptions,
 } from './watch/watch-types.js';
-import { createWatchTransport } from './watch/watch-wire.js';
+import { createWatchTransport, WATCH_REQUEST } from './watch/watch-wire.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -341,6 +341,11 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const normalized = this.core.requestSerializer.normalizeFilter('watch', filter);
     const transport = createWatchTransport(this.core, this.namespace, normalized);
     return new Watch(transport, normalized, options);
+  }
+
+  /** Sends one request on the namespace's watch subject. Only read models use it. */
+  [WATCH_REQUEST](request: object): Promise<object> {
+    return createWatchTransport(this.core, this.namespace, {}).open(request);
   }
 
   /**

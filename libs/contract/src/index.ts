@@ -154,6 +154,7 @@ export type {
   ReadModelCondition,
   ReadModelDropReply,
   ReadModelFailure,
+  ReadModelGap,
   ReadModelIdentity,
   ReadModelJob,
   ReadModelJobOutcome,
@@ -163,6 +164,8 @@ export type {
   ReadModelListReply,
   ReadModelListRequest,
   ReadModelProblem,
+  ReadModelResumeReply,
+  ReadModelResumeRequest,
   ReadModelSelection,
   ReadModelShowReply,
   ReadModelSkipReply,
@@ -175,3 +178,11 @@ export {
   type ModelQuestion,
   type ModelRequest,
 } from './read-models.js';
+export type {
+  DefaultsReply,
+  KindDefaults,
+  LineageReply,
+  PartitionExtent,
+  RestoreDescription,
+  TranscriptBounds,
+} from './lineage.js';

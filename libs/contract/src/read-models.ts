@@ -2,6 +2,7 @@
 import type {
   ReadModelCondition,
   ReadModelFailure,
+  ReadModelGap,
   ReadModelIdentity,
   ReadModelJob,
   ReadModelJobOutcome,
@@ -31,6 +32,8 @@ export type ModelRequest =
     }
   | { readonly action: 'activate' | 'cancel'; readonly jobId?: string | undefined }
   | { readonly action: ReadModelJob['type'] }
+  /** The instance refuses unless its tables are at `position`. */
+  | { readonly action: 'resume'; readonly position: string | null }
   | { readonly action: 'skip'; readonly failure: Pick<ReadModelFailure, 'record' | 'position'> }
   | { readonly action: 'drop'; readonly other: ReadModelIdentity };
 
@@ -40,6 +43,7 @@ export interface ModelAnswer {
   readonly condition?: ReadModelCondition | undefined;
   readonly outcome?: ReadModelJobOutcome | null | undefined;
   readonly jobId?: string | undefined;
+  readonly gap?: ReadModelGap | null | undefined;
   readonly isSchemaDropped?: boolean | undefined;
 }
 

@@ -136,10 +136,13 @@ export type {
   SystemCommandResult,
   SystemState,
 } from './system/system-state.js';
+export { describeRestoresSince } from './system/restores-since.js';
+export type { IncarnationOrder } from './system/restores-since.js';
 export type { KindChoice } from './records/kind-namespace-pairs.js';
 export type { RememberedErasure, RememberedErasures } from './retention/partition-retention.js';
 export {
   countRecordsInScope,
+  findErasureIndex,
   hashErasureScope,
   NO_ERASURES,
   requireNoRecords,

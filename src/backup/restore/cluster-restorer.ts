@@ -13,7 +13,7 @@ import {
 } from '@metad/state-machine';
 import type { KindRegistry, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode, LogEntryArchive, SnapshotMeta } from '@metad/raft';
-import { type Layout, PartitionMap } from '@metad/contract';
+import { type Layout, PartitionMap, type TranscriptBounds } from '@metad/contract';
 import { BackupFault, partitionFault, type BackupManifest } from '../manifest.js';
 import {
   describeLosses,
@@ -53,6 +53,7 @@ import {
 } from './layout/change-layout.js';
 import type { FormerPartition } from './layout/former-history.js';
 import { requirePaused, requireWholeHistory } from './layout/history-checks.js';
+import { NamespaceErasures } from './layout/namespace-erasures.js';
 import type { UserLog } from './layout/transcript-writer.js';
 
 const SYSTEM = asPartitionId(0);
@@ -121,6 +122,8 @@ export class ClusterRestorer {
   /** The index of the last entry that each partition took from the backup. */
   private readonly lastIndexes: number[] = [];
   private readonly erasureIndexes = [0];
+  private readonly namespaceErasures = new NamespaceErasures();
+  private transcript: TranscriptBounds | null = null;
   private readonly restored: FormerPartition[] = [];
   private readonly namespaces = new Set<string>();
   private readonly readers = new RestoredReaders();
@@ -200,7 +203,12 @@ export class ClusterRestorer {
     const at = Math.max(system.logTime(), ...this.restored.map(({ latestTime }) => latestTime));
     const keepsHistory = this.options.layoutChange?.keepsHistory === true;
     const startIndexes = [0, ...[...this.begun.values()].map(({ index }) => index)];
-    return { at, restoredUntil, lastIndexes, erasureIndexes, startIndexes, keepsHistory };
+    const { transcript } = this;
+    return {
+      ...{ at, restoredUntil, lastIndexes, erasureIndexes, startIndexes, keepsHistory },
+      ...(keepsHistory && transcript && { transcript }),
+      ...this.namespaceErasures.describe(),
+    };
   }
 
   /** Replaces the restored user partitions. Their markers have already raised versions and fences. */
@@ -214,7 +222,7 @@ export class ClusterRestorer {
     for (const warning of describeEmptyNamespaces(layoutChange, this.namespaces))
       onWarning?.(warning);
     const map = PartitionMap.fromLayout(layout);
-    const logs = await transcribe(
+    const { logs, bounds } = await transcribe(
       {
         registry: program.registry,
         kinds,
@@ -230,6 +238,7 @@ export class ClusterRestorer {
         onProgress: onTranscribed,
       },
     );
+    this.transcript = bounds;
     this.readers.moveTo(logs, map, first.stamp);
     this.begun.clear();
     for (const log of logs)
@@ -288,7 +297,10 @@ export class ClusterRestorer {
     const machine = new PartitionStateMachine({
       partition,
       registry: program.registry,
-      sink: ({ changes }) => changes.forEach(({ before }) => this.recordLease(before)),
+      sink: (entry) => {
+        for (const { before } of entry.changes) this.recordLease(before);
+        this.namespaceErasures.addEntry(entry);
+      },
     });
     const end = await this.replay(partial?.observe(partition, machine) ?? machine, partition, cut);
     if (layoutChange?.keepsHistory) {
@@ -304,8 +316,10 @@ export class ClusterRestorer {
     const { partition, machine } = log;
     const keepsReaders = machine.isPaused && this.options.moment === null;
     this.readers.add(machine.readers, keepsReaders);
+    this.namespaceErasures.addPartition(partition, machine);
     await this.begin(log, this.first.ofUsers(this.options.isLossless, keepsReaders));
-    this.restored.push({ partition, ...machine.progress() });
+    const lastIndex = this.lastIndexes[partition] ?? 0;
+    this.restored.push({ partition, lastIndex, ...machine.progress() });
     for (const namespace of machine.records.shares.keys()) this.namespaces.add(namespace);
     this.erasureIndexes[partition] = machine.erasures().items.at(-1)?.index ?? 0;
     this.records += machine.records.sizeWithoutClaims;

@@ -55,13 +55,14 @@ export async function changeLayoutInMemory(
   const partitions = machines.map((one, at) => ({
     partition: asPartitionId(at + 1),
     ...one.progress(),
+    lastIndex: one.appliedIndex(),
   }));
   const [marker, to, disks] = [
     new RestoreMarkerEntryEncoder(now, now, now),
     createStores(),
     { n1: 'd1' },
   ];
-  const logs = await transcribe(
+  const { logs } = await transcribe(
     { registry: kinds.builtIn, kinds, system, restoredUntil: now, partitions, stores },
     { map: PartitionMap.fromLayout(layout), stores: to, disks, stamp: marker.stamp },
     { keepsHistory, scratch: new MemoryArchive() },

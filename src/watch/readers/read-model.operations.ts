@@ -5,6 +5,8 @@ import type {
   ReadModelJobSelection,
   ReadModelListReply,
   ReadModelListRequest,
+  ReadModelResumeReply,
+  ReadModelResumeRequest,
   ReadModelSelection,
   ReadModelShowReply,
   ReadModelSkipReply,
@@ -31,6 +33,7 @@ const jobBody = selectionBody.extend({ jobId: name.optional() });
 const skipBody = selectionBody.extend({ failure: failedEntrySchema.optional() });
 const dropBody = selectionBody.extend({ version });
 const position = z.string().nullable();
+const resumeBody = selectionBody.extend({ position: failedEntrySchema.shape.position.optional() });
 const surveyBody = namespaceBody.extend({ ids: z.array(id), position });
 const orderBody = namespaceBody.extend({
   id,
@@ -39,6 +42,7 @@ const orderBody = namespaceBody.extend({
     z.strictObject({ action: z.literal('outcome'), position, jobId: name.optional() }),
     z.strictObject({ action: z.enum(['activate', 'cancel']), jobId: name.optional() }),
     z.strictObject({ action: z.enum(['rebuild', 'verify']) }),
+    z.strictObject({ action: z.literal('resume'), position }),
     z.strictObject({ action: z.literal('skip'), failure: failedEntrySchema }),
     z.strictObject({ action: z.literal('drop'), other: modelIdentitySchema }),
   ]),
@@ -75,6 +79,11 @@ export class ReadModelOperations {
   @MutatingAdminOperation('read-model.activate', jobBody)
   activate(body: ReadModelJobSelection): Promise<ReadModelJobReply> {
     return this.models.operator.control('activate', body);
+  }
+
+  @MutatingAdminOperation('read-model.resume', resumeBody)
+  resume(body: ReadModelResumeRequest): Promise<ReadModelResumeReply> {
+    return this.models.operator.resume(body);
   }
 
   @MutatingAdminOperation('read-model.cancel', jobBody)

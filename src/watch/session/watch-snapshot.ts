@@ -33,6 +33,8 @@ export async function sendWatchSnapshot(
   onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
+  // Defaults that change during the snapshot must differ from these, so they are read first.
+  const defaults = filter.listedKinds ? records.describeDefaults(filter.listedKinds) : undefined;
   const reached = new Map<PartitionId, LogIndex>();
   const sender = new SnapshotSender(watcher, messages);
   const hasWantedId = ({ key }: Pick<StoredRecord, 'key'>): boolean =>
@@ -70,7 +72,8 @@ export async function sendWatchSnapshot(
     sender.flush();
     reached.set(partition, image.index);
   }
-  watcher.send(messages.snapshotEnd(messages.positions(reached), watcher.flushAndCount()), true);
+  const position = messages.positions(reached);
+  watcher.send(messages.snapshotEnd(position, watcher.flushAndCount(), undefined, defaults), true);
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { KindDefaults } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
@@ -184,6 +185,10 @@ export class FakeWatchLog
   /** Maps every key to partition 1, regardless of where the test wrote it. */
   partitionsOf(keys: readonly string[] | null): PartitionId[] | null {
     return keys && [asPartitionId(1)];
+  }
+
+  describeDefaults(): KindDefaults {
+    return { generation: 0, hashes: {} };
   }
 
   kindsGeneration(): number {

@@ -52,6 +52,8 @@ export class AdministratorRequests {
         return jobOf(await requests.startJob(request.action));
       case 'activate':
         return jobOf(await requests.requestActivation(request.jobId));
+      case 'resume':
+        return { gap: await requests.resume(request.position) };
       case 'cancel':
         await requests.cancel(request.jobId);
         return { jobId: request.jobId };
@@ -75,10 +77,8 @@ export class AdministratorRequests {
 
   private describeCondition(stored: ModelState, end: string | null): ReadModelCondition {
     const { model, live, build } = stored;
-    const { state, position, progress, lastError, waitingReason } = this.runner.statusOf(
-      stored,
-      end,
-    );
+    const status = this.runner.statusOf(stored, end);
+    const { state, position, progress, lastError, waitingReason, gap, gapIfResumed } = status;
     const job = model.job && {
       jobId: model.job.id,
       type: model.job.type,
@@ -92,7 +92,7 @@ export class AdministratorRequests {
       holdsErasedRows: live.isErased,
       differingRows: countDifferences(model.outcomes),
     };
-    return { state, ...tables, job, lastError, waitingReason };
+    return { state, ...tables, job, lastError, waitingReason, gap, gapIfResumed };
   }
 
   private async catchUp(end: string | null): Promise<void> {

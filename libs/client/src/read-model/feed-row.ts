@@ -5,6 +5,7 @@ import type { ChangeMessage, SnapshotEndMessage } from '../watch/watch-types.js'
 import { recordOf, type RecordMessage } from './model-caller.js';
 import { createFeedRow, type FeedRow } from './model-state.js';
 import { partitionOf } from './positions.js';
+import { addReceived } from './received.js';
 
 /** Stands for the events before a horizon. No replay meets it, because nobody knows those events. */
 const BASE_KEY = 'base';
@@ -36,7 +37,7 @@ export function recordBatch(row: FeedRow, messages: readonly BatchMessage[]): Fe
   const sought = { ...row.sought };
   const isSeeking = Object.values(sought).includes(false);
   const lastChanges = new Map<string, ChangeMessage>();
-  let { horizon, isErased, hasBaseRecords, handled } = row;
+  let { horizon, defaults, isErased, hasBaseRecords, handled } = row;
   for (const message of messages) {
     if (message.event === 'change') {
       handled += 1;
@@ -48,12 +49,14 @@ export function recordBatch(row: FeedRow, messages: readonly BatchMessage[]): Fe
       hasBaseRecords = true;
     } else if (message.event === 'snapshot-end') {
       horizon = latestHorizonOf(message);
+      ({ defaults } = message);
       for (const { position } of message.horizons ?? [])
         lastEvents[partitionOf(position)] = BASE_KEY;
     } else if (message.event === 'erasure' && message.kind === null) isErased = true;
   }
   for (const [partition, change] of lastChanges) lastEvents[partition] = eventKeyOf(change);
-  return { ...row, lastEvents, sought, horizon, isErased, hasBaseRecords, handled };
+  const contents = { lastEvents, horizon, defaults, received: addReceived(row, messages) };
+  return { ...row, ...contents, sought, isErased, hasBaseRecords, handled };
 }
 
 const latestHorizonOf = ({ horizons = [] }: SnapshotEndMessage): string | null =>

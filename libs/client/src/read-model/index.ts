@@ -12,7 +12,9 @@ export type {
   ReadModelRepository,
   ReadModelStatus,
   ReadModelWaitOptions,
+  ResumableReadModelHandle,
 } from './read-model-handle.js';
+export type { ReadModelGap } from '@metad/contract';
 export type { MetadataReadModelOptions } from './read-model-registry.js';
 export { ReadModel } from './read-model.decorator.js';
 export type { Erasure, ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';

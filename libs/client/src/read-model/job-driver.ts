@@ -1,8 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import type { EntityManager } from 'typeorm';
 import { countEntriesBetween, createLoadingMarker, hasReached } from '../cqrs/checkpoint.js';
-import { findJobCause, findReasonToWait, hasMoreHistory, type RebuildFacts } from './job-rules.js';
+import type { ClusterInquiries } from './cluster-inquiries.js';
+import { continueRow, type Continuation } from './continuation.js';
 import {
+  findJobCause,
+  findReasonNotToResume,
+  findReasonToWait,
+  hasMoreHistory,
+  type RebuildFacts,
+} from './job-rules.js';
+import {
+  findContinuation,
   findNecessaryJob,
   findNextStep,
   findReasonNotToCompare,
@@ -16,12 +25,15 @@ import type { ModelDefinition } from './model-definition.js';
 import { createFeedRow, type Job, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import { isSameIncarnation } from './positions.js';
+import type { ReadModelStatus } from './read-model-handle.js';
+import { receivedBy } from './received.js';
 import { applyDifferences, compareTables, OutsideForeignKeyError } from './tables/index.js';
 
 export interface JobDependencies {
   readonly model: Pick<ModelDefinition, 'version'>;
   readonly hasOnBase: boolean;
   readonly store: ModelStore;
+  readonly inquiries: Pick<ClusterInquiries, 'refresh' | 'factsOf'>;
   /** Returns the end of the log, with every write that has taken effect. */
   readLogEnd(): Promise<string>;
   /** Makes a feed pass the entries that the model ignores. */
@@ -52,12 +64,26 @@ export class JobDriver {
 
   /** Takes the next step if one is due. Returns the new state, or null if there was nothing to do. */
   async advance(state: ModelState): Promise<ModelState | null> {
-    const { hasOnBase } = this.dependencies;
+    const { hasOnBase, inquiries, store } = this.dependencies;
+    inquiries.refresh(state);
     const isLimitOverdue = this.isLimitOverdue(state.build.limit);
-    const step = findNextStep(state, { hasOnBase, isLimitOverdue });
+    const step = findNextStep(state, { hasOnBase, isLimitOverdue, ...inquiries.factsOf(state) });
     switch (step.type) {
       case 'none':
         return null;
+      case 'continue':
+        return store.update(['model', 'build', 'live'], (now, manager) =>
+          isUnmoved(state, now) ? this.continueAt(now, manager, step.plan) : {},
+        );
+      case 'note-defaults':
+        return store.update(['model', 'live'], ({ model, live }) =>
+          model.job === null && live.generation === state.live.generation
+            ? {
+                model: { ...model, rebuiltFor: step.hashes },
+                live: { ...live, hasOldDefaults: true },
+              }
+            : {},
+        );
       case 'start':
         return this.startNecessaryJob();
       case 'catch-up':
@@ -103,6 +129,30 @@ export class JobDriver {
       // The marker keeps out the feeds of other instances until those have noticed the end.
       build: { ...createFeedRow(), checkpoint: createLoadingMarker() },
     };
+  }
+
+  /** Returns the rows after the live tables have moved to the planned position. The caller holds all rows. */
+  async continueAt(
+    state: ModelState,
+    manager: EntityManager,
+    plan: Continuation,
+  ): Promise<ModelState> {
+    const live = continueRow(state.live, plan, randomUUID());
+    const error = 'the job has ended, because the model continues with its live tables';
+    const ended = await this.end({ ...state, live }, manager, { error });
+    return { ...ended, model: { ...ended.model, halt: null } };
+  }
+
+  /** Returns how the live tables would continue, as far as the nodes have reported. */
+  planOf(state: ModelState): Continuation | undefined {
+    return findContinuation(state, this.dependencies.inquiries.factsOf(state));
+  }
+
+  /** Returns what the status says about gaps. */
+  gapsOf(state: ModelState): Pick<ReadModelStatus, 'gap' | 'gapIfResumed'> {
+    const plan = this.planOf(state);
+    const canResume = plan !== undefined && findReasonNotToResume(state, plan) === null;
+    return { gap: state.live.gap ?? null, gapIfResumed: canResume ? plan.gap : null };
   }
 
   private startNecessaryJob(): Promise<ModelState> {
@@ -178,8 +228,9 @@ export class JobDriver {
       return { ...withLimit(state, null), model: { ...model, job: { ...model.job, waiting } } };
     }
     const differences = await applyDifferences(manager, store.live, store.build);
-    const { lastEvents, horizon, checkpoint } = build;
-    const live = { ...createFeedRow(), checkpoint, lastEvents, horizon };
+    const { lastEvents, horizon, checkpoint, defaults } = build;
+    const received = receivedBy(build);
+    const live = { ...createFeedRow(), checkpoint, lastEvents, horizon, defaults, received };
     const report = reportOf(state, differences, findReasonNotToCompare(state));
     return this.end({ ...state, live }, manager, { report });
   }
@@ -190,10 +241,15 @@ export class JobDriver {
     const older = isFirst ? await store.readOlderVersions(manager, model.version) : [];
     return {
       richerVersion: older.find((version) => hasMoreHistory(version.state, state))?.schema ?? null,
+      plan: this.planOf(state),
       wouldEmpty: (await store.build.isEmpty(manager)) && !(await store.live.isEmpty(manager)),
     };
   }
 }
+
+/** Returns true if the live tables are the same in both states. */
+const isUnmoved = ({ live: seen }: ModelState, { live }: ModelState): boolean =>
+  live.generation === seen.generation && live.checkpoint === seen.checkpoint;
 
 /** Returns true for an error that repeating the transaction would not mend. */
 function isPermanent(error: unknown): error is Error {

@@ -2,6 +2,8 @@
  * The rules of a read model's jobs, as functions of its state. Their purpose is that nothing but
  * `activate` or an erasure discards rows that a replay cannot make again.
  */
+import type { DefaultsReply } from '@metad/contract';
+import type { Continuation } from './continuation.js';
 import {
   positionOf,
   type FeedRow,
@@ -9,13 +11,43 @@ import {
   type JobCause,
   type ModelState,
 } from './model-state.js';
-import { isSameIncarnation } from './positions.js';
+import { incarnationOf, isSameIncarnation } from './positions.js';
 
 /** Returns the cause for which the model needs a job that nobody has requested, or null. */
 export function findJobCause(live: FeedRow): JobCause | null {
   if (live.checkpoint === null) return 'first-build';
   if (live.isErased) return 'erased';
-  return live.lost === null ? null : 'lost';
+  if (live.lost !== null) return 'lost';
+  return live.hasOldDefaults === true ? 'defaults' : null;
+}
+
+/** Returns true if the live tables of a `history` model cannot follow the log, or will find that out. */
+export function needsLineage({ model, live, build }: ModelState): boolean {
+  const [from, to] = [positionOf(live), positionOf(build)];
+  if (model.needs !== 'history' || from === null || live.isErased) return false;
+  return live.lost !== null || (to !== null && !isSameIncarnation(from, to));
+}
+
+/** Returns why an operator cannot resume the model, or null. Without a plan, it checks only the state. */
+export function findReasonNotToResume(
+  { model, live }: ModelState,
+  plan?: Continuation,
+): string | null {
+  if (model.needs !== 'history') return 'it needs only the records, which a rebuild reads in full';
+  if (live.checkpoint === null) return 'it has no tables yet';
+  if (live.isErased || plan?.isErasedInGap === true)
+    return 'its namespace was erased, and its tables would keep the erased rows. Use activate or rebuild';
+  return live.lost === null ? 'its tables follow the log' : null;
+}
+
+/** Returns true if a snapshot would now give the records other defaults than the live tables have. */
+export function haveDefaultsChanged({ model, live }: ModelState, now: DefaultsReply): boolean {
+  const position = positionOf(live);
+  if (position === null || incarnationOf(position) !== now.incarnation) return false;
+  // The node that has answered lags behind the one that sent the snapshot.
+  if (now.generation < (live.defaults?.generation ?? 0)) return false;
+  const built = live.defaults?.hashes ?? model.rebuiltFor ?? {};
+  return Object.entries(now.hashes).some(([kind, hash]) => hash !== (built[kind] ?? ''));
 }
 
 /** Returns the job's decision to wait, if it concerns the present scratch tables. */
@@ -25,18 +57,33 @@ export function findWaiting({ model, build }: ModelState): Job['waiting'] {
 }
 
 /** Returns what the model waits for, or null. */
-export function describeWaiting(state: ModelState): string | null {
+export function describeWaiting(state: ModelState, plan?: Continuation): string | null {
   const { model, live } = state;
   const waiting = findWaiting(state);
+  const canResume = findReasonNotToResume(state, plan) === null;
+  const resume = 'resume to keep the rows and continue after a gap';
   if (waiting !== null && !waiting.isActivated && !live.isErased) {
-    return `${waiting.reason}. Use activate to apply the new tables, or cancel to discard them`;
+    const choices = canResume
+      ? `${resume}, or cancel to discard the new tables`
+      : 'or cancel to discard them';
+    return `${waiting.reason}. Use activate to apply the new tables, ${choices}`;
   }
   const isHalted =
     model.job === null && model.halt !== null && model.halt.cause === findJobCause(live);
-  return isHalted ? `${model.halt.reason}. Use rebuild to try again` : null;
+  if (!isHalted) return null;
+  return `${model.halt.reason}. Use rebuild to try again${canResume ? `, or ${resume}` : ''}`;
 }
 
 export const describeTrim = (horizon: string): string => `the log is trimmed up to ${horizon}`;
+
+/** Returns why no replay gives the live tables, even of a log that is not trimmed, or null. */
+export function findIrreproducible(live: FeedRow, plan?: Continuation): string | null {
+  if (live.gap !== undefined)
+    return `the live tables were resumed after a gap that ended at ${live.gap.until}, so a replay gives other rows`;
+  return live.hasOmittedEvents === true || plan?.hasOmittedEvents === true
+    ? 'a change of the layout has omitted the events of erased records, so a replay lacks what the live tables have kept of them'
+    : null;
+}
 
 /** Returns why a model without `onBase` cannot use its scratch tables, or null if it can. */
 export function findMissingBase({ live, build }: ModelState): string | null {
@@ -56,12 +103,12 @@ export function findObstacle({ live, build }: ModelState): string | null {
 
 /** Returns true if `older` may have events that the scratch tables lack. Null stands for an unreadable version. */
 export function hasMoreHistory(older: ModelState | null, { model, build }: ModelState): boolean {
-  if (build.horizon === null) return false;
-  if (older === null) return true;
+  if (older === null) return build.horizon !== null;
   const { needs, namespace } = older.model;
-  const { checkpoint, horizon } = older.live;
+  const { checkpoint, horizon, gap, hasOmittedEvents } = older.live;
   if (needs !== 'history' || namespace !== model.namespace || checkpoint === null) return false;
-  return horizon === null || horizon < build.horizon;
+  if (gap?.hasLostEvents === true || hasOmittedEvents === true) return true;
+  return build.horizon !== null && (horizon === null || horizon < build.horizon);
 }
 
 export interface RebuildFacts {
@@ -69,6 +116,8 @@ export interface RebuildFacts {
   readonly richerVersion: string | null;
   /** True if the scratch tables are empty, and the live ones are not. */
   readonly wouldEmpty: boolean;
+  /** How the live tables would continue, if they cannot follow the log. */
+  readonly plan?: Continuation | undefined;
 }
 
 /** Returns why the scratch tables must not be applied unasked, or null if they may. */
@@ -88,6 +137,10 @@ function findLostHistory({ live, build }: ModelState, facts: RebuildFacts): stri
     if (richer === null) return null;
     return `${describeTrim(build.horizon)}, so the new tables lack earlier events that may be in ${richer}`;
   }
+  if (facts.richerVersion !== null)
+    return `the log lacks events that may be in ${facts.richerVersion}`;
+  const irreproducible = findIrreproducible(live, facts.plan);
+  if (irreproducible !== null) return irreproducible;
   if (from === null || to === null || isSameIncarnation(from, to)) return null;
   const hasMetAll = Object.values(live.lastEvents).every((key) => build.sought[key] === true);
   return hasMetAll ? null : 'the restored cluster lacks events that the live tables contain';

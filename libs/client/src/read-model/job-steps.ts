@@ -5,18 +5,26 @@
  *
  * When the scratch tables have caught up, both feeds get one limit. The limit is what lets a job
  * compare the two sets of tables at exactly one position.
+ *
+ * After a restore, a `history` model first asks what was lost. If that is none of its events, it continues
+ * instead, in whichever phase its job is.
  */
+import type { DefaultsReply, LineageReply } from '@metad/contract';
 import { hasReached } from '../cqrs/checkpoint.js';
+import { planContinuation, type Continuation } from './continuation.js';
 import type { FeedName } from './feed-checkpoints.js';
 import {
   describeTrim,
   describeWaiting,
+  findIrreproducible,
   findJobCause,
   findMissingBase,
   findObstacle,
+  haveDefaultsChanged,
+  needsLineage,
 } from './job-rules.js';
 import { positionOf, type Job, type JobCause, type ModelState } from './model-state.js';
-import { furthestOf, isSameIncarnation } from './positions.js';
+import { furthestOf, incarnationOf, isSameIncarnation } from './positions.js';
 import type { ReadModelReport } from './read-model-handle.js';
 import type { TableDifferences } from './tables/index.js';
 
@@ -25,6 +33,10 @@ export type JobResult = { readonly report: ReadModelReport } | { readonly error:
 export type JobStep =
   /** No job is due, or the job waits for its feed, a handler or an operator. */
   | { readonly type: 'none' }
+  /** A restore has lost none of the live tables' events, so they continue, and any job ends. */
+  | { readonly type: 'continue'; readonly plan: Continuation }
+  /** The defaults of the kinds have changed, which makes a rebuild necessary. */
+  | { readonly type: 'note-defaults'; readonly hashes: DefaultsReply['hashes'] }
   /** The model needs a rebuild that nobody has requested. */
   | { readonly type: 'start'; readonly cause: JobCause }
   /** The scratch tables are at `position`, and get a limit once that is near the end of the log. */
@@ -38,8 +50,16 @@ export type JobStep =
   /** Finishing the job would be pointless. */
   | { readonly type: 'end-early'; readonly result: JobResult };
 
+/** What the nodes have reported. A fact is absent if the model does not need it, or the nodes are older than 0.10. */
+export interface ClusterFacts {
+  /** The way from the incarnation of a `history` model's live tables to the present one. */
+  readonly lineage?: LineageReply | 'pending';
+  /** The present defaults of a `records` model's kinds. */
+  readonly defaults?: DefaultsReply | undefined;
+}
+
 /** What the next step depends on, apart from the stored state. */
-export interface StepFacts {
+export interface StepFacts extends ClusterFacts {
   readonly hasOnBase: boolean;
   /** True if the feeds have had their present limit for too long. */
   readonly isLimitOverdue: boolean;
@@ -48,21 +68,43 @@ export interface StepFacts {
 const NONE: JobStep = { type: 'none' };
 
 export function findNextStep(state: ModelState, facts: StepFacts): JobStep {
-  const { model, build } = state;
-  if (model.job === null) {
-    const cause = findNecessaryJob(state);
-    return cause === null ? NONE : { type: 'start', cause };
-  }
+  const { model, live, build } = state;
+  const { lineage } = facts;
+  if (lineage === 'pending') return NONE;
+  const plan = findContinuation(state, facts);
+  if (plan?.gap === null && !isSameIncarnation(plan.position, positionOf(live) ?? plan.position))
+    return { type: 'continue', plan };
+  if (model.job === null) return findStepWithoutJob(state, facts);
   if (isLimitUseless(state, facts)) return { type: 'lift-limit' };
   const position = positionOf(build);
   if (position === null) return NONE;
-  const result = findEarlyResult(state, model.job, facts);
+  const result = findEarlyResult(state, model.job, facts, plan);
   if (result !== null) return { type: 'end-early', result };
   if (build.failure !== null || describeWaiting(state) !== null) return NONE;
   if (build.limit === null) return { type: 'catch-up', position };
-  if (isAtLimit(state)) return { type: 'conclude' };
+  // The lineage must reach the restore from which the scratch tables were built.
+  const isInformed = lineage === undefined || lineage.incarnation === incarnationOf(position);
+  if (isAtLimit(state)) return isInformed ? { type: 'conclude' } : NONE;
   const isBehind = (feed: FeedName): boolean => !hasReached(positionOf(state[feed]), build.limit);
   return { type: 'reach-limit', feeds: (['live', 'build'] as const).filter(isBehind) };
+}
+
+/** Returns how live tables that cannot follow the log would continue, if the nodes have reported that. */
+export function findContinuation(
+  state: ModelState,
+  { lineage }: ClusterFacts,
+): Continuation | undefined {
+  const position = positionOf(state.live);
+  if (typeof lineage !== 'object' || position === null || !needsLineage(state)) return undefined;
+  return planContinuation(state.live, position, lineage);
+}
+
+function findStepWithoutJob(state: ModelState, { defaults }: ClusterFacts): JobStep {
+  const cause = findNecessaryJob(state);
+  if (cause !== null) return { type: 'start', cause };
+  if (defaults === undefined || findJobCause(state.live) !== null) return NONE;
+  const { hashes } = defaults;
+  return haveDefaultsChanged(state, defaults) ? { type: 'note-defaults', hashes } : NONE;
 }
 
 /** Returns the cause of a job that must start now. A job that has halted does not start again. */
@@ -77,10 +119,17 @@ function isLimitUseless({ live, build }: ModelState, facts: StepFacts): boolean 
   return positionOf(build) === null || build.failure !== null || facts.isLimitOverdue;
 }
 
-function findEarlyResult(state: ModelState, job: Job, facts: StepFacts): JobResult | null {
+function findEarlyResult(
+  state: ModelState,
+  job: Job,
+  facts: StepFacts,
+  plan: Continuation | undefined,
+): JobResult | null {
   const { horizon } = state.build;
-  if (job.type === 'verify' && horizon !== null)
-    return { report: reportOf(state, null, describeTrim(horizon)) };
+  const notCompared =
+    horizon === null ? findIrreproducible(state.live, plan) : describeTrim(horizon);
+  if (job.type === 'verify' && notCompared !== null)
+    return { report: reportOf(state, null, notCompared) };
   const error = facts.hasOnBase ? null : findMissingBase(state);
   return error === null ? null : { error };
 }

@@ -1,8 +1,9 @@
 import { setTimeout as after } from 'node:timers/promises';
-import { MetadError } from '@metad/contract';
-import { findWaiting } from './job-rules.js';
+import { MetadError, type ReadModelGap } from '@metad/contract';
+import { planContinuation, type Continuation } from './continuation.js';
+import { findReasonNotToResume, findWaiting } from './job-rules.js';
 import type { ModelRunner } from './model-runner.js';
-import type { Job, ModelState } from './model-state.js';
+import { positionOf, type Job, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
 
@@ -17,7 +18,10 @@ export class ModelRequests {
   constructor(
     private readonly title: string,
     private readonly store: ModelStore,
-    private readonly runner: Pick<ModelRunner, 'jobs' | 'wake' | 'busyPollMs' | 'describeWaiting'>,
+    private readonly runner: Pick<
+      ModelRunner,
+      'jobs' | 'inquiries' | 'wake' | 'busyPollMs' | 'describeWaiting'
+    >,
   ) {}
 
   async runJob(type: Job['type'], signal: AbortSignal): Promise<ReadModelReport> {
@@ -63,6 +67,29 @@ export class ModelRequests {
     });
     this.runner.wake();
     return state;
+  }
+
+  /** With `shown`, the model is resumed only from that position. */
+  async resume(shown?: string | null): Promise<ReadModelGap | null> {
+    const { title, store, runner } = this;
+    const check = (state: ModelState, plan?: Continuation): void => {
+      const reason = findReasonNotToResume(state, plan);
+      if (reason !== null) throw refusal(`${title} cannot resume: ${reason}`);
+    };
+    const seen = await store.read();
+    check(seen);
+    const position = positionOf(seen.live) ?? '';
+    const lineage = await runner.inquiries.readLineage(position);
+    if (lineage === null) throw refusal(`${title} cannot resume: that needs nodes of metad 0.10`);
+    const plan = planContinuation(seen.live, position, lineage);
+    await store.update(['model', 'build', 'live'], (now, manager) => {
+      check(now, plan);
+      if (positionOf(now.live) !== position || (shown !== undefined && shown !== position))
+        throw refusal(`${title} has changed since its state was read. Look at it again`);
+      return runner.jobs.continueAt(now, manager, plan);
+    });
+    runner.wake();
+    return plan.gap;
   }
 
   async cancel(jobId?: string): Promise<void> {

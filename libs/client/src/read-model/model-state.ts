@@ -3,6 +3,7 @@
  * `metad_state` of the version's schema, and the instances coordinate only through those rows.
  */
 import { randomUUID } from 'node:crypto';
+import type { KindDefaults, ReadModelGap } from '@metad/contract';
 import { parseCheckpoint } from '../cqrs/checkpoint.js';
 import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
 import type { ReadModelOptions } from './read-model.decorator.js';
@@ -36,10 +37,15 @@ export interface ModelRow extends ModelIdentity {
   readonly outcomes: readonly JobOutcome[];
   /** The keys of the entries that an operator has skipped. */
   readonly skips: readonly string[];
+  /** The defaults that last caused a rebuild. They stand in if an instance of 0.9 has applied that rebuild. */
+  readonly rebuiltFor?: KindDefaults['hashes'];
 }
 
-/** Why a job runs: the live tables do not exist, cannot follow the log, or hold an erased namespace. */
-export type JobCause = 'request' | 'first-build' | 'lost' | 'erased';
+/**
+ * Why a job runs: it was requested, or the live tables do not exist, cannot follow the log, hold an
+ * erased namespace, or have records with outdated defaults.
+ */
+export type JobCause = 'request' | 'first-build' | 'lost' | 'erased' | 'defaults';
 
 export interface Job {
   readonly id: string;
@@ -58,6 +64,18 @@ export type JobOutcome = { readonly jobId: string; readonly type: Job['type'] } 
   | { readonly error: string }
 );
 
+/** What a set of tables has received from the log. Idle entries move the checkpoint, but not these indexes. */
+export interface Received {
+  /** An instance of 0.9 moves the checkpoint without this record, which is true only with this checkpoint. */
+  readonly checkpoint: string | null;
+  /** By partition, the index of the last event, erasure or base. */
+  readonly indexes: Readonly<Record<string, number>>;
+  /** By partition, a time up to which the tables are known to have followed the log. */
+  readonly times: Readonly<Record<string, string>>;
+  /** False if the tables have certainly received no erasure. */
+  readonly hasErasures: boolean;
+}
+
 export interface FeedRow {
   /** A random id that changes whenever the tables are emptied or a rebuild is applied to them. */
   readonly generation: string;
@@ -74,11 +92,21 @@ export interface FeedRow {
   readonly lastEvents: Readonly<Record<string, string>>;
   /** The latest horizon at which a partition's events began, or null if the whole log was read. */
   readonly horizon: string | null;
+  /** Read it with `receivedBy`. */
+  readonly received?: Received;
+  /** The defaults of the snapshot from which a `records` model's tables were built. */
+  readonly defaults?: KindDefaults | undefined;
 
   /** For the live tables, the reason why no watch can continue from their checkpoint. */
   readonly lost: string | null;
   /** True if the live tables have passed an erasure of the whole namespace. */
   readonly isErased: boolean;
+  /** True if the defaults of a `records` model's kinds have changed since the live tables were built. */
+  readonly hasOldDefaults?: boolean;
+  /** The period that covers all gaps after which the live tables were resumed. */
+  readonly gap?: ReadModelGap | undefined;
+  /** True if the live tables may reflect erased events that a change of the layout has omitted from the log. */
+  readonly hasOmittedEvents?: boolean;
 
   /** For the scratch tables, the live tables' last events when the build began, and those it has met. */
   readonly sought: Readonly<Record<string, boolean>>;

@@ -2,8 +2,10 @@
 import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
 import { furthestPosition, parseCheckpoint } from '../cqrs/checkpoint.js';
 
+export const incarnationOf = (position: string): string => parseLogPosition(position).incarnation;
+
 export const isSameIncarnation = (a: string, b: string): boolean =>
-  parseLogPosition(a).incarnation === parseLogPosition(b).incarnation;
+  incarnationOf(a) === incarnationOf(b);
 
 /** Returns the higher index of each partition. Ignores `other` if it is of another incarnation. */
 export const furthestOf = (position: string, other: string | null): string =>
@@ -28,3 +30,7 @@ export function partitionOf(position: string): string {
   const end = position.lastIndexOf('.');
   return position.slice(position.lastIndexOf('.', end - 1) + 1, end);
 }
+
+/** Returns the index of an entry's position, likewise without validation. */
+export const indexOf = (position: string): number =>
+  Number(position.slice(position.lastIndexOf('.') + 1));

@@ -1,4 +1,5 @@
 import type { Repository } from 'typeorm';
+import type { ReadModelGap } from '@metad/contract';
 import type { EntityType, RowDifference } from './tables/index.js';
 
 /** The asynchronous methods of a TypeORM repository that only read. */
@@ -47,6 +48,13 @@ export interface ReadModelStatus {
   readonly waitingReason: string | null;
   /** The time of the horizon if the live tables were built from a trimmed log, or null. */
   readonly historySince: string | null;
+  /**
+   * What `resume` has passed since the tables were built, or null. A model always sets this field and the
+   * next. They are optional because applications also create statuses, as in mocks.
+   */
+  readonly gap?: ReadModelGap | null;
+  /** What `resume` would pass now, or null if the model cannot resume. */
+  readonly gapIfResumed?: ReadModelGap | null;
 }
 
 export interface ReadModelReport {
@@ -96,4 +104,13 @@ export interface ReadModelHandle {
   cancel(): Promise<void>;
   /** Passes the entry that `status().lastError` names. Rejects if the model no longer fails there. */
   skip(lastError: Pick<ReadModelError, 'record' | 'position'>): Promise<void>;
+}
+
+/** Every injected handle has this type. `ReadModelHandle` lacks `resume`, so that existing mocks of it compile. */
+export interface ResumableReadModelHandle extends ReadModelHandle {
+  /**
+   * Makes a `history` model that cannot follow the log keep its rows and continue, and ends any job. Read
+   * `status().gapIfResumed` first. Resolves with the gap, or with null if nothing was missed.
+   */
+  resume(): Promise<ReadModelGap | null>;
 }

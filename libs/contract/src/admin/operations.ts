@@ -16,6 +16,8 @@ import type {
   ReadModelJobSelection,
   ReadModelListReply,
   ReadModelListRequest,
+  ReadModelResumeReply,
+  ReadModelResumeRequest,
   ReadModelSelection,
   ReadModelShowReply,
   ReadModelSkipReply,
@@ -188,6 +190,7 @@ export interface AdminOperations {
   'read-model.rebuild': Operation<ReadModelSelection, ReadModelJobReply>;
   'read-model.verify': Operation<ReadModelSelection, ReadModelJobReply>;
   'read-model.activate': Operation<ReadModelJobSelection, ReadModelJobReply>;
+  'read-model.resume': Operation<ReadModelResumeRequest, ReadModelResumeReply>;
   'read-model.cancel': Operation<ReadModelJobSelection, ReadModelJobReply>;
   'read-model.skip': Operation<ReadModelSkipRequest, ReadModelSkipReply>;
   'read-model.drop': Operation<

@@ -29,6 +29,17 @@ export interface ReadModelJob {
   readonly isWaiting: boolean;
 }
 
+/** A period whose events the tables of a `history` model may lack, because the model was resumed after it. */
+export interface ReadModelGap {
+  /** The start of the period in ISO 8601 format, or null if it is unknown. */
+  readonly since: string | null;
+  readonly until: string;
+  /** True if the tables may contain events that a restore has lost. */
+  readonly hasLostEvents: boolean;
+  /** States the period and its consequences for an operator. */
+  readonly message: string;
+}
+
 /** What an instance reports about its model. */
 export interface ReadModelCondition {
   readonly state: 'building' | 'following' | 'rebuilding' | 'failing' | 'waiting';
@@ -41,6 +52,10 @@ export interface ReadModelCondition {
   readonly job: ReadModelJob | null;
   readonly lastError: ReadModelFailure | null;
   readonly waitingReason: string | null;
+  /** What `resume` has passed since the tables were built, or null. An instance of 0.9 omits it. */
+  readonly gap?: ReadModelGap | null | undefined;
+  /** What `resume` would pass now, or null if the model cannot resume. */
+  readonly gapIfResumed?: ReadModelGap | null | undefined;
 }
 
 export interface ReadModelJobReport {
@@ -107,6 +122,16 @@ export interface ReadModelJobSelection extends ReadModelSelection {
 export interface ReadModelSkipRequest extends ReadModelSelection {
   /** The failure to skip, as `lastError` has shown it. The default is the current one. */
   readonly failure?: Pick<ReadModelFailure, 'record' | 'position'> | undefined;
+}
+
+export interface ReadModelResumeRequest extends ReadModelSelection {
+  /** The `position` that was shown with the gap. The model refuses if it has another. The default is the current one. */
+  readonly position?: string | null | undefined;
+}
+
+export interface ReadModelResumeReply extends ReadModelIdentity {
+  /** What the model has passed, or null if it has missed nothing. */
+  readonly gap: ReadModelGap | null;
 }
 
 export interface ReadModelShowReply extends ReadModelIdentity, ReadModelCondition {

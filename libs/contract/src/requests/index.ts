@@ -35,7 +35,9 @@ export {
   unregisterReaderSchema,
 } from './reader-requests.js';
 export {
+  defaultsRequestSchema,
   failedEntrySchema,
+  lineageRequestSchema,
   modelAnswerSchema,
   modelIdentitySchema,
 } from './read-model-requests.js';

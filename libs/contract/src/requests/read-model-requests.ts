@@ -44,6 +44,15 @@ export const failedEntrySchema = z.object({
 
 const failure = failedEntrySchema.extend({ message: text, time: z.iso.datetime() });
 
+const gap = z
+  .object({
+    since: z.iso.datetime().nullable(),
+    until: z.iso.datetime(),
+    hasLostEvents: z.boolean(),
+    message: text,
+  })
+  .nullable();
+
 const condition = z.object({
   state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
   position,
@@ -61,6 +70,8 @@ const condition = z.object({
     .nullable(),
   lastError: failure.nullable(),
   waitingReason: text.nullable(),
+  gap: gap.optional(),
+  gapIfResumed: gap.optional(),
 });
 
 const difference = z.object({
@@ -87,6 +98,7 @@ const answer: z.ZodType<ModelAnswer> = z
       .object({ jobId: name, type: jobType, report: report.nullable(), error: text.nullable() })
       .nullable(),
     jobId: name,
+    gap,
     isSchemaDropped: z.boolean(),
   })
   .partial();
@@ -98,4 +110,13 @@ export const modelAnswerSchema = z.strictObject({
   node: z.string(),
   token: z.string(),
   result: answer,
+});
+
+export const lineageRequestSchema = z.strictObject({
+  lineage: z.string().regex(/^[A-Za-z0-9]{1,32}$/, 'must be the id of an incarnation'),
+});
+
+export const defaultsRequestSchema = z.strictObject({
+  defaults: z.literal(true),
+  kinds: z.array(z.unknown()),
 });

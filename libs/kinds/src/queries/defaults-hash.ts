@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
-import { invalidFieldError } from '@metad/contract';
+import { invalidFieldError, type KindDefaults } from '@metad/contract';
 import { canonicalJson, memoizeByObject } from '@metad/foundation';
 import { fieldDefaultValue, itemDeclaration, type FieldDeclaration } from '../index.js';
-import type { KindRegistry } from '../rules/index.js';
+import type { ActiveKinds, KindRegistry } from '../rules/index.js';
 import type { WatchFilter } from './watch-filter.js';
 
 type Fields = Readonly<Record<string, FieldDeclaration>>;
@@ -20,6 +20,8 @@ function listDefaults(field: FieldDeclaration, path: string): FieldDefault[] {
 const listMemberDefaults = (fields: Fields, prefix: string): FieldDefault[] =>
   Object.entries(fields).flatMap(([name, field]) => listDefaults(field, prefix + name));
 
+const NO_FIELDS: Fields = {};
+
 const hashDefaults = memoizeByObject((fields: Fields) => {
   const defaults = Object.fromEntries(listMemberDefaults(fields, ''));
   return { text: hash('sha256', canonicalJson(defaults)).slice(0, 16) };
@@ -35,6 +37,20 @@ const hashDefaults = memoizeByObject((fields: Fields) => {
 export function defaultsHashOf(kind: string | null, kinds: KindRegistry): string | null {
   const definition = kind === null ? null : kinds.kind(kind);
   return definition === null ? null : hashDefaults(definition.declaration.fields).text;
+}
+
+/** Identifies the defaults of those of `kinds` that exist. */
+export function describeDefaults(
+  kinds: readonly string[],
+  { generation, registry }: ActiveKinds,
+): KindDefaults {
+  const hashes = kinds.flatMap((kind) => {
+    const text = defaultsHashOf(kind, registry);
+    return text === null
+      ? []
+      : [[kind, text === hashDefaults(NO_FIELDS).text ? '' : text] as const];
+  });
+  return { generation, hashes: Object.fromEntries(hashes) };
 }
 
 /** Throws INVALID_ARGUMENT unless a watch with this filter may use the option `watchDefaults`. */

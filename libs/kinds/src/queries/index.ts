@@ -36,7 +36,7 @@ export {
   WatchFilter,
 } from './watch-filter.js';
 export type { WatchConsistency, WatchFilterOptions } from './watch-filter.js';
-export { defaultsHashOf, requireKindForDefaults } from './defaults-hash.js';
+export { defaultsHashOf, describeDefaults, requireKindForDefaults } from './defaults-hash.js';
 export { databaseTimeToIsoString, toRecordMetadataColumn } from './record-columns.js';
 export type {
   BindSqlParameter,

@@ -57,6 +57,12 @@ export const NO_ERASURES: RememberedErasures = { items: [], forgottenThrough: 0 
 export const hashErasureScope = ({ namespace, kind = '', key = '' }: ErasureScope): string =>
   sha256Hex(`${namespace} ${kind} ${key}`).slice(0, 24);
 
+/** Returns the index of the last remembered erasure of exactly this scope, or 0. */
+export function findErasureIndex({ items }: RememberedErasures, scope: ErasureScope): number {
+  const hash = hashErasureScope(scope);
+  return items.find((erasure) => erasure.hash === hash)?.index ?? 0;
+}
+
 /** Returns the retention state after the accepted `erase` entry at `index`. */
 export function rememberErasure(
   retention: PartitionRetention,

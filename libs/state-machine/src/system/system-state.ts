@@ -1,6 +1,6 @@
 import type { DynamicKindsDiff, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode } from '@metad/raft';
-import type { BackupVerification, BucketSettings, Layout } from '@metad/contract';
+import type { BackupVerification, BucketSettings, Layout, TranscriptBounds } from '@metad/contract';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
 import type { RetentionPolicy, RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import type { ClusterBusinessRulesFingerprints, BusinessRulesFingerprint } from './active-rules.js';
@@ -22,6 +22,13 @@ export interface LayoutEnd {
   /** The index of the restore's last entry by new partition number. New events follow it. */
   readonly startIndexes: readonly number[];
   readonly keepsHistory: boolean;
+  /** Present if the history was kept. Restores record this and the next field from release 0.10 on. */
+  readonly transcript?: TranscriptBounds;
+  /**
+   * Like `erasureIndexes`, for the erasures of whole namespaces, by their `hashErasureScope`. It covers
+   * the namespaces that had a registered read model, or whose erasure the restore has replayed.
+   */
+  readonly namespaceErasures?: Readonly<Record<string, readonly number[]>>;
 }
 
 export interface FormerLayout extends LayoutEnd {

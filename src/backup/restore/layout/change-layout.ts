@@ -3,7 +3,12 @@
  * history thus stays in one partition, and no reader of the logs needs to know of the change.
  * If the history is dropped, the horizon of each former partition is its end.
  */
-import { findLayoutError, OTHER_NAMESPACES, type Layout } from '@metad/contract';
+import {
+  findLayoutError,
+  OTHER_NAMESPACES,
+  type Layout,
+  type TranscriptBounds,
+} from '@metad/contract';
 import { recordHash, RecordSetDigest, type StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, asLogTime, asRaftTerm, invariant } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
@@ -73,15 +78,18 @@ interface TranscriptionOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
 
-/**
- * Returns the logs of the new layout, which lack only the restore's marker. Throws `RestoreRefused`
- * if a partition would exceed a limit, or a namespace must stay gathered.
- */
+interface Transcription {
+  /** The logs of the new layout, which lack only the restore's marker. */
+  readonly logs: readonly UserLog[];
+  readonly bounds: TranscriptBounds;
+}
+
+/** Throws `RestoreRefused` if a partition would exceed a limit, or a namespace must stay gathered. */
 export async function transcribe(
   former: FormerCluster,
   layout: NewLayout,
   { keepsHistory, scratch, onProgress }: TranscriptionOptions,
-): Promise<readonly UserLog[]> {
+): Promise<Transcription> {
   const { registry, kinds, system, restoredUntil } = former;
   const partitions = keepsHistory ? former.partitions : former.partitions.map(withoutHistory);
   const highest = (valueOf: (partition: FormerPartition) => number): number =>
@@ -126,7 +134,9 @@ export async function transcribe(
     for (const record of withoutIndexes(machine.records)) found.add(recordHash(record));
   }
   invariant(found.toString() === expected.toString(), 'a new layout must have the same records');
-  return logs;
+  const ends = logs.map(({ partition, next }) => writer.historyEnds.get(partition) ?? next.index);
+  const changeIndexes = [0, ...histories.map(({ changeIndex }) => changeIndex)];
+  return { logs, bounds: { changeIndexes, historyIndexes: [0, ...ends] } };
 }
 
 const withoutHistory = (partition: FormerPartition): FormerPartition => ({

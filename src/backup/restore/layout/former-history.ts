@@ -31,6 +31,8 @@ const entryLengthMax = 128 * 1024;
 /** A restored partition of the former layout, with all transactions resolved. */
 export interface FormerPartition extends PartitionProgress {
   readonly partition: PartitionId;
+  /** The last entry that was taken from the backup. The restore has written the later ones. */
+  readonly lastIndex: number;
 }
 
 interface FormerChange {
@@ -45,6 +47,8 @@ export interface FormerEntry {
   readonly time: LogTime;
   /** The generation of the partition's kinds. */
   readonly generation: number;
+  /** True if the restore has written the entry. */
+  readonly isOfRestore: boolean;
   readonly cause: ChangeCause;
   readonly changes: readonly FormerChange[];
 }
@@ -64,6 +68,8 @@ interface ReplayedPartition {
  */
 export class FormerHistory {
   earliestTime = Infinity;
+  /** No later entry of the backup has a change or an erasure. */
+  changeIndex: number;
   /** The index of the last erasure of each scope. */
   private readonly erasures = new Map<string, number>();
   private readonly appender: ArchiveAppender;
@@ -74,6 +80,7 @@ export class FormerHistory {
     private readonly registry: KindRegistry,
     private readonly scratch: LogEntryArchive,
   ) {
+    this.changeIndex = former.horizon.index;
     const first = { index: asLogIndex(1), term: asRaftTerm(1) };
     this.appender = new ArchiveAppender(former.partition, first);
   }
@@ -129,10 +136,13 @@ export class FormerHistory {
   private add(entry: AppliedEntry, generation: number): void {
     const { index, time, command, actor, provedBy, reason, erased } = entry;
     if (erased !== undefined) this.erasures.set(nameOf(erased), index);
+    const isOfRestore = index > this.former.lastIndex;
+    if (!isOfRestore && (erased !== undefined || entry.changes.length > 0))
+      this.changeIndex = index;
     for (const [commandId, all] of this.changesByCommand(entry)) {
       const cause = { commandId, command, actor, provedBy, reason };
       for (const changes of all.length === 1 ? [all] : splitByLength(all)) {
-        this.write({ index, time, generation, cause, changes });
+        this.write({ index, time, generation, isOfRestore, cause, changes });
         this.earliestTime = Math.min(this.earliestTime, time);
       }
     }

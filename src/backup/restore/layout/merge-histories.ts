@@ -11,6 +11,7 @@ interface Head {
  *
  * The generation of the kinds takes precedence over the time. If a kind was removed and created again
  * with another partition key, two partitions have changes under one id, and their clocks may disagree.
+ * The restore's own changes come last, so that a reader of the former logs can continue before them.
  */
 export async function* mergeHistories(
   histories: readonly FormerHistory[],
@@ -43,4 +44,4 @@ export async function* mergeHistories(
 }
 
 const compare = (a: FormerEntry, b: FormerEntry): number =>
-  a.generation - b.generation || a.time - b.time;
+  Number(a.isOfRestore) - Number(b.isOfRestore) || a.generation - b.generation || a.time - b.time;

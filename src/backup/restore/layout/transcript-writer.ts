@@ -41,6 +41,8 @@ export class TranscriptWriter {
   readonly logs: readonly UserLog[];
   /** The final kinds, by which all changes are routed. */
   readonly registry: KindRegistry;
+  /** The index before the first of the restore's own changes, for each log that has one. */
+  readonly historyEnds = new Map<PartitionId, number>();
   private lastChanges: readonly RecordChange[] = [];
 
   constructor(
@@ -81,8 +83,10 @@ export class TranscriptWriter {
     }
   }
 
-  async addChanges({ time, cause, changes: all }: FormerEntry): Promise<void> {
+  async addChanges({ time, isOfRestore, cause, changes: all }: FormerEntry): Promise<void> {
     for (const [log, own] of this.route(all, ({ change }) => change)) {
+      if (isOfRestore && !this.historyEnds.has(log.partition))
+        this.historyEnds.set(log.partition, log.next.index - 1);
       const changes = own.map(({ change }) => change);
       await this.append(log, { step: 'changes', cause, changes }, time);
       const overlap = this.lastChanges.find(

@@ -7,6 +7,7 @@ import {
   PartitionStateMachine,
   TransactionDriver,
   type LogEntryHeaderFields,
+  type SystemState,
 } from '@metad/state-machine';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, asLogTime, asRaftTerm, type PartitionId } from '@metad/foundation';
@@ -23,10 +24,14 @@ import { createMemoryKinds } from './memory-kinds.js';
 
 type Entry = Parameters<PartitionStateMachine['apply']>[0];
 
+type Forks = NonNullable<SystemState['forks']>;
+
 /** The contents of a backup. */
 export interface SavedLogs {
   readonly logs: ReadonlyMap<PartitionId, readonly Entry[]>;
   readonly kinds: ActiveKinds;
+  /** The forks of a cluster that is restored from the backup. */
+  readonly forks: Forks;
 }
 
 interface MemoryPartition {
@@ -45,6 +50,9 @@ const expiriesPerEntryMax = 256;
  */
 export class MemoryPartitions {
   incarnation = newIncarnation();
+  forks: Forks = [];
+  /** The start time of each restored incarnation, in the order of the restores. */
+  readonly restoreTimes = new Map<string, number>();
   readonly level = FEATURE_LEVELS.length;
   /** The key for secret fields, which lasts as long as the records. */
   readonly keys = createTemporaryKeyRing();
@@ -127,14 +135,18 @@ export class MemoryPartitions {
   /** No part may be open, here and in `restore`. */
   save(): SavedLogs {
     const logs = new Map(Array.from(this.states, ([partition, { log }]) => [partition, [...log]]));
-    return { logs, kinds: this.now };
+    const lastIndexes = [0, ...Array.from(logs.values(), (log) => log.length)];
+    const forks = [...this.forks, { incarnation: this.incarnation, lastIndexes }];
+    return { logs, kinds: this.now, forks };
   }
 
   /** Replaces the logs. As in a cluster, versions and fences continue above those of the lost history. */
-  restore({ logs, kinds }: SavedLogs): void {
+  restore({ logs, kinds, forks }: SavedLogs): void {
     const versions = this.partitions().map((one) => this.machine(one).progress().version);
     const marker = { versionsSkipped: 1, versionFloor: Math.max(...versions) + 1 };
     this.incarnation = newIncarnation();
+    this.forks = forks;
+    this.restoreTimes.set(this.incarnation, this.time);
     this.now = kinds;
     for (const listener of this.restoreListeners) listener();
     for (const [partition, log] of logs) {

@@ -28,6 +28,7 @@ import {
 } from '@metad/kinds/queries';
 import type { WireConnection } from '../../wire/wire-connection.js';
 import { MemoryInbox } from './memory-inbox.js';
+import { answerDefaultsRequest, answerLineageRequest } from './memory-inquiries.js';
 import type { MemoryPartitions } from './memory-partitions.js';
 import { createMemoryReaderPorts } from './memory-reader-ports.js';
 import { MemoryWatch } from './memory-watch.js';
@@ -89,6 +90,9 @@ export class MemoryWatchHandler {
     if (value['report'] !== undefined) return readerRequests.report(namespace, given);
     if (value['unregister'] !== undefined) return readerRequests.unregister(namespace, value);
     if (value['wait'] !== undefined) return readerRequests.checkWait(namespace, value);
+    if (value['lineage'] !== undefined)
+      return answerLineageRequest(this.partitions, namespace, value);
+    if (value['defaults'] !== undefined) return answerDefaultsRequest(this.partitions, value);
     if (value['close'] !== undefined) return this.close(value['close'] as string);
     const request = this.parseOpenRequest(namespace, value);
     if (request.reader === null) return this.start(request);

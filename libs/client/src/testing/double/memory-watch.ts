@@ -10,6 +10,7 @@ import {
   changeLeavesFilter,
   changeMatchesFilter,
   defaultsHashOf,
+  describeDefaults,
   erasureMatchesFilter,
   partitionsForFilter,
   recordMatchesFilter,
@@ -59,7 +60,11 @@ export class MemoryWatch {
         this.send({ event: 'snapshot', record: body, position });
       }
     }
-    this.send({ event: 'snapshot-end', position: this.position(), messages: this.messages });
+    const { messages, filter } = this;
+    const defaults = filter.listedKinds
+      ? describeDefaults(filter.listedKinds, state.now)
+      : undefined;
+    this.send({ event: 'snapshot-end', position: this.position(), messages, defaults });
   }
 
   /** Sends the records at each partition's horizon, and moves the watch's position there. */

@@ -8,6 +8,8 @@ import {
   type ReadModelIdentity,
   type ReadModelJobReply,
   type ReadModelJobSelection,
+  type ReadModelResumeReply,
+  type ReadModelResumeRequest,
   type ReadModelSelection,
   type ReadModelShowReply,
   type ReadModelSkipReply,
@@ -70,6 +72,16 @@ export class ModelOperator {
         ? { action }
         : { action, jobId: jobId ?? target.condition.job?.jobId ?? 'none' };
     return { ...target.model, jobId: (await this.ask(target, request)).jobId ?? '' };
+  }
+
+  async resume({ position, ...selection }: ReadModelResumeRequest): Promise<ReadModelResumeReply> {
+    const target = await this.findRunning(selection);
+    // The request names the position, so an instance that receives it late cannot pass a later gap.
+    const { gap = null } = await this.ask(target, {
+      action: 'resume',
+      position: position === undefined ? target.condition.position : position,
+    });
+    return { ...target.model, gap };
   }
 
   async skip({ failure: given, ...selection }: ReadModelSkipRequest): Promise<ReadModelSkipReply> {

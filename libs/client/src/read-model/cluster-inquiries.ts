@@ -1,0 +1,116 @@
+import type { LoggerService } from '@nestjs/common';
+import { MetadError, type DefaultsReply, type LineageReply } from '@metad/contract';
+import type { MetadClient } from '../metad-client.js';
+import { rejectsField, WATCH_REQUEST } from '../watch/watch-wire.js';
+import { needsLineage } from './job-rules.js';
+import type { ClusterFacts } from './job-steps.js';
+import type { ModelDefinition } from './model-definition.js';
+import { positionOf, type FeedRow, type ModelState } from './model-state.js';
+import { incarnationOf } from './positions.js';
+
+export type ModelClient = Pick<MetadClient, 'watch' | typeof WATCH_REQUEST>;
+
+export interface InquiryDependencies {
+  readonly model: Pick<ModelDefinition, 'title' | 'kinds'>;
+  readonly client: ModelClient;
+  /** The interval at which the defaults are read, and a request that has failed is repeated. */
+  readonly pollMs: number;
+  readonly logger: Pick<LoggerService, 'warn'>;
+  /** Aborts when the model stops. */
+  readonly signal: AbortSignal;
+  /** Called when a reply has arrived for which the model may be waiting. */
+  wake(): void;
+}
+
+/** A lineage is costlier than the defaults, and a node before 0.10 has neither, so both are asked less often. */
+const slowPollFactor = 10;
+
+/** The latest reply to one request. */
+interface Inquiry {
+  readonly key: string;
+  /** Undefined until a node has answered, and null if that node is older than 0.10. */
+  reply?: object | null;
+  /** The incarnation of the scratch tables when the request was last sent. */
+  buildIncarnation: string | null;
+  /** The time at which the request is sent again. It is infinite while a reply is outstanding. */
+  dueAt: number;
+}
+
+const incarnationOfRow = (row: FeedRow): string | null => {
+  const position = positionOf(row);
+  return position === null ? null : incarnationOf(position);
+};
+
+/**
+ * Asks the nodes for the facts that a model's next step depends on. The requests run in the background,
+ * so that a cluster that does not answer delays nothing else.
+ */
+export class ClusterInquiries {
+  private inquiry: Inquiry | null = null;
+  private warning: string | null = null;
+
+  constructor(private readonly dependencies: InquiryDependencies) {}
+
+  /** Returns the latest replies that fit the state, without asking. */
+  factsOf(state: ModelState): ClusterFacts {
+    const request = this.requestOf(state);
+    if (request === null) return {};
+    const reply = this.inquiry?.key === JSON.stringify(request) ? this.inquiry.reply : undefined;
+    if (reply === null) return {};
+    if ('lineage' in request) return { lineage: (reply as LineageReply | undefined) ?? 'pending' };
+    return { defaults: reply as DefaultsReply | undefined };
+  }
+
+  /** Sends the request that the state calls for, if it is due. */
+  refresh(state: ModelState): void {
+    const request = this.requestOf(state);
+    if (request === null) return void (this.inquiry = null);
+    const key = JSON.stringify(request);
+    if (this.inquiry?.key !== key) this.inquiry = { key, buildIncarnation: null, dueAt: 0 };
+    const { inquiry } = this;
+    // Scratch tables in another incarnation show that there was a further restore.
+    const incarnation = incarnationOfRow(state.build) ?? inquiry.buildIncarnation;
+    const isOutdated = incarnation !== inquiry.buildIncarnation && inquiry.dueAt < Infinity;
+    if (!isOutdated && performance.now() < inquiry.dueAt) return;
+    inquiry.buildIncarnation = incarnation;
+    void this.repeat(inquiry, request, isOutdated || inquiry.reply === undefined);
+  }
+
+  /** Resolves with null if the node is older than 0.10. */
+  async readLineage(position: string): Promise<LineageReply | null> {
+    return (await this.send({ lineage: incarnationOf(position) })) as LineageReply | null;
+  }
+
+  private requestOf(state: ModelState): object | null {
+    const lineage = incarnationOfRow(state.live);
+    if (lineage === null) return null;
+    if (state.model.needs === 'history') return needsLineage(state) ? { lineage } : null;
+    return { defaults: true, kinds: [...this.dependencies.model.kinds.keys()] };
+  }
+
+  private async repeat(inquiry: Inquiry, request: object, isAwaited: boolean): Promise<void> {
+    const { dependencies } = this;
+    let { pollMs } = dependencies;
+    inquiry.dueAt = Infinity;
+    try {
+      inquiry.reply = await this.send(request);
+      this.warning = null;
+      if (inquiry.reply === null || 'lineage' in request) pollMs *= slowPollFactor;
+      if (isAwaited) dependencies.wake();
+    } catch (error) {
+      const warning = `${dependencies.model.title} cannot find out yet whether its tables can continue: ${String(error)}`;
+      if ('lineage' in request && warning !== this.warning && !dependencies.signal.aborted)
+        dependencies.logger.warn(warning);
+      this.warning = warning;
+    }
+    inquiry.dueAt = performance.now() + pollMs;
+  }
+
+  private send(request: object): Promise<object | null> {
+    const [field = ''] = Object.keys(request);
+    return this.dependencies.client[WATCH_REQUEST](request).catch((error: unknown) => {
+      if (error instanceof MetadError && rejectsField(error, field)) return null;
+      throw error;
+    });
+  }
+}

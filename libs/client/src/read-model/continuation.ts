@@ -1,0 +1,186 @@
+/**
+ * Finds the position at which the live tables of a `history` model can continue in the present logs.
+ *
+ * The position passes through each restore in turn, and then past the horizons. Wherever that skips
+ * entries, or a restore has lost an entry that the tables have received, there is a gap. A model
+ * continues by itself only without a gap. In either case, it never receives an entry twice.
+ */
+import {
+  formatMultiPartitionPosition,
+  parseLogPosition,
+  type LineageReply,
+  type ReadModelGap,
+  type RestoreDescription,
+} from '@metad/contract';
+import type { FeedRow, Received } from './model-state.js';
+import { receivedBy } from './received.js';
+
+export interface Continuation {
+  readonly position: string;
+  readonly received: Received;
+  readonly gap: ReadModelGap | null;
+  /** True if the whole namespace was erased within the gap. */
+  readonly isErasedInGap: boolean;
+  /** True if a change of the layout has omitted erased events that the tables may reflect. */
+  readonly hasOmittedEvents: boolean;
+}
+
+/** The place of the tables in one partition's log. */
+interface Cursor {
+  /** The tables continue after this index. */
+  readonly next: number;
+  /** The entries after this index, up to `next`, are skipped. */
+  readonly followed: number;
+  /** The last entry that the tables contain. */
+  readonly received: number;
+  /** A time up to which the tables are known to have followed the log. */
+  readonly time: string | null;
+}
+
+/** The result of the restores so far. */
+interface Translation extends Pick<Continuation, 'gap' | 'isErasedInGap' | 'hasOmittedEvents'> {
+  readonly cursors: ReadonlyMap<number, Cursor>;
+}
+
+/** Stands for a partition of which the tables know nothing. */
+const UNKNOWN: Cursor = { next: 0, followed: 0, received: 0, time: null };
+
+/** `lineage` must begin at the incarnation of `position`, which is that of `live`. */
+export function planContinuation(
+  live: FeedRow,
+  position: string,
+  lineage: LineageReply,
+): Continuation {
+  const { indexes, times, hasErasures } = receivedBy(live);
+  const cursors = new Map<number, Cursor>();
+  for (const [partition, next] of parseLogPosition(position).indexes) {
+    const time = times[partition] ?? live.horizon;
+    cursors.set(partition, { next, followed: next, received: indexes[partition] ?? next, time });
+  }
+  let result: Translation = { cursors, gap: null, isErasedInGap: false, hasOmittedEvents: false };
+  for (const restore of lineage.restores ?? [unrelatedRestoreOf(lineage)]) {
+    result =
+      restore.layoutChange === undefined
+        ? passRestore(result, restore)
+        : passLayoutChange(result, restore, restore.layoutChange, hasErasures);
+  }
+  return conclude(result, lineage, hasErasures);
+}
+
+/** The tables may contain any entry of a cluster that does not descend from theirs, so they continue at its end. */
+function unrelatedRestoreOf({ partitions, time }: LineageReply): RestoreDescription {
+  const startIndexes: number[] = [];
+  for (const { partition, endIndex } of partitions) startIndexes[partition] = endIndex;
+  return { time, lastIndexes: null, startIndexes };
+}
+
+function passRestore(before: Translation, restore: RestoreDescription): Translation {
+  const { time, lastIndexes, startIndexes } = restore;
+  const cursors = new Map<number, Cursor>();
+  let { gap } = before;
+  if (lastIndexes === null) {
+    // The abandoned incarnation may have had another layout.
+    for (const { time: since } of before.cursors.values()) gap = widenGap(gap, since, time, true);
+    for (const [partition, next = 0] of [...startIndexes.entries()].slice(1)) {
+      const followed = Math.min((before.cursors.get(partition) ?? UNKNOWN).followed, next);
+      cursors.set(partition, { next, followed, received: next, time });
+    }
+    return { ...before, cursors, gap };
+  }
+  for (const [partition, cursor] of before.cursors) {
+    const [last = 0, start = 0] = [lastIndexes[partition], startIndexes[partition]];
+    const followed = Math.min(cursor.followed, last);
+    if (cursor.received <= last) {
+      cursors.set(partition, { ...cursor, next: Math.min(cursor.next, last), followed });
+    } else {
+      // The restore's own entries can commit a transaction whose events the tables already contain.
+      gap = widenGap(gap, cursor.time, time, true);
+      cursors.set(partition, { next: start, followed, received: start, time });
+    }
+  }
+  return { ...before, cursors, gap };
+}
+
+function passLayoutChange(
+  before: Translation,
+  { time, lastIndexes, startIndexes }: RestoreDescription,
+  layout: NonNullable<RestoreDescription['layoutChange']>,
+  hasErasures: boolean,
+): Translation {
+  const { transcript } = layout;
+  let { gap, isErasedInGap, hasOmittedEvents } = before;
+  let isComplete = true;
+  for (const [partition, cursor] of before.cursors) {
+    const isLost = cursor.received > (lastIndexes?.[partition] ?? -1);
+    if (isLost || cursor.next < (transcript?.changeIndexes[partition] ?? Infinity)) {
+      gap = widenGap(gap, cursor.time, time, isLost);
+      isComplete = false;
+    }
+    const erasure = layout.erasureIndexes[partition] ?? 0;
+    hasOmittedEvents ||= erasure > (hasErasures ? 0 : cursor.followed);
+    isErasedInGap ||= (layout.namespaceErasureIndexes[partition] ?? 0) > cursor.followed;
+  }
+  const starts = isComplete && transcript ? transcript.historyIndexes : startIndexes;
+  const cursors = new Map<number, Cursor>();
+  for (const [partition, next] of [...starts.entries()].slice(1))
+    cursors.set(partition, { next, followed: next, received: next, time });
+  return { cursors, gap, isErasedInGap, hasOmittedEvents };
+}
+
+/** Moves the cursors of the namespace's partitions past the horizons. */
+function conclude(
+  { cursors, ...result }: Translation,
+  { incarnation, partitions }: LineageReply,
+  hasErasures: boolean,
+): Continuation {
+  let { gap, isErasedInGap } = result;
+  const nextIndexes = new Map<number, number>();
+  const indexes: Record<string, number> = {};
+  const times: Record<string, string> = {};
+  for (const { partition, horizonIndex, horizonTime, namespaceErasureIndex } of partitions) {
+    const cursor = cursors.get(partition) ?? UNKNOWN;
+    const isTrimmed = cursor.next < horizonIndex;
+    if (isTrimmed) gap = widenGap(gap, cursor.time, horizonTime, false);
+    const next = Math.max(cursor.next, horizonIndex);
+    isErasedInGap ||= cursor.followed < namespaceErasureIndex && namespaceErasureIndex <= next;
+    nextIndexes.set(partition, next);
+    indexes[partition] = cursor.received;
+    if (cursor.time !== null) times[partition] = cursor.time;
+  }
+  const position = formatMultiPartitionPosition(incarnation, nextIndexes);
+  const received = { checkpoint: position, indexes, times, hasErasures };
+  return { position, received, gap, isErasedInGap, hasOmittedEvents: result.hasOmittedEvents };
+}
+
+/** Returns a gap that covers `gap` and a further period. A null `from` is unknown. */
+function widenGap(
+  gap: ReadModelGap | null,
+  from: string | null,
+  to: string,
+  isLost: boolean,
+): ReadModelGap {
+  const starts = [from, gap === null ? from : gap.since];
+  const since = starts.includes(null) ? null : (starts.sort()[0] ?? null);
+  // The clocks of two leaders, or of a leader and the restore, may disagree.
+  const until = [to, gap?.until ?? to, from ?? to].sort().at(-1) ?? to;
+  const hasLostEvents = isLost || gap?.hasLostEvents === true;
+  const message = [
+    `The tables may lack the events ${since === null ? 'up' : `from ${since}`} to ${until}.`,
+    ...(hasLostEvents
+      ? ['Commands that the restore has lost stay counted, and count twice if they run again.']
+      : []),
+    'Repeat the erasures of that period with metactl erase, because they cannot be delivered.',
+  ].join(' ');
+  return { since, until, hasLostEvents, message };
+}
+
+/** Returns the row of live tables that continue as planned. Their feeds notice the new generation. */
+export function continueRow(live: FeedRow, plan: Continuation, generation: string): FeedRow {
+  const { position: checkpoint, received, gap } = plan;
+  return {
+    ...live,
+    ...{ generation, checkpoint, received, limit: null, failure: null, lost: null },
+    ...(gap && { gap: widenGap(live.gap ?? null, gap.since, gap.until, gap.hasLostEvents) }),
+    ...(plan.hasOmittedEvents && { hasOmittedEvents: true }),
+  };
+}

@@ -1,0 +1,69 @@
+import type { RestoreDescription } from '@metad/contract';
+import { formatIsoTime } from '@metad/eventsourcing';
+import { hashErasureScope } from '../retention/erasure.js';
+import type { SystemState } from './system-state.js';
+
+export type ClusterLineage = Pick<
+  SystemState,
+  'incarnation' | 'former' | 'forks' | 'formerLayouts'
+>;
+
+export interface IncarnationOrder {
+  /** Returns the time of the restore that began an incarnation, in milliseconds since the epoch. */
+  startOf(incarnation: string): number;
+  /** Returns true if both belong to one cluster, and `one` began after `other`. */
+  isLater(one: string, other: string): boolean;
+}
+
+/**
+ * Describes the restores that lead from an incarnation to the present one, as far as they concern a
+ * namespace. Returns null if the cluster knows no such way.
+ *
+ * The cluster knows nothing of an incarnation that was abandoned by restoring an earlier backup. The
+ * way from there begins with the first restore that followed it in time.
+ */
+export function describeRestoresSince(
+  lineage: ClusterLineage,
+  incarnation: string,
+  namespace: string,
+  order: IncarnationOrder,
+): RestoreDescription[] | null {
+  const all = [...(lineage.former ?? []), lineage.incarnation];
+  const isKnown = all.includes(incarnation);
+  const first = isKnown
+    ? all.indexOf(incarnation)
+    : all.findIndex((one) => order.isLater(one, incarnation)) - 1;
+  if (first < 0) return null;
+  const restores: RestoreDescription[] = [];
+  for (const [at, ended] of all.slice(first, -1).entries()) {
+    const restore = describeEnd(lineage, ended, namespace);
+    if (restore === null) return null;
+    const time = formatIsoTime(order.startOf(all[first + at + 1] as string));
+    restores.push({ ...restore, time, ...(at === 0 && !isKnown && { lastIndexes: null }) });
+  }
+  return restores;
+}
+
+function describeEnd(
+  { forks = [], formerLayouts = [] }: ClusterLineage,
+  ended: string,
+  namespace: string,
+): Omit<RestoreDescription, 'time'> | null {
+  const layout = formerLayouts.find(({ incarnation }) => incarnation === ended);
+  if (layout !== undefined) {
+    const { lastIndexes, startIndexes, erasureIndexes, transcript, namespaceErasures } = layout;
+    const namespaceErasureIndexes = namespaceErasures?.[hashErasureScope({ namespace })] ?? [];
+    const erasures = { erasureIndexes, namespaceErasureIndexes };
+    return {
+      lastIndexes,
+      startIndexes,
+      layoutChange: { ...erasures, ...(transcript && { transcript }) },
+    };
+  }
+  const fork = [...forks, ...formerLayouts.flatMap((one) => one.forks ?? [])].find(
+    ({ incarnation }) => incarnation === ended,
+  );
+  if (fork === undefined) return null;
+  const { lastIndexes, markerIndexes = lastIndexes.map((last) => last + 1) } = fork;
+  return { lastIndexes, startIndexes: markerIndexes };
+}

@@ -1,0 +1,98 @@
+import { Inject, Injectable } from '@nestjs/common';
+import {
+  parseWithSchema,
+  type DefaultsReply,
+  type LineageReply,
+  type PartitionExtent,
+} from '@metad/contract';
+import {
+  defaultsRequestSchema,
+  lineageRequestSchema,
+  resolveRequestNamespace,
+} from '@metad/contract/requests';
+import { formatIsoTime } from '@metad/eventsourcing';
+import type { Clock, PartitionId } from '@metad/foundation';
+import { parseWatchFilterOptions } from '@metad/kinds/queries';
+import { parseIncarnation, supersedes } from '@metad/raft';
+import {
+  describeRestoresSince,
+  findErasureIndex,
+  type IncarnationOrder,
+} from '@metad/state-machine';
+import { CLOCK } from '../../common/tokens.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
+import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
+import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
+import type { IncomingRequest } from '../../transport/incoming-request.js';
+import { LocalRecordReader } from '../local-record-reader.js';
+
+const INCARNATION_ORDER: IncarnationOrder = {
+  startOf: (incarnation) => parseIncarnation(incarnation)?.startedAt ?? 0,
+  isLater: (one, other) => supersedes({ incarnation: one }, { incarnation: other }),
+};
+
+/**
+ * Tells read models whether their tables can continue. They ask on the watch subject of their
+ * namespace, so a service needs no further permission at the broker.
+ */
+@Injectable()
+export class ModelInquiries {
+  constructor(
+    private readonly directory: PartitionDirectory,
+    private readonly records: LocalRecordReader,
+    private readonly source: ClusterEntrySource,
+    private readonly machines: PartitionStateMachines,
+    private readonly replicaLocator: ReplicaLocator,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  /** Resolves with null for any other request on a watch subject. */
+  async answer(incoming: IncomingRequest): Promise<LineageReply | DefaultsReply | null> {
+    const { namespace: inBody, ...request } = incoming.read().value;
+    const [sentTo = '', kind] = incoming.names;
+    if (kind !== undefined || (request['lineage'] ?? request['defaults']) === undefined)
+      return null;
+    incoming.rejectRepeatedNames();
+    const namespace = resolveRequestNamespace(sentTo, inBody);
+    if (request['lineage'] !== undefined)
+      return this.describeLineage(
+        namespace,
+        parseWithSchema(lineageRequestSchema, request).lineage,
+      );
+    const { kinds = [] } = parseWatchFilterOptions(parseWithSchema(defaultsRequestSchema, request));
+    return { incarnation: this.records.incarnation(), ...this.records.describeDefaults(kinds) };
+  }
+
+  private async describeLineage(namespace: string, since: string): Promise<LineageReply> {
+    const { records } = this;
+    const cluster = this.directory.cluster();
+    const partitions = records.partitionsOf(null, namespace) ?? records.partitions();
+    await this.source.refresh(partitions);
+    const extents = await Promise.all(partitions.map((one) => this.readExtent(one, namespace)));
+    return {
+      incarnation: cluster.incarnation,
+      time: formatIsoTime(this.clock.now()),
+      restores: describeRestoresSince(cluster, since, namespace, INCARNATION_ORDER),
+      partitions: extents,
+    };
+  }
+
+  private async readExtent(partition: PartitionId, namespace: string): Promise<PartitionExtent> {
+    const { source } = this;
+    const horizonIndex = await source.lowestCursor(partition);
+    const horizon = source.horizon(partition);
+    const endIndex = source.head(partition);
+    // The erasures are read last, so that none up to these indexes is missing.
+    const erasures = await this.replicaLocator.runOnReplica(
+      partition,
+      ['retention', 'erasures', { partition }],
+      () => requireLocalMachine(this.machines, partition).erasures(),
+    );
+    // The time is unknown if the archive ends after the retention horizon.
+    const horizonTime = formatIsoTime(horizonIndex > horizon.index ? this.clock.now() : horizon.at);
+    const namespaceErasureIndex = findErasureIndex(erasures, { namespace });
+    return { partition, horizonIndex, horizonTime, endIndex, namespaceErasureIndex };
+  }
+}
