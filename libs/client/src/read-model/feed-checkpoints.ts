@@ -4,6 +4,7 @@ import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
 import { hasReached } from '../cqrs/checkpoint.js';
 import { positionOf, type FeedRow } from './model-state.js';
 import type { ModelStore } from './model-store.js';
+import { withCheckpoint } from './received.js';
 import type { TableBuffer } from './tables/index.js';
 
 export type FeedName = 'live' | 'build';
@@ -62,7 +63,7 @@ export class FeedCheckpoints implements CheckpointStore {
       );
       return isSaved;
     }
-    const row = { ...open.row, checkpoint, failure: null, lost: null };
+    const row = { ...withCheckpoint(open.row, checkpoint), failure: null, lost: null };
     if (open.stored.checkpoint !== before) return false;
     if (row.limit !== null && !hasReached(row.limit, positionOf(row))) return false;
     await this.store.write(open.manager, { [this.name]: row });

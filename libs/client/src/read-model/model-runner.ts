@@ -1,6 +1,7 @@
 import { setTimeout as after } from 'node:timers/promises';
 import { parseLogPosition } from '@metad/contract';
 import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
+import { ClusterInquiries, type ModelClient } from './cluster-inquiries.js';
 import { JobDriver } from './job-driver.js';
 import { describeWaiting, findJobCause } from './job-rules.js';
 import { ModelLog } from './model-log.js';
@@ -11,6 +12,7 @@ import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
 import { TableFeed, type FeedDependencies } from './table-feed.js';
 
 export interface RunnerDependencies extends Omit<FeedDependencies, 'onChanged'> {
+  readonly client: ModelClient;
   /** Stops the runner. */
   readonly signal: AbortSignal;
 }
@@ -25,6 +27,7 @@ const busyPollMsMax = 100;
  */
 export class ModelRunner {
   readonly jobs: JobDriver;
+  readonly inquiries: ClusterInquiries;
   readonly waits: PositionWaits;
   /** Resolves when the runner has stopped, and its handlers have returned. */
   readonly ended: Promise<void>;
@@ -46,7 +49,13 @@ export class ModelRunner {
     const { model, client, store, caller, signal } = dependencies;
     this.log = new ModelLog(client, model);
     this.ready = new Promise((resolve) => (this.resolveReady = resolve));
+    this.inquiries = new ClusterInquiries({
+      ...dependencies,
+      pollMs: this.idlePollMs,
+      wake: () => this.wake(),
+    });
     this.jobs = new JobDriver({
+      inquiries: this.inquiries,
       model,
       store,
       hasOnBase: caller.hasOnBase,
@@ -98,12 +107,13 @@ export class ModelRunner {
       lag: lagOf(live),
       progress: model.job && { job: model.job.type, handled: build.handled, lag: lagOf(build) },
       historySince: live.horizon,
+      ...this.jobs.gapsOf(state),
     };
   }
 
   /** Returns what the model waits for, or null. Only this instance knows of a low feature level. */
   describeWaiting(state: ModelState): string | null {
-    return describeWaiting(state) ?? this.levelError?.message ?? null;
+    return describeWaiting(state, this.jobs.planOf(state)) ?? this.levelError?.message ?? null;
   }
 
   private get feeds(): TableFeed[] {

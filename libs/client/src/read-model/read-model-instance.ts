@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { DataSource, Repository } from 'typeorm';
-import { MetadError } from '@metad/contract';
+import { MetadError, type ReadModelGap } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
 import type { BackoffOptions } from '../call/backoff.js';
 import { checkOptions, checks, integer, optional } from '../coordination/check-options.js';
@@ -22,6 +22,7 @@ import {
   type ReadModelRepository,
   type ReadModelStatus,
   type ReadModelWaitOptions,
+  type ResumableReadModelHandle,
 } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
 import { findSharedEntities, TableSet, type EntityType } from './tables/index.js';
@@ -29,7 +30,7 @@ import { findSharedEntities, TableSet, type EntityType } from './tables/index.js
 /** What a read model needs from its application. It is available once all providers exist. */
 export interface ModelSurroundings {
   readonly handler: ReadModelHandler;
-  readonly client: Pick<MetadClient, 'watch' | 'namespace'>;
+  readonly client: RunnerDependencies['client'] & Pick<MetadClient, 'namespace'>;
   readonly dataSource: DataSource;
   readonly logger: RunnerDependencies['logger'];
   readonly schemaPrefix: string;
@@ -50,7 +51,7 @@ const waitMsDefault = 30_000;
 const UNDEFINED_TABLE = '42P01';
 
 /** The handle of a read model. The model starts with the application, or with an earlier use of the handle. */
-export class ReadModelInstance implements ReadModelHandle {
+export class ReadModelInstance implements ResumableReadModelHandle {
   private readonly stopping = new AbortController();
   private starting: Promise<Running> | null = null;
   private running: Running | null = null;
@@ -120,6 +121,10 @@ export class ReadModelInstance implements ReadModelHandle {
 
   activate(options: ReadModelWaitOptions = {}): Promise<ReadModelReport> {
     return this.waitWith('activate', options, ({ requests }, signal) => requests.activate(signal));
+  }
+
+  async resume(): Promise<ReadModelGap | null> {
+    return (await this.start()).requests.resume();
   }
 
   async cancel(): Promise<void> {

@@ -1,6 +1,6 @@
 import type { Clock, Random } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
-import type { MetadError, ModelQuestion } from '@metad/contract';
+import type { KindDefaults, MetadError, ModelQuestion } from '@metad/contract';
 import type { AnyRecord } from '../compat/record-types.js';
 
 /** The part of a generated declaration that says which fields the application's types require. */
@@ -47,6 +47,8 @@ export interface SnapshotEndMessage {
    * if the watch goes on to deliver every event that has ever occurred.
    */
   readonly horizons?: readonly { readonly position: string; readonly time: string }[];
+  /** Only for a snapshot with `kinds`: identifies the defaults that its records have. Nodes before 0.10 omit it. */
+  readonly defaults?: KindDefaults;
 }
 
 /**

@@ -9,6 +9,9 @@ import type { NatsPublishOptions } from '../wire/wire-connection.js';
 import { warnIfKindIsNotServed, watchSubjectOf } from './watch-subject.js';
 import type { PingReply, RecordFilter, WatchInbox, WatchTransport } from './watch-types.js';
 
+/** The client's method for a request on the watch subject that concerns no watch. */
+export const WATCH_REQUEST = Symbol('watch request');
+
 const openTimeoutMs = 5_000;
 const pingTimeoutMs = 1_000;
 /** An inbox remembers this many reply subjects. Flow control leaves fewer of them unanswered. */
