@@ -1,5 +1,13 @@
 import type { DataSource, EntityManager, QueryRunner } from 'typeorm';
 import { rejectOnAbort } from '../call/abort.js';
+import { LOCK_NOT_AVAILABLE, LockTimeoutError, LockWatch } from './lock-watch.js';
+import {
+  selectSession,
+  ServerSessions,
+  sqlStateOf,
+  type Blocker,
+  type Session,
+} from './server-sessions.js';
 import {
   asPgClient,
   findPool,
@@ -12,11 +20,29 @@ export const timeoutMsDefault = 30_000;
 export const timeoutMsMin = 100;
 const heartbeatsPerTimeout = 6;
 const READ_ONLY_SQL_TRANSACTION = '25006';
-const TOO_MANY_CONNECTIONS = '53300';
+/** A rollback that takes longer is waiting behind a statement whose result nobody needs. */
+const rollbackMsMax = 1_000;
 
 const ignore = (): void => {};
 const ignoreErrorEvents = (client: PgClient): void => void client.on('error', ignore);
-const sqlStateOf = (error: unknown): unknown => (error as { code?: unknown } | null)?.code;
+
+export interface TransactionOptions {
+  /** Values of PostgreSQL's settings, by name. */
+  readonly settings?: Readonly<Record<string, string | number>>;
+  /** Closes the connection, which fails the running statement. */
+  readonly signal?: AbortSignal;
+  /** Ends the transactions of other instances that have been in the way for this long. */
+  readonly endsPeersAfterMs?: number | undefined;
+  /** Is called repeatedly during a long wait for a lock, and with an empty list after it. */
+  readonly onBlocked?: (blockers: readonly Blocker[]) => void;
+}
+
+function selectSetting([name, value]: [string, string | number]): string {
+  const set = `set_config('${name}', '${value}', true)`;
+  // PostgreSQL 17 added this setting.
+  if (name !== 'transaction_timeout') return set;
+  return `CASE WHEN current_setting('${name}', true) IS NOT NULL THEN ${set} END`;
+}
 
 /**
  * Runs transactions on the primary server of a data source, and closes the connections that TypeORM
@@ -45,50 +71,77 @@ export class PostgresTransactions {
   async run<Result>(
     work: (manager: EntityManager) => Promise<Result>,
     isolation?: 'READ COMMITTED',
+    { settings = {}, signal, endsPeersAfterMs, onBlocked }: TransactionOptions = {},
   ): Promise<Result> {
-    const { dataSource, pool } = this;
-    const runInTypeOrm = (): Promise<Result> =>
-      isolation ? dataSource.transaction(isolation, work) : dataSource.transaction(work);
+    const { dataSource, pool, timeoutMs } = this;
+    const runInTypeOrm = (): Promise<Result> => {
+      const prepared = async (manager: EntityManager): Promise<Result> => {
+        const selects = Object.entries(settings).map(selectSetting);
+        if (selects.length > 0) await manager.query(`SELECT ${selects.join(', ')}`);
+        return work(manager);
+      };
+      return isolation
+        ? dataSource.transaction(isolation, prepared)
+        : dataSource.transaction(prepared);
+    };
     if (pool === null) return runInTypeOrm();
     const runner = dataSource.createQueryRunner('master');
-    const client = asPgClient(await this.connect(runner));
+    const client = asPgClient(await this.connect(runner, signal));
     if (client === null) return runner.release().then(runInTypeOrm);
-    let pid: number | undefined;
+    const sessions = new ServerSessions(pool, timeoutMs);
+    let session: Session | undefined;
     let isLost = false;
-    const stopHeartbeats = this.startHeartbeats(
-      runner,
-      async () => pid !== undefined && (await this.isBusy(pool, pid)),
-      () => {
+    let closing: Promise<void> | undefined;
+    const close = (): void => {
+      void client.end();
+      closing ??= session && sessions.end(session, rollbackMsMax);
+    };
+    const locks = new LockWatch(
+      async () => (session ? sessions.findBlockers(session, endsPeersAfterMs ?? null) : []),
+      onBlocked,
+    );
+    const stopHeartbeats = this.startHeartbeats(runner, locks, {
+      isServerBusy: async () => session !== undefined && (await sessions.isBusy(session)),
+      onLost: () => {
         isLost = true;
         void client.end();
       },
-    );
+    });
+    const peerTimer = endsPeersAfterMs && setInterval(() => void locks.look(), endsPeersAfterMs);
+    signal?.addEventListener('abort', close);
     try {
       await runner.startTransaction(isolation);
-      // The setting makes PostgreSQL release the locks of an instance that is frozen or cut off.
-      [{ pid }] = (await runner.query(
-        `SELECT pg_backend_pid() AS pid,
-          set_config('idle_in_transaction_session_timeout', '${this.timeoutMs}', true)`,
-      )) as [{ pid: number }];
+      // The timeout makes PostgreSQL release the locks of an instance that is frozen or cut off.
+      const all = Object.entries({ ...settings, idle_in_transaction_session_timeout: timeoutMs });
+      [session] = (await runner.query(
+        `SELECT ${selectSession(timeoutMs)}, ${all.map(selectSetting).join(', ')}`,
+      )) as [Session];
       const result = await work(runner.manager);
       await runner.commitTransaction();
       return result;
     } catch (error) {
-      const thrown = isLost ? this.timeoutError('answer', error) : error;
+      const isLockTimeout = 'lock_timeout' in settings && sqlStateOf(error) === LOCK_NOT_AVAILABLE;
+      const explained = isLockTimeout ? new LockTimeoutError(locks.latestBlockers, error) : error;
+      const thrown = isLost ? this.timeoutError('answer', error) : explained;
       // A pooler discards its server connection too if the transaction is still open.
       if (sqlStateOf(error) === READ_ONLY_SQL_TRANSACTION) void client.end();
+      const timer = setTimeout(close, rollbackMsMax);
       await runner.rollbackTransaction().catch(() => void client.end());
+      clearTimeout(timer);
       throw thrown;
     } finally {
+      signal?.removeEventListener('abort', close);
+      clearInterval(peerTimer);
       stopHeartbeats();
       await runner.release();
+      await closing;
     }
   }
 
-  private async connect(runner: QueryRunner): Promise<unknown> {
+  private async connect(runner: QueryRunner, signal: AbortSignal | undefined): Promise<unknown> {
     const connecting: Promise<unknown> = runner.connect();
     try {
-      return await this.withTimeout(connecting, 'provide a connection');
+      return await this.withTimeout(rejectOnAbort(connecting, signal), 'provide a connection');
     } catch (error) {
       connecting.then(() => runner.release()).catch(ignore);
       throw error;
@@ -101,15 +154,19 @@ export class PostgresTransactions {
    */
   private startHeartbeats(
     runner: QueryRunner,
-    isServerBusy: () => Promise<boolean>,
-    onLost: () => void,
+    locks: LockWatch,
+    { isServerBusy, onLost }: { isServerBusy: () => Promise<boolean>; onLost: () => void },
   ): () => void {
     /** The number of intervals for which the current heartbeat has waited, or 0 if there is none. */
     let waited = 0;
-    const reset = (): void => void (waited = 0);
+    const reset = (): void => {
+      waited = 0;
+      locks.endWait();
+    };
     const beat = async (): Promise<void> => {
       waited += 1;
       if (waited === 1) return runner.query('SELECT 1').then(reset, reset);
+      void locks.look();
       if (waited !== heartbeatsPerTimeout + 1) return;
       const isBusy = await isServerBusy();
       if (waited <= heartbeatsPerTimeout) return;
@@ -121,31 +178,6 @@ export class PostgresTransactions {
       clearInterval(timer);
       reset();
     };
-  }
-
-  /** Asks over a new connection, because those of the pool may all be in use or lost. */
-  private async isBusy(pool: PgPool, pid: number): Promise<boolean> {
-    let client: PgClient | undefined;
-    const ask = async (): Promise<boolean> => {
-      client = new pool.Client(pool.options);
-      ignoreErrorEvents(client);
-      await client.connect();
-      // After `SET role`, PostgreSQL would hide what the sessions of the login role wait for.
-      await client.query('BEGIN; SET LOCAL ROLE NONE', []);
-      const { rows } = await client.query(
-        `SELECT 1 FROM pg_stat_activity WHERE pid = $1 AND wait_event_type IS DISTINCT FROM 'Client'`,
-        [pid],
-      );
-      await client.query('COMMIT', []);
-      return rows.length > 0;
-    };
-    try {
-      return await this.withTimeout(ask(), 'answer');
-    } catch (error) {
-      return sqlStateOf(error) === TOO_MANY_CONNECTIONS;
-    } finally {
-      void client?.end();
-    }
   }
 
   private withTimeout<Result>(promise: Promise<Result>, action: string): Promise<Result> {

@@ -5,6 +5,7 @@ import { timerMsMax } from '../coordination/lease.js';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
 import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import { PostgresTransactions, timeoutMsDefault, timeoutMsMin } from './postgres-transactions.js';
+import { describeBlockers, type Blocker } from './server-sessions.js';
 
 interface CheckpointRow {
   readonly name: string;
@@ -126,11 +127,25 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
 
   async transaction(work: () => Promise<void>): Promise<void> {
     const run = (manager: EntityManager): Promise<void> => current.run(manager, work);
-    await (this.postgresTransactions?.run(run) ?? this.dataSource.transaction(run));
+    await (this.runInPostgres(run) ?? this.dataSource.transaction(run));
   }
 
-  private get postgresTransactions(): PostgresTransactions | null {
-    return PostgresTransactions.of(this.dataSource, this.timeoutMs);
+  /** Returns undefined for another database. The handlers' statements keep the application's settings. */
+  private runInPostgres<Result>(
+    run: (manager: EntityManager) => Promise<Result>,
+    isolation?: 'READ COMMITTED',
+  ): Promise<Result> | undefined {
+    let hasWarned = false;
+    const onBlocked = (blockers: readonly Blocker[]): void => {
+      if (hasWarned || blockers.every(({ isPeer }) => isPeer)) return;
+      hasWarned = true;
+      process.emitWarning(
+        `a checkpoint transaction is waiting for a lock that ${describeBlockers(blockers)} holds`,
+        { code: 'METAD_LOCK_WAIT' },
+      );
+    };
+    const transactions = PostgresTransactions.of(this.dataSource, this.timeoutMs);
+    return transactions?.run(run, isolation, { onBlocked });
   }
 
   /** Runs a statement in the current checkpoint transaction, or else in one of its own. */
@@ -139,6 +154,6 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
     const transaction = findTransaction(manager);
     if (transaction !== undefined) return run(transaction);
     // At a stricter default level, a lost compare-and-set would be a serialization failure.
-    return this.postgresTransactions?.run(run, 'READ COMMITTED') ?? run(manager);
+    return this.runInPostgres(run, 'READ COMMITTED') ?? run(manager);
   }
 }
