@@ -45,7 +45,7 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     return { database, checkpoints: new TypeOrmCheckpointStore(database, { timeoutMs }) };
   }
 
-  async function subscribe(through = url, timeoutMs?: number) {
+  async function subscribe(through = url, timeoutMs?: number, handlerLimits?) {
     const { database, checkpoints } = await connect(through, timeoutMs);
     const take = async ({ id }: any) => {
       const arrivals = repositoryInCheckpointTransaction(database.getRepository(Arrival));
@@ -58,11 +58,13 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
         watch: (from, signal) => client.watch({}, { from, signal, progress: true }),
         listeners: new Map([['TenantPlaced', [{ take }]]]),
         logger: { warn: log, error: log },
+        ...(handlerLimits && { handlerLimits }),
       },
       { name: 'arrivals', checkpoints, from: 'start', backoff: { baseMs: 10, capMs: 50 } },
     );
     subscription.start();
     cleanups.push(() => subscription.stop());
+    return subscription;
   }
 
   function duringNextEvent(fault) {
@@ -124,6 +126,33 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     await logged('did not answer within 600 ms');
     proxy.silence();
     await expectEachEventOnce();
+  });
+
+  it.each(['app', 'writer'])('is taken over from %s in the middle of a statement', async (role) => {
+    await sql(`ALTER ROLE app SET role = ${role}`);
+    const proxy = await FailingProxy.before(url);
+    await subscribe(proxy.url, 600);
+    cleanups.push(() => proxy.close());
+    await expectEachEventOnce();
+    proxy.cutWithin('INSERT INTO "arrival"');
+    const handled = expectEachEventOnce();
+    await eventually('the statement is cut', () => proxy.isCut);
+    await subscribe(url, 600);
+    await handled;
+  });
+
+  it.each([
+    ['a handler', () => new Promise(() => {})],
+    ["a handler's statement", (arrivals) => arrivals.query('SELECT pg_sleep(3600)')],
+  ])('names the record of %s that never returns, and stops without it', async (_name, hang) => {
+    const stuck = await subscribe(url, undefined, { slowMs: 200, stopMs: 200 });
+    duringNextEvent(hang);
+    const handled = expectEachEventOnce();
+    await logged('has not returned');
+    expect(stuck.failure).toMatchObject({ record: { kind: 'tenant', id: 't0' } });
+    await stuck.stop();
+    await subscribe();
+    await handled;
   });
 
   it('reports a frozen server, and continues afterwards', async () => {

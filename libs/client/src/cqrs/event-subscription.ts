@@ -22,6 +22,11 @@ import {
 import { EntryCollector } from './entry-collector.js';
 import { placeOf } from './event-arguments.js';
 import type { EventListener } from './event-listeners.js';
+import {
+  HandlerCalls,
+  type HandlerCallsDependencies,
+  type HandlerLimits,
+} from './handler-calls.js';
 import { HandlerFailure, type FailurePlace } from './handler-failure.js';
 import { hasEventClass, type SagaInput } from './saga-input.js';
 
@@ -64,7 +69,10 @@ export interface EventSubscriptionStatus {
    * the cluster does not answer.
    */
   readonly lag: number | null;
-  /** The latest failure in this instance, or null if the subscription has advanced since. */
+  /**
+   * The latest failure in this instance, or null if the subscription has advanced since. A handler that
+   * has not returned for 30 s is reported here too.
+   */
   readonly lastError: ({ readonly message: string; readonly time: string } & FailurePlace) | null;
   /**
    * The reasons why the handlers' state may be incomplete, although the subscription is following.
@@ -80,6 +88,8 @@ export interface EventSubscriptionDependencies {
   readonly batchHandler?: BatchHandler;
   readonly sagas?: readonly SagaInput[];
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
+  readonly handlerLimits?: HandlerLimits;
+  readonly onSlow?: HandlerCallsDependencies['onSlow'];
 }
 
 const OPTION_NAMES = optionNames<EventSubscriptionOptions>({
@@ -97,6 +107,7 @@ const logEndWaitMsMax = 5_000;
 /** Number of times that `rebuild` tries to replace a checkpoint that keeps moving. */
 const rebuildAttemptsMax = 100;
 const rebuildPollMs = 100;
+const handlerLimitsDefault: HandlerLimits = { slowMs: 30_000, stopMs: 20_000 };
 export const batchSizeMax = 1_000;
 
 type Messages = AsyncIterator<FollowedMessage, unknown>;
@@ -117,8 +128,8 @@ const resolvesBefore = (promise: Promise<unknown>, deadline: Promise<false>): Pr
     deadline,
   ]);
 
-/** Thrown when another instance of the application has advanced the shared checkpoint. */
-class CheckpointMoved extends Error {}
+/** Thrown when another instance of the application has advanced the shared checkpoint, or is busy doing so. */
+export class CheckpointMoved extends Error {}
 
 /**
  * Delivers committed events to handlers in order, and saves the position after each log entry or
@@ -130,6 +141,8 @@ class CheckpointMoved extends Error {}
  * starts again from the stored checkpoint. No other coordination between instances is needed.
  */
 export class EventSubscription {
+  /** A batch handler passes its calls through this too. */
+  readonly calls: HandlerCalls;
   private isEnding = false;
   /** Ends the current watch or delay, so that the subscription stops or reads its checkpoint again. */
   private attempt = new AbortController();
@@ -163,6 +176,8 @@ export class EventSubscription {
       options.batchSize,
       optional(integer(1, batchSizeMax)),
     );
+    const { logger, onSlow, handlerLimits = handlerLimitsDefault } = ports;
+    this.calls = new HandlerCalls({ ...handlerLimits, title: this.title, logger, onSlow });
   }
 
   start(): void {
@@ -179,17 +194,17 @@ export class EventSubscription {
 
   /**
    * Stops the subscription. Resolves when running handlers have finished and their position is
-   * saved.
+   * saved, or when they have been abandoned.
    */
   async stop(): Promise<void> {
     this.isEnding = true;
     this.attempt.abort();
-    await this.running;
+    await this.calls.finish(this.running);
   }
 
   /** The latest failure in this instance, or null if the subscription has advanced since. */
   get failure(): EventSubscriptionStatus['lastError'] {
-    return copyData(this.lastError);
+    return copyData(this.calls.slowCall ?? this.lastError);
   }
 
   /** Makes the subscription read its checkpoint and open its watch again. */
@@ -599,6 +614,7 @@ export class EventSubscription {
         await (isAtomic ? this.inTransaction(work) : work());
         break;
       } catch (error) {
+        if (this.calls.isAbandoned) throw error;
         if (!(error instanceof CheckpointMoved)) {
           mayBeStored ||= isCommitting;
           await this.retryLater(
@@ -631,12 +647,15 @@ export class EventSubscription {
       const isReplay =
         occurrence.event === 'change' && hasReached(this.replayEnd, occurrence.position);
       return listeners.map((listener) => async () => {
-        try {
-          await listener.take(occurrence, isReplay);
-        } catch (error) {
+        const fail = (cause: unknown): HandlerFailure => {
           const { handler } = listener;
           const place = { ...(handler !== undefined && { handler }), ...placeOf(occurrence) };
-          throw new HandlerFailure(type, place, error);
+          return new HandlerFailure(type, place, cause);
+        };
+        try {
+          await this.calls.run(() => listener.take(occurrence, isReplay), fail);
+        } catch (error) {
+          throw fail(error);
         }
       });
     }

@@ -21,7 +21,7 @@ export class HandlerFailure extends Error {
   }
 
   /** Returns a sentence without the handler's own error. `owner` is, for example, `subscription billing`. */
-  describe(owner: string): string {
+  describe(owner: string, outcome = 'failed and is blocking later events'): string {
     const { handler, record, position } = this.place;
     const place = [
       owner,
@@ -29,6 +29,6 @@ export class HandlerFailure extends Error {
       record && `record ${record.kind} ${escapeControlCharacters(record.id)}`,
       position && `position ${position}`,
     ];
-    return `a handler of ${this.type} failed and is blocking later events (${place.filter(Boolean).join(', ')})`;
+    return `a handler of ${this.type} ${outcome} (${place.filter(Boolean).join(', ')})`;
   }
 }
