@@ -1,12 +1,12 @@
 import type { EntityManager } from 'typeorm';
 import type { ReadModelIdentity } from '@metad/contract';
+import { LOCK_NOT_AVAILABLE } from '../typeorm/lock-watch.js';
 import { buildSchemaOf } from './model-definition.js';
 import { refusal } from './model-requests.js';
 import { registeredIdOf } from './model-state.js';
 import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
 import { quoteName } from './tables/index.js';
 
-const LOCK_NOT_AVAILABLE = '55P03';
 /** A waiting `DROP` would block the readers behind it, and the administrator waits for 5 s. */
 const lockTimeoutMs = 3_000;
 
@@ -48,7 +48,9 @@ async function isOtherVersion(
   ]);
   if (found.length === 0 || schema === store.live.schema) return false;
   const { model: own } = await store.readIn(manager);
-  const { model } = await store.readIn(manager, table);
+  const { model } = (await store.readOther(manager, schema)) ?? {};
+  if (model === undefined)
+    throw refusal(`the table ${table} has lost its rows, so drop the schema ${schema} with SQL`);
   return (
     registeredIdOf(model) === id && model.name === own.name && model.namespace === own.namespace
   );

@@ -2,6 +2,8 @@ import type { EntityManager } from 'typeorm';
 import { invariant } from '@metad/foundation';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
 import { hasReached } from '../cqrs/checkpoint.js';
+import { CheckpointMoved } from '../cqrs/event-subscription.js';
+import { isBehindPeer } from '../typeorm/lock-watch.js';
 import { positionOf, type FeedRow } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import type { TableBuffer } from './tables/index.js';
@@ -87,6 +89,8 @@ export class FeedCheckpoints implements CheckpointStore {
       this.latest = row;
       if (row !== stored) this.listener.onSaved(row, stored);
     } catch (error) {
+      // The other instance reports its slow handler, and this one stands by.
+      if (isBehindPeer(error)) throw new CheckpointMoved();
       // The transaction's own error is the one to report.
       if (this.latest !== null) await this.listener.onFailed(this.latest).catch(() => undefined);
       throw error;

@@ -1,13 +1,16 @@
 import { setTimeout as after } from 'node:timers/promises';
 import { parseLogPosition } from '@metad/contract';
 import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
+import { isBehindPeer } from '../typeorm/lock-watch.js';
 import { JobDriver } from './job-driver.js';
 import { describeWaiting, findJobCause } from './job-rules.js';
+import { ModelCaller } from './model-caller.js';
 import { ModelLog } from './model-log.js';
 import { positionOf, type FeedRow, type ModelState } from './model-state.js';
 import { PositionWaits } from './position-waits.js';
 import { isSameIncarnation } from './positions.js';
 import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
+import { deleteOutdatedNotes, findSlowCall } from './slow-call-notes.js';
 import { TableFeed, type FeedDependencies } from './table-feed.js';
 
 export interface RunnerDependencies extends Omit<FeedDependencies, 'onChanged'> {
@@ -41,15 +44,17 @@ export class ModelRunner {
   /** The failure of the latest step, or null. */
   private error: ReadModelError | null = null;
   private loggedWaiting: string | null = null;
+  /** The generation of the row `build` at which no scratch tables were left. */
+  private tidyGeneration: string | null = null;
 
   constructor(private readonly dependencies: RunnerDependencies) {
-    const { model, client, store, caller, signal } = dependencies;
+    const { model, client, store, handler, signal } = dependencies;
     this.log = new ModelLog(client, model);
     this.ready = new Promise((resolve) => (this.resolveReady = resolve));
     this.jobs = new JobDriver({
       model,
       store,
-      hasOnBase: caller.hasOnBase,
+      hasOnBase: new ModelCaller(model, handler).hasOnBase,
       readLogEnd: () => this.log.readEnd(true, signal),
       requestProgress: (feed) =>
         (feed === 'live' ? this.live : this.build?.feed)?.requestProgress(),
@@ -92,8 +97,11 @@ export class ModelRunner {
       const position = positionOf(row);
       return position === null || end === null ? null : countEntriesBetween(position, end);
     };
+    // A model that stands still is reported as failing, but is not ready for that reason, as it may go on.
+    const stall = findSlowCall(state) ?? this.dependencies.store.transactions.lockWait;
     return {
       ...this.conditionOf(state),
+      ...(stall !== null && { state: 'failing', lastError: stall }),
       position: positionOf(live),
       lag: lagOf(live),
       progress: model.job && { job: model.job.type, handled: build.handled, lag: lagOf(build) },
@@ -135,25 +143,42 @@ export class ModelRunner {
   }
 
   private async run(): Promise<void> {
+    // The feeds stop at once, because a step may be waiting for one of their handlers.
+    const stopFeeds = (): Promise<unknown> => Promise.all(this.feeds.map((feed) => feed.stop()));
+    let stopping: Promise<unknown> | undefined;
+    this.dependencies.signal.addEventListener('abort', () => void (stopping = stopFeeds()));
     while (!this.dependencies.signal.aborted) {
       const { signal } = (this.pause = new AbortController());
       const pauseMs = await this.step().catch((error: unknown) => this.reportError(error));
       if (pauseMs > 0) await after(pauseMs, undefined, { signal }).catch(() => undefined);
     }
-    await Promise.all(this.feeds.map((feed) => feed.stop()));
+    await Promise.all([stopping, stopFeeds()]);
   }
 
   /** Returns the time until the next step. */
   private async step(): Promise<number> {
-    const state = await this.dependencies.store.read();
+    const { store, model, logger } = this.dependencies;
+    const state = await store.readOrCreate(() => {
+      logger.warn(`${model.title} has lost its state and its rows, and builds its tables again`);
+    });
     await this.alignFeeds(state);
     this.logWaiting(this.describeWaiting(state));
     if (!this.isReady) await this.checkReadiness(state);
     const hasAdvanced = (await this.jobs.advance(state)) !== null;
+    if (!hasAdvanced) await this.tidy(state);
     this.error = null;
     if (hasAdvanced) return 0;
     const isBusy = state.model.job !== null || !this.isReady;
     return isBusy && !this.isStopped(state) ? this.busyPollMs : this.idlePollMs;
+  }
+
+  /** Removes what a job or a slow handler could not remove at its end. */
+  private async tidy(state: ModelState): Promise<void> {
+    const { store } = this.dependencies;
+    const { generation } = state.build;
+    await deleteOutdatedNotes(store, state);
+    if (state.model.job !== null || generation === this.tidyGeneration) return;
+    if (await store.dropUnusedBuildSchema()) this.tidyGeneration = generation;
   }
 
   private isStopped(state: ModelState): boolean {
@@ -162,6 +187,8 @@ export class ModelRunner {
 
   private reportError(error: unknown): number {
     const { model, logger, signal } = this.dependencies;
+    // Another instance is taking the step, or reports the handler that the step waits for.
+    if (isBehindPeer(error)) return this.idlePollMs;
     const message = `${model.title} failed: ${String(error)}`;
     if (message !== this.error?.message && !signal.aborted) {
       logger.error(message);
@@ -173,6 +200,11 @@ export class ModelRunner {
   private async alignFeeds(state: ModelState): Promise<void> {
     const { job } = state.model;
     if (state.live.checkpoint !== null) this.live ??= this.startFeed('live');
+    else if (this.live !== null) {
+      // The database has gone back to before the end of the first build.
+      await this.live.stop();
+      this.live = null;
+    }
     this.live?.observe(state);
     if (this.build !== null && this.build.jobId !== job?.id) {
       await this.build.feed.stop();

@@ -1,6 +1,7 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { EntityManager } from 'typeorm';
 import { parseJson } from '@metad/foundation';
-import { PostgresTransactions } from '../typeorm/postgres-transactions.js';
+import { sqlStateOf } from '../typeorm/server-sessions.js';
 import {
   createModelState,
   STATE_FORMAT,
@@ -8,10 +9,15 @@ import {
   type ModelState,
   type RowName,
 } from './model-state.js';
+import { runUnlessLocked, type ModelTransactions } from './model-transactions.js';
 import { describeMismatch, quoteName, type TableSet } from './tables/index.js';
 
 /** The rows are always locked in this order, which rules out deadlock. */
 const ROW_NAMES: readonly RowName[] = ['model', 'build', 'live'];
+
+export const UNDEFINED_TABLE = '42P01';
+/** A cancellation ends the transactions that are in its way after this time. An administrator waits for 5 s. */
+const cancelPatienceMs = 1_000;
 
 export const stateTableIn = (schema: string): string => `${quoteName(schema)}.metad_state`;
 
@@ -27,14 +33,33 @@ const parseRows = (rows: Rows): ModelState =>
     rows.map(({ name, state }) => [name, parseJson(state)]),
   ) as unknown as ModelState;
 
+const isComplete = (state: ModelState): boolean => ROW_NAMES.every((name) => name in state);
+
+const isNewer = ({ model }: Partial<ModelState>): boolean => (model?.format ?? 0) > STATE_FORMAT;
+
+class MissingStateError extends Error {
+  constructor(schema: string, cause?: unknown) {
+    super(
+      `the schema ${schema} lacks the rows of its table metad_state, which say what its other tables ` +
+        'contain. Restore the schema from a backup, or empty its other tables too so that the read ' +
+        'model builds them again, or raise the version',
+      { cause },
+    );
+  }
+}
+
 /** Creates the schemas of one version of a read model, and reads and writes its `ModelState`. */
 export class ModelStore {
   private readonly table: string;
+  /** What `open` has found, from which a lost state is created again. */
+  private opened: { readonly identity: ModelIdentity; readonly id: string } | null = null;
+  /** Settles when the latest cancellation has ended. */
+  private cancelling: Promise<unknown> = Promise.resolve();
 
   constructor(
     readonly live: TableSet,
     readonly build: TableSet,
-    private readonly timeoutMs: number,
+    readonly transactions: ModelTransactions,
   ) {
     this.table = stateTableIn(live.schema);
   }
@@ -44,10 +69,7 @@ export class ModelStore {
     work: (manager: EntityManager) => Promise<Result>,
     tables: TableSet = this.live,
   ): Promise<Result> {
-    const transactions = PostgresTransactions.of(tables.dataSource, this.timeoutMs);
-    if (transactions === null) throw new Error('the data source of the read models is closed');
-    // At a stricter default level, waiting for the lock of a row would end in a serialization failure.
-    return transactions.run(work, 'READ COMMITTED');
+    return this.transactions.run(tables.dataSource, work);
   }
 
   /** Creates the schema unless another instance has. Throws if it belongs to another definition. */
@@ -60,10 +82,12 @@ export class ModelStore {
         [schema, this.table],
       );
       if (found === undefined) await manager.query(`CREATE SCHEMA "${schema}"`);
-      if (found?.hasState !== true) await this.createState(manager, createModelState(identity));
-      return this.readIn(manager);
+      const hasTable = found?.hasState === true;
+      const stored = hasTable ? await this.readRows(manager, this.table) : null;
+      if (stored !== null && (isComplete(stored) || isNewer(stored))) return stored;
+      return this.createState(manager, identity, hasTable);
     });
-    if (model.format > STATE_FORMAT) {
+    if (isNewer({ model })) {
       throw new Error(`a newer release of @metad/client has written the schema ${schema}`);
     }
     const differences = [
@@ -72,7 +96,7 @@ export class ModelStore {
         .map((field) => `${field} was ${model[field]}, and is now ${identity[field]}`),
       ...describeMismatch(model.tables, identity.tables),
     ];
-    if (differences.length === 0) return;
+    if (differences.length === 0) return void (this.opened = { identity, id: model.id });
     const remedy =
       model.namespace === identity.namespace ? 'Raise the version' : 'Set schemaPrefix';
     throw new Error(
@@ -86,14 +110,39 @@ export class ModelStore {
     return this.transaction((manager) => this.readIn(manager));
   }
 
-  async readIn(manager: EntityManager, table = this.table): Promise<ModelState> {
-    return parseRows(await manager.query<Rows>(`SELECT name, state FROM ${table}`));
+  /** Does the same, but creates the state again if it is lost and no row would be lost with it. */
+  async readOrCreate(onCreated: () => void): Promise<ModelState> {
+    try {
+      return await this.read();
+    } catch (error) {
+      if (!(error instanceof MissingStateError) || this.opened === null) throw error;
+      await this.open(this.opened.identity);
+      onCreated();
+      return this.read();
+    }
+  }
+
+  async readIn(manager: EntityManager): Promise<ModelState> {
+    const state = await this.readRows(manager, this.table).catch((error: unknown) => {
+      if (sqlStateOf(error) !== UNDEFINED_TABLE) throw error;
+      throw new MissingStateError(this.live.schema, error);
+    });
+    if (!isComplete(state)) throw new MissingStateError(this.live.schema);
+    return state;
+  }
+
+  /** Returns the state of another version, or null if it has lost rows. */
+  async readOther(manager: EntityManager, schema: string): Promise<ModelState | null> {
+    const state = await this.readRows(manager, stateTableIn(schema));
+    return isComplete(state) ? state : null;
   }
 
   /** Locks a row until the transaction ends. */
   async lock<Name extends RowName>(manager: EntityManager, name: Name): Promise<ModelState[Name]> {
     const sql = `SELECT name, state FROM ${this.table} WHERE name = $1 FOR UPDATE`;
-    return parseRows(await manager.query<Rows>(sql, [name]))[name];
+    const rows = await manager.query<Rows>(sql, [name]);
+    if (rows.length === 0) throw new MissingStateError(this.live.schema);
+    return parseRows(rows)[name];
   }
 
   async write(manager: EntityManager, rows: Partial<ModelState>): Promise<void> {
@@ -124,15 +173,66 @@ export class ModelStore {
     });
   }
 
-  /** Creates empty scratch tables. The caller holds the row `build`. */
+  /**
+   * Like `update` of all rows, for a change that ends the job and must not wait for a handler. It ends the
+   * transactions that are in its way, if the job is running and, with `jobId`, is that one. `change` may be
+   * called twice. The calls of one instance take turns, so that they need only one connection.
+   */
+  updateWithoutWaiting(
+    jobId: string | undefined,
+    change: (state: ModelState, manager: EntityManager) => Promise<ModelState>,
+  ): Promise<void> {
+    const work = async (manager: EntityManager): Promise<void> => {
+      const seen = await this.readIn(manager);
+      const { job } = seen.model;
+      // The change refuses in this case, which needs no lock.
+      if (job === null || job.id !== (jobId ?? job.id)) await change(seen, manager);
+      await this.lock(manager, 'model');
+      await this.lock(manager, 'build');
+      const state = await this.readIn(manager);
+      const { live, ...others } = await change(state, manager);
+      if (isDeepStrictEqual(live, state.live)) return this.write(manager, others);
+      await this.lock(manager, 'live');
+      await this.write(manager, await change(await this.readIn(manager), manager));
+    };
+    const updating = this.cancelling.then(() =>
+      this.transactions.run(this.live.dataSource, work, cancelPatienceMs),
+    );
+    this.cancelling = updating.catch(() => undefined);
+    return updating;
+  }
+
+  /**
+   * Creates the scratch tables. Those that another session keeps from being dropped are used again, because
+   * a job's feed begins by emptying them. The caller holds the row `build`.
+   */
   async createBuildSchema(manager: EntityManager): Promise<void> {
-    await this.dropBuildSchema(manager);
-    await manager.query(`CREATE SCHEMA "${this.build.schema}"`);
+    if (await this.dropBuildSchema(manager))
+      await manager.query(`CREATE SCHEMA "${this.build.schema}"`);
     await this.build.createMissing(manager);
   }
 
-  async dropBuildSchema(manager: EntityManager): Promise<void> {
-    await manager.query(`DROP SCHEMA IF EXISTS "${this.build.schema}" CASCADE`);
+  /** `pg_dump` holds a lock that delays TRUNCATE, but not DELETE. */
+  async emptyBuildTables(manager: EntityManager): Promise<void> {
+    if (await runUnlessLocked(manager, () => this.build.truncate(manager))) return;
+    for (const { path } of this.build.definitions) await manager.query(`DELETE FROM ${path}`);
+  }
+
+  /**
+   * Returns false if a session such as `pg_dump` is reading the scratch tables. The caller may hold the row
+   * `live`, so it must not wait for that session. `dropUnusedBuildSchema` drops the tables later.
+   */
+  dropBuildSchema(manager: EntityManager): Promise<boolean> {
+    return runUnlessLocked(manager, () => manager.query(this.dropBuildSql));
+  }
+
+  /** Returns true if no scratch tables remain. */
+  dropUnusedBuildSchema(): Promise<boolean> {
+    return this.transaction(async (manager) => {
+      const sql = 'SELECT 1 FROM pg_namespace WHERE nspname = $1';
+      if ((await manager.query<unknown[]>(sql, [this.build.schema])).length === 0) return true;
+      return (await this.lock(manager, 'model')).job === null && this.dropBuildSchema(manager);
+    });
   }
 
   /** Returns the state of each version before `version`, or null for one that this role cannot read. */
@@ -140,6 +240,16 @@ export class ModelStore {
     manager: EntityManager,
     version: number,
   ): Promise<{ readonly schema: string; readonly state: ModelState | null }[]> {
+    const older = [];
+    for (const { schema, isReadable } of await this.findOlderSchemas(manager, version))
+      older.push({ schema, state: isReadable ? await this.readOther(manager, schema) : null });
+    return older;
+  }
+
+  async findOlderSchemas(
+    manager: EntityManager,
+    version: number,
+  ): Promise<{ readonly schema: string; readonly isReadable: boolean }[]> {
     const stem = this.live.schema.slice(0, -String(version).length);
     const found = await manager.query<{ schema: string; isReadable: boolean }[]>(
       `SELECT nspname AS schema,
@@ -148,27 +258,44 @@ export class ModelStore {
         WHERE nspname ~ $1`,
       [`^${stem}[0-9]+$`],
     );
-    const older = [];
-    for (const { schema, isReadable } of found) {
-      if (Number(schema.slice(stem.length)) >= version) continue;
-      const state = isReadable ? await this.readIn(manager, stateTableIn(schema)) : null;
-      older.push({ schema, state });
-    }
-    return older;
+    return found.filter(({ schema }) => Number(schema.slice(stem.length)) < version);
   }
 
-  private async createState(manager: EntityManager, state: ModelState): Promise<void> {
+  private get dropBuildSql(): string {
+    return `DROP SCHEMA IF EXISTS "${this.build.schema}" CASCADE`;
+  }
+
+  private async readRows(manager: EntityManager, table: string): Promise<ModelState> {
+    return parseRows(await manager.query<Rows>(`SELECT name, state FROM ${table}`));
+  }
+
+  private async createState(
+    manager: EntityManager,
+    identity: ModelIdentity,
+    hasTable: boolean,
+  ): Promise<ModelState> {
+    const created = createModelState(identity);
+    // The cluster knows a running version by its id.
+    const state = {
+      ...created,
+      model: { ...created.model, id: this.opened?.id ?? created.model.id },
+    };
     if (!(await this.live.isEmpty(manager))) {
+      if (hasTable || this.opened !== null) throw new MissingStateError(this.live.schema);
       throw new Error(
         `the schema ${this.live.schema} already has rows, which the first build of read model ` +
           `${state.model.name} would delete. Choose another name, or set schemaPrefix`,
       );
     }
+    // Scratch tables that have outlasted their state may belong to another definition.
+    await manager.query(this.dropBuildSql);
     // The state is text, because `jsonb` rejects some characters that an error message can contain.
-    await manager.query(`CREATE TABLE ${this.table} (name text PRIMARY KEY, state text NOT NULL)`);
+    const create = `CREATE TABLE ${this.table} (name text PRIMARY KEY, state text NOT NULL)`;
+    await manager.query(hasTable ? `DELETE FROM ${this.table}` : create);
     await manager.query(`INSERT INTO ${this.table} SELECT * FROM unnest($1::text[], $2::text[])`, [
       ROW_NAMES,
       ROW_NAMES.map((name) => JSON.stringify(state[name])),
     ]);
+    return state;
   }
 }

@@ -7,13 +7,14 @@ import { checkOptions, checks, integer, optional } from '../coordination/check-o
 import { timerMsMax } from '../coordination/lease.js';
 import type { MetadClient } from '../metad-client.js';
 import { AdministratorRequests } from './administrator-requests.js';
-import { ModelCaller } from './model-caller.js';
+import { findDatabaseWarnings } from './database-warnings.js';
 import { checkHandler, schemasOf, type ModelDefinition } from './model-definition.js';
 import { stayRegistered } from './model-registration.js';
 import { ModelRequests } from './model-requests.js';
 import { ModelRunner, type RunnerDependencies } from './model-runner.js';
 import { registeredIdOf } from './model-state.js';
-import { ModelStore } from './model-store.js';
+import { ModelStore, UNDEFINED_TABLE } from './model-store.js';
+import { ModelTransactions } from './model-transactions.js';
 import {
   READING_METHODS,
   type ReadModelError,
@@ -47,11 +48,19 @@ interface Running {
 }
 
 const waitMsDefault = 30_000;
-const UNDEFINED_TABLE = '42P01';
+/** A model that stops abandons its handlers after this time, and their transactions are rolled back. */
+const stopMsMax = 5_000;
+/** It then ends the statements that are still running or waiting for a lock. */
+const interruptMs = stopMsMax + 2_000;
 
 /** The handle of a read model. The model starts with the application, or with an earlier use of the handle. */
 export class ReadModelInstance implements ReadModelHandle {
   private readonly stopping = new AbortController();
+  /** These end the waits that have no time limit of their own, which would keep HTTP from draining. */
+  private readonly jobWaits = new AbortController();
+  private readonly readyWaits = new AbortController();
+  private drainTimer: NodeJS.Timeout | undefined;
+  private transactions: ModelTransactions | null = null;
   private starting: Promise<Running> | null = null;
   private running: Running | null = null;
   private readonly repositories = new Map<EntityType, object>();
@@ -60,18 +69,32 @@ export class ReadModelInstance implements ReadModelHandle {
     readonly model: ModelDefinition,
     private readonly findSurroundings: () => ModelSurroundings,
   ) {
-    // Every wait listens to this signal.
-    setMaxListeners(0, this.stopping.signal);
+    // Every wait listens to these signals.
+    setMaxListeners(0, this.stopping.signal, this.jobWaits.signal, this.readyWaits.signal);
   }
 
   start(): Promise<Running> {
     return (this.starting ??= this.open());
   }
 
+  /** The model goes on, but no call waits for a job any longer, and `ready` only for `drainMs`. */
+  beginShutdown(drainMs = waitMsDefault): void {
+    this.jobWaits.abort(this.stopError);
+    this.drainTimer ??= setTimeout(() => {
+      if (!this.isReady()) this.readyWaits.abort(this.stopError);
+    }, drainMs).unref();
+  }
+
   async stop(): Promise<void> {
-    this.stopping.abort(new Error(`${this.model.title} has stopped`));
-    await this.starting?.catch(() => undefined);
-    await Promise.all([this.running?.runner.ended, this.running?.registration]);
+    this.stopping.abort(this.stopError);
+    clearTimeout(this.drainTimer);
+    const timer = setInterval(() => this.transactions?.interrupt(), interruptMs);
+    try {
+      await this.starting?.catch(() => undefined);
+      await Promise.all([this.running?.runner.ended, this.running?.registration]);
+    } finally {
+      clearInterval(timer);
+    }
   }
 
   repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row> {
@@ -130,6 +153,10 @@ export class ReadModelInstance implements ReadModelHandle {
     await (await this.start()).requests.skip(lastError);
   }
 
+  private get stopError(): Error {
+    return new Error(`${this.model.title} has stopped`);
+  }
+
   private async open(): Promise<Running> {
     const { model } = this;
     const { signal } = this.stopping;
@@ -144,15 +171,18 @@ export class ReadModelInstance implements ReadModelHandle {
           "repositories do not reach the model's tables, so remove the entity from that data source",
       );
     }
-    const store = new ModelStore(live, build, timeoutMs);
+    const warn = (message: string): void => void shared.logger.warn(`${model.title}: ${message}`);
+    this.transactions = new ModelTransactions(timeoutMs, warn);
+    const store = new ModelStore(live, build, this.transactions);
+    for (const warning of await findDatabaseWarnings(store, model)) shared.logger.warn(warning);
     const { name, needs, version } = model;
     await store.open({ name, needs, namespace: shared.client.namespace, tables: live.describe() });
     // New code may have removed the cause of a halt, for example by adding `onBase`.
     let state = await store.read();
     if (state.model.halt !== null)
       state = await store.update(['model'], (now) => ({ model: { ...now.model, halt: null } }));
-    const caller = new ModelCaller(model, handler);
-    const runner = new ModelRunner({ ...shared, model, store, caller, signal });
+    const handlerLimits = { slowMs: timeoutMs, stopMs: stopMsMax };
+    const runner = new ModelRunner({ ...shared, model, store, handler, handlerLimits, signal });
     const requests = new ModelRequests(model.title, store, runner);
     const registration = stayRegistered(
       { name, version, id: registeredIdOf(state.model), schema: schemas.live },
@@ -169,7 +199,9 @@ export class ReadModelInstance implements ReadModelHandle {
     wait: (running: Running, signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
     checkOptions(method, options, { signal: checks.signal });
-    const signals = [this.stopping.signal, ...(options.signal ? [options.signal] : [])];
+    const shutdown =
+      method === 'waitFor' ? null : method === 'ready' ? this.readyWaits : this.jobWaits;
+    const signals = [this.stopping.signal, shutdown?.signal ?? [], options.signal ?? []].flat();
     const either = new AbortController();
     const abort = (): void => either.abort(signals.find(({ aborted }) => aborted)?.reason);
     for (const signal of signals) signal.throwIfAborted();
@@ -199,7 +231,10 @@ export class ReadModelInstance implements ReadModelHandle {
         return (await Reflect.apply(repository[method], repository, args)) as unknown;
       } catch (error) {
         const isUndefined = (error as { code?: unknown } | null)?.code === UNDEFINED_TABLE;
-        throw isUndefined && !running.runner.isReady ? unbuilt() : error;
+        if (!isUndefined) throw error;
+        // A model that was ready has no tables either if its database has gone back.
+        const { runner, store } = running;
+        throw !runner.isReady || (await store.read()).live.checkpoint === null ? unbuilt() : error;
       }
     };
     return {

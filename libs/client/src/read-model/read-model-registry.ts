@@ -3,6 +3,7 @@ import {
   Injectable,
   Logger,
   type OnApplicationBootstrap,
+  type OnApplicationShutdown,
   type OnModuleDestroy,
   type Type,
 } from '@nestjs/common';
@@ -32,7 +33,10 @@ export interface MetadataReadModelOptions {
    * notice each other's changes within a tenth of `capMs`, and take over a job within twice `capMs`.
    */
   readonly backoff?: BackoffOptions | undefined;
-  /** As in `TypeOrmCheckpointStore`. Default 30,000. */
+  /**
+   * As in `TypeOrmCheckpointStore`. It also limits each wait for a lock, and a handler that takes longer
+   * is reported. Default 30,000.
+   */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -40,9 +44,13 @@ export const READ_MODEL_OPTIONS = Symbol('MetadataReadModelOptions');
 
 /** Holds all read models of an application, and runs them from its start to its shutdown. */
 @Injectable()
-export class ReadModelRegistry implements OnApplicationBootstrap, OnModuleDestroy {
+export class ReadModelRegistry
+  implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown
+{
   private readonly logger = new Logger('MetadataReadModelModule');
   private readonly instances = new Map<Type, ReadModelInstance>();
+  /** Null until a model has started. */
+  private dataSource: DataSource | null = null;
 
   constructor(
     @Inject(READ_MODEL_OPTIONS) private readonly options: MetadataReadModelOptions,
@@ -78,13 +86,41 @@ export class ReadModelRegistry implements OnApplicationBootstrap, OnModuleDestro
       this.checkAllAreListed();
       for (const instance of this.instances.values()) await instance.start();
     } catch (error) {
-      await this.onModuleDestroy();
+      await this.stop();
       throw error;
     }
   }
 
-  /** Runs before TypeORM and the client close their connections. */
-  async onModuleDestroy(): Promise<void> {
+  /**
+   * Nest drains HTTP after this hook, and the requests still need the models. TypeORM and the client then
+   * close their connections in `onApplicationShutdown`, in an order that depends on the version of Nest and
+   * on the imports. TypeORM would return a connection to its pool in the middle of a transaction, so
+   * whichever is closed first stops the models before that.
+   */
+  onModuleDestroy(): void {
+    for (const instance of this.instances.values()) instance.beginShutdown();
+    if (this.dataSource === null) return;
+    this.stopBefore(this.dataSource, 'destroy');
+    this.stopBefore(this.client, 'close');
+  }
+
+  onApplicationShutdown(): Promise<void> {
+    return this.stop();
+  }
+
+  private stopBefore<Method extends string>(
+    target: Record<Method, (...args: never[]) => Promise<unknown>>,
+    method: Method,
+  ): void {
+    const original = target[method];
+    const stopFirst = async (...args: never[]): Promise<unknown> => {
+      await this.stop();
+      return original.apply(target, args);
+    };
+    Object.assign(target, { [method]: stopFirst });
+  }
+
+  private async stop(): Promise<void> {
     await Promise.all(Array.from(this.instances.values(), (instance) => instance.stop()));
   }
 
@@ -106,7 +142,7 @@ export class ReadModelRegistry implements OnApplicationBootstrap, OnModuleDestro
     } = this.options;
     const { client, logger } = this;
     const handler = this.findHandler(type);
-    const dataSource = this.findDataSource();
+    const dataSource = (this.dataSource ??= this.findDataSource());
     return {
       handler,
       client,

@@ -3,23 +3,27 @@ import type { LoggerService } from '@nestjs/common';
 import type { BackoffOptions } from '../call/backoff.js';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { batchSizeMax, EventSubscription } from '../cqrs/event-subscription.js';
+import type { HandlerLimits, SlowCall } from '../cqrs/handler-calls.js';
 import type { MetadClient } from '../metad-client.js';
 import { BatchApplier } from './batch-applier.js';
 import { FeedCheckpoints, type FeedName } from './feed-checkpoints.js';
 import { BuildMessages, limitMessage, LiveMessages, type MessageSource } from './feed-messages.js';
-import type { ModelCaller } from './model-caller.js';
 import type { ModelDefinition } from './model-definition.js';
 import { ModelLog } from './model-log.js';
 import type { FeedRow, ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import type { ReadModelError } from './read-model-handle.js';
+import type { ReadModelHandler } from './read-model.decorator.js';
+import { writeNote } from './slow-call-notes.js';
 import { TableBuffer } from './tables/index.js';
+import { WatchedCaller } from './watched-caller.js';
 
 export interface FeedDependencies {
   readonly model: ModelDefinition;
   readonly client: Pick<MetadClient, 'watch'>;
   readonly store: ModelStore;
-  readonly caller: ModelCaller;
+  readonly handler: ReadModelHandler;
+  readonly handlerLimits: HandlerLimits;
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
   readonly backoff: BackoffOptions;
   readonly bufferBytesMax: number | undefined;
@@ -43,12 +47,14 @@ export class TableFeed {
   /** The row with which the current watch was opened. */
   private opened: FeedRow | null = null;
   private skips = 0;
+  /** Resolves, after the latest write of a slow call's note, to the function that deletes it. */
+  private noting: Promise<(() => Promise<void>) | void> = Promise.resolve();
 
   constructor(
     private readonly name: FeedName,
     private readonly dependencies: FeedDependencies,
   ) {
-    const { model, client, store, caller, logger, backoff, bufferBytesMax } = dependencies;
+    const { model, client, store, handler, logger, backoff, bufferBytesMax } = dependencies;
     const isLive = name === 'live';
     const buffer = new TableBuffer(store[name], { bytesMax: bufferBytesMax });
     this.standbyMs = backoff.capMs / (isLive ? liveStandbyDivisor : 1);
@@ -56,7 +62,6 @@ export class TableFeed {
     this.source = isLive
       ? new LiveMessages(this.log, (reason, signal) => this.reportLost(reason, signal))
       : new BuildMessages(this.log, model.needs);
-    this.applier = new BatchApplier(name, store, buffer, caller);
     this.checkpoints = new FeedCheckpoints(name, store, buffer, {
       onSaved: (row, before) => this.onSaved(row, before),
       onFailed: (before) => this.reportFailure(before),
@@ -66,6 +71,8 @@ export class TableFeed {
         watch: (from, signal) => this.watch(from, signal),
         listeners: new Map(),
         logger,
+        handlerLimits: dependencies.handlerLimits,
+        onSlow: (call) => this.noteSlowCall(call),
         batchHandler: {
           title: isLive ? model.title : `the job of ${model.title}`,
           lingerMs: isLive ? 0 : buildLingerMs,
@@ -76,6 +83,8 @@ export class TableFeed {
       },
       { name, checkpoints: this.checkpoints, from: 'snapshot', batchSize: batchSizeMax, backoff },
     );
+    const caller = new WatchedCaller(this.subscription.calls, model, handler);
+    this.applier = new BatchApplier(name, store, buffer, caller);
     this.subscription.start();
   }
 
@@ -86,8 +95,9 @@ export class TableFeed {
     return { message: failure.message, time: failure.time, record: null, position: null };
   }
 
-  stop(): Promise<void> {
-    return this.subscription.stop();
+  async stop(): Promise<void> {
+    await this.subscription.stop();
+    await this.noting;
   }
 
   /** Reacts to what other instances have changed. */
@@ -117,6 +127,11 @@ export class TableFeed {
 
   private async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {
     this.opened = this.checkpoints.latest;
+    if (this.name === 'live' && from === 'snapshot') {
+      // The database has gone back to before the first build ended. The runner stops this feed meanwhile.
+      await after(this.dependencies.backoff.capMs, undefined, { signal });
+      throw new Error('the live tables have no position, so only a rebuild can fill them');
+    }
     let limit = this.opened?.limit ?? null;
     for await (const message of this.source.watch(from, signal)) {
       // Tables that begin again have no limit.
@@ -131,10 +146,21 @@ export class TableFeed {
     this.dependencies.onChanged(row);
   }
 
+  /** A note that cannot be written is no failure of the feed, and the log has its text. */
+  private noteSlowCall(call: SlowCall | null): void {
+    const { store } = this.dependencies;
+    const row = this.checkpoints.latest;
+    this.noting = this.noting
+      .then(async (deleteNote) =>
+        call === null || row === null ? deleteNote?.() : writeNote(store, this.name, row, call),
+      )
+      .catch(() => undefined);
+  }
+
   private async reportFailure(before: FeedRow): Promise<void> {
     const { failure } = this.applier;
     this.applier.failure = null;
-    if (failure === null) return;
+    if (failure === null || this.subscription.calls.isAbandoned) return;
     if (failure.key === before.failure?.key && failure.message === before.failure.message) return;
     await this.annotate(before, { failure });
   }
