@@ -44,7 +44,7 @@ export class BatchApplier {
     const { model, live } = await store.readIn(transaction.manager);
     // The runner stops this feed as soon as it has read the state too.
     if (model.job === null) throw new Error('the job has ended');
-    await store.build.truncate(transaction.manager);
+    await store.emptyBuildTables(transaction.manager);
     buffer.discard();
     buffer.markEmpty();
     transaction.row = createBuildRow(live);
