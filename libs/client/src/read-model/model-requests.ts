@@ -66,7 +66,7 @@ export class ModelRequests {
   }
 
   async cancel(jobId?: string): Promise<void> {
-    await this.store.update(['model', 'build', 'live'], (now, manager) => {
+    await this.store.updateWithoutWaiting(jobId, (now, manager) => {
       if (now.model.job === null) throw refusal(`${this.title} has no job to cancel`);
       this.throwIfOtherJob(now.model.job, jobId);
       return this.runner.jobs.end(now, manager, { error: 'the job was cancelled' });
