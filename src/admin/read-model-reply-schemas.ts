@@ -27,6 +27,7 @@ const failure = failedEntry.extend({
 
 const condition = identity.extend({
   state: z.enum(STATES),
+  needs: z.enum(['records', 'history']).optional(),
   position: text.nullable().describe('The live tables contain the log up to this position'),
   holdsErasedRows: z.boolean().describe('True while the tables have rows of an erased namespace'),
   differingRows: count.describe('What the latest verification has found, until a rebuild'),
@@ -49,6 +50,7 @@ const summary = condition
     namespace: text,
     state: z.enum([...STATES, 'missing']),
     instances: count,
+    lastPosition: text.optional().describe('The last position that a missing version has reported'),
     behindMs: count.describe('The time since the tables were last found current'),
     problem: z
       .enum(['failing', 'waiting', 'behind', 'missing', 'differs'])

@@ -88,6 +88,7 @@ export class AdministratorRequests {
       isWaiting: findWaiting(stored)?.isActivated === false && !live.isErased,
     };
     const tables = {
+      needs: model.needs,
       position,
       holdsErasedRows: live.isErased,
       differingRows: countDifferences(model.outcomes),

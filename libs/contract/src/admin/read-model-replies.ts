@@ -32,6 +32,8 @@ export interface ReadModelJob {
 /** What an instance reports about its model. */
 export interface ReadModelCondition {
   readonly state: 'building' | 'following' | 'rebuilding' | 'failing' | 'waiting';
+  /** Absent if no instance of release 0.10 or later has reported it. */
+  readonly needs?: 'records' | 'history' | undefined;
   /** The position up to which the live tables contain the log, or null before the first build. */
   readonly position: string | null;
   /** True while the live tables still have the rows of an erased namespace. */
@@ -72,6 +74,8 @@ export interface ReadModelSummary extends ReadModelIdentity, Omit<ReadModelCondi
   /** A version is `missing` if no instance of it is connected to a node that answers. */
   readonly state: ReadModelCondition['state'] | 'missing';
   readonly instances: number;
+  /** The last position that a `missing` version has reported, unless the leader has changed since. */
+  readonly lastPosition?: string | undefined;
   /** The time since the tables were last found current, or 0 if they are. It restarts when a leader changes. */
   readonly behindMs: number;
   /** What has been wrong for over a minute, or else `differs`. Only a name without a running version has `missing`. */

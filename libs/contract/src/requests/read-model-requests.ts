@@ -46,6 +46,7 @@ const failure = failedEntrySchema.extend({ message: text, time: z.iso.datetime()
 
 const condition = z.object({
   state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
+  needs: z.enum(['records', 'history']).optional(),
   position,
   holdsErasedRows: z.boolean(),
   differingRows: count,
