@@ -167,13 +167,14 @@ export class KindAdministration {
     const declaration = this.declarationOf(name);
     const { kind } = declaration;
     const applied = this.kinds.now.find(kind);
-    const { fieldHistory } = this.kinds.presented.find(kind) ?? {};
+    const { fieldHistory, defaultHistory } = this.kinds.presented.find(kind) ?? {};
     const viewWait = this.projections?.viewWaitOf(viewNameForKind(declaration));
     return {
       kind,
       declaration,
       written: applied?.written ?? null,
       ...(fieldHistory && { fieldHistory }),
+      ...(defaultHistory && { defaultHistory }),
       ...(await this.statusOf(applied)),
       ...(applied?.next !== undefined && { next: applied.next }),
       ...(viewWait && { viewWait }),

@@ -14,7 +14,7 @@
  */
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
-import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
+import { createEvent, type AppliedEntry, type StoredRecord } from '@metad/eventsourcing';
 import {
   asLogIndex,
   asPartitionId,
@@ -23,11 +23,13 @@ import {
   type Clock,
   type PartitionId,
 } from '@metad/foundation';
+import { presentEventRecord } from '@metad/kinds/rules';
 import { describeFailure } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { RaftNodeResources } from '../consensus/raft-node-resources.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ApplicationHandlers } from '../events/application-handlers.js';
@@ -87,6 +89,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     @Inject(LOGGER) private readonly logger: Logger,
     private readonly metrics: MetricsRegistry,
     private readonly lostEvents: LostEventCounter,
+    private readonly kinds: KnownKinds,
   ) {
     const onError = (error: unknown): void => this.recordFailure(error);
     this.passes = new PeriodicTask(clock, pollMs, () => this.deliverAll(), onError);
@@ -222,7 +225,15 @@ export class EventDelivery implements OnApplicationBootstrap {
    */
   private async publish(shared: AppliedEntry): Promise<void> {
     if (shared.changes.length === 0) return;
-    const entry = structuredClone(shared);
+    const { registry } = this.kinds.presented;
+    const present = (record: StoredRecord | null): StoredRecord | null =>
+      record && presentEventRecord(record, registry).record;
+    const changes = shared.changes.map((change) => ({
+      ...change,
+      before: present(change.before),
+      after: present(change.after),
+    }));
+    const entry = structuredClone({ ...shared, changes });
     for (const change of entry.changes) await this.eventBus.publish(createEvent(change, entry));
   }
 

@@ -87,7 +87,10 @@ export class ProjectionDefinitionProvider {
 
   private definitionOf(applied: DynamicKind, traced: TracedKinds): ProjectionDefinition {
     const { kind, since, generation } = applied;
-    const hasCompleteFieldHistory = traced.historyOf(kind) !== undefined;
+    // A field that becomes optional must lose its first default in SQL, although no table changes.
+    const withdrawsDefault = applied.defaultHistory?.replaced.some((one) => one.hasBeenOptional);
+    const hasCompleteFieldHistory =
+      traced.historyOf(kind) !== undefined || withdrawsDefault === true;
     const known = this.made.get(applied);
     if (known?.hasCompleteFieldHistory === hasCompleteFieldHistory) return known;
     const rules = traced.presented.registry.kind(kind);

@@ -156,4 +156,8 @@ export const LEVEL_OF = {
 
   /** A command may have `afterInPartitions`, `barrierId`, and more than 32 ids in `after`. */
   orderAcrossPartitions: 10,
+  /** A dynamic kind remembers the first defaults of its fields. */
+  defaultHistory: 10,
+  /** An `erase` entry may have `onlyReadModels`. */
+  modelErasures: 10,
 } as const;

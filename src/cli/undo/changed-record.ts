@@ -1,4 +1,5 @@
 import type { CommandPrecondition, RecordBody } from '@metad/contract';
+import type { UncertainDefault } from '@metad/kinds/rules';
 import type { Write } from '../planner/demands.js';
 import type { PlannedRequest } from '../planner/write-planner.js';
 
@@ -20,6 +21,8 @@ export interface ChangedRecord {
    * back that far.
    */
   readonly isUnknown?: true;
+  /** The fields of `before` whose default at that time is not known. */
+  readonly uncertainDefaults?: readonly UncertainDefault[];
   readonly now: RecordBody | null;
   readonly last: ChangeSummary;
   /**

@@ -11,6 +11,10 @@ export interface PastChange {
   readonly reason?: string;
 }
 
+/** Recognizes the empty patch with which a change of a kind converts a record. */
+export const isRewrite = ({ actor, reason = '' }: PastChange): boolean =>
+  actor === undefined && /^(a default of )?the kind \S+ was changed$/.test(reason);
+
 /** Yields the changes of a record after its state `before`, oldest first. */
 export type LaterChangeReader = (
   record: ChangedRecord,

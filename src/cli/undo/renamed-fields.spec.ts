@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseKindDeclaration, withFieldHistory } from '@metad/kinds/rules';
-import { recoverRenamedFields } from './renamed-fields.js';
+import { completeEarlierStates } from './earlier-states.js';
 import { selectReverts } from './select-reverts.js';
 
 const mb = { type: 'integer', default: 1024 };
@@ -15,7 +15,7 @@ async function undo(fields, first, ...changes) {
   const later = changes.map(({ data, ...cause }) => ({ record: body(data), ...cause }));
   const [before, now] = [body(first), later.at(-1)?.record];
   const record = { kind: 'volume', namespace: 'prod', id: 'a', before, now, last: {} };
-  const recovered = await recoverRenamedFields([record as never], kinds, () => later);
+  const recovered = await completeEarlierStates([record as never], kinds, () => later);
   const { writes, conflicts } = selectReverts(recovered, kinds);
   return conflicts[0]?.reason ?? writes[0]?.after ?? 'unchanged';
 }

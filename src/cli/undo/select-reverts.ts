@@ -5,7 +5,7 @@ import {
   secretFieldNames,
   type KindDeclaration,
 } from '@metad/kinds';
-import { convertPastRecord } from '@metad/kinds/rules';
+import { convertPastRecord, withFirstDefaults } from '@metad/kinds/rules';
 import {
   convertedData,
   convertedDesiredState,
@@ -18,6 +18,7 @@ import {
 } from '../metactl/declarative/desired-state.js';
 import { withSecretsOf } from '../metactl/declarative/secret-values.js';
 import type { ChangedRecord, Revert, RevertWrite } from './changed-record.js';
+import { findGuessedValue } from './uncertain-defaults.js';
 
 /** A record that cannot be reverted, and the reason. */
 export interface UndoConflict {
@@ -67,7 +68,9 @@ export function selectReverts(
     const reason =
       isDeleting && before !== null
         ? DELETION_BEGUN
-        : (reasonAgainst(record, kind) ?? findLostValue(original, record, kind));
+        : (reasonAgainst(record, kind) ??
+          findLostValue(original, record, kind) ??
+          findGuessedValue(record));
     if (reason !== null) conflicts.push({ record, reason });
     else if (before !== null && before.owner !== now?.owner) owners.push(record);
     if (kind.reconciled && before && now && !hasSameStatus(original)) keptStatuses += 1;
@@ -105,7 +108,7 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
   );
   const status = requiredStatusOf(kind, now);
   const past = convertPastRecord(kind, before?.data ?? {});
-  const earlier = writableData(kind, convertedData(kind, past.data), now);
+  const earlier = writableData(kind, convertedData(withFirstDefaults(kind), past.data), now);
   return {
     ...record,
     before: before && {

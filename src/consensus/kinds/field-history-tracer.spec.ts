@@ -154,3 +154,26 @@ describe('the field history of a kind that changed at level 5', () => {
     expect(convert(log.running, { gb: 2 }).unknown).toContain('mb');
   });
 });
+
+describe('the default history of a kind that changed at level 9', () => {
+  const price = (value) => ({ price: { type: 'integer', default: value } });
+  const changedAt = (level) =>
+    Object.assign(new SystemLog(), { level }).apply({}).apply(price(1)).apply(price(5));
+  const historyOf = (kinds: KnownKinds) => kinds.presented.find('volume')!.defaultHistory;
+  const COMPLETE = { isComplete: true, replaced: [{ path: 'fields.price', value: 1 }] };
+
+  it('equals the history that level 10 stores, which needs no log', () => {
+    expect(historyOf(changedAt(9).running)).toEqual(COMPLETE);
+    expect(historyOf(changedAt(10).restart().kinds)).toEqual(COMPLETE);
+  });
+
+  it('is unknown until it has been replayed, and precedes what level 10 has stored', async () => {
+    const log = changedAt(9);
+    expect(historyOf(log.restart().kinds)).toEqual({ isComplete: false, replaced: [] });
+    log.level = 10;
+    const { kinds, tracer } = log.apply(price(7)).restart();
+    expect(historyOf(kinds)).toMatchObject({ isComplete: false, replaced: [{ value: 5 }] });
+    await tracer.trace();
+    expect(historyOf(kinds)).toEqual(COMPLETE);
+  });
+});

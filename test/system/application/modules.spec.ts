@@ -19,6 +19,7 @@ interface Line {
   readonly index: number;
   readonly holding?: string;
   readonly note?: string;
+  readonly before?: object;
   readonly onBus?: string;
   readonly signal?: string;
   readonly visitor?: string;
@@ -142,6 +143,18 @@ describe("an application's @EventsHandler", () => {
     await eventually('the error is logged', () =>
       cluster.logs().includes('this saga always fails'),
     );
+  });
+
+  it('receives a version that is older than a field with its first default', async () => {
+    for (const value of [1, 5]) {
+      const fields = { text: { type: 'text' }, price: { type: 'integer', default: value } };
+      const written = { kind: 'note', about: 'Notes', key: ['name'], fields };
+      expect(await cluster.admin('n1', 'kind.apply', { written })).not.toHaveProperty('error');
+    }
+    const rewrite = await eventually('the rewrite arrives', () =>
+      lines().find((one) => one.before),
+    );
+    expect(rewrite.before).toEqual({ name: 'a', text: 'hello', price: 1 });
   });
 
   it('does not receive the history again when the schema is dropped and rebuilt', async () => {

@@ -62,6 +62,24 @@ it('a cache does not reload for a change that leaves the defaults alone', async 
   expect(cache.get('acme')).toBe(loaded);
 });
 
+it('an event from before a field shows its first default, also to a filter', async () => {
+  const { metad, client } = await startCache();
+  for (const value of ['basic', 'gold']) await metad.applyKind(withField({ default: value }));
+  const declaration: any = {
+    ...withField({ default: 'gold' }),
+    keepUnknownFields: true,
+    events: { PlacementChanged: 'put' },
+  };
+  const filter = { kind: 'placement', tier: 'basic' };
+  const watch = client.watch(filter, { from: 'base', declaration })[Symbol.asyncIterator]();
+  expect((await watch.next()).value.event).toBe('snapshot-end');
+  const { value } = await watch.next();
+  const data = { name: 'acme', cell: 'eu-1', tier: 'basic' };
+  expect(value).toMatchObject({ data, record: { data } });
+  expect(value).not.toHaveProperty('before');
+  await watch.return();
+});
+
 it('only a watch with watchDefaults restarts', async () => {
   const { metad, client, place } = await startCache();
   const [plain, asking] = [{}, { watchDefaults: true }].map((options) =>

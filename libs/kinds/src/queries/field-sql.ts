@@ -11,6 +11,7 @@ import {
   type KindDeclaration,
   type ObjectField,
 } from '../index.js';
+import { withFirstDefaults } from '../rules/computed/default-history.js';
 import { fieldHistoryOf } from '../rules/computed/field-history.js';
 import { mayReplaceField, presentPastRecord } from '../rules/computed/past-record.js';
 import { sourcesOf } from '../rules/computed/recover-fields.js';
@@ -30,17 +31,27 @@ export function hasNestedDefaults(field: FieldDeclaration): boolean {
   );
 }
 
+type ColumnSql = Pick<Column, 'past' | 'pastCondition' | 'pastOverride' | 'derivedFrom'>;
+
 /**
  * Returns the SQL that computes a field's column from a past version of a record, which the
  * `change` view holds as JSON. A table is rebuilt whenever `past` changes, so a changed default
- * causes a rebuild. For the same reason, the text of `past` must stay as released for top-level
- * fields that declare no default.
+ * causes a rebuild. For the same reason, the text of `past` must stay as released, with the current
+ * defaults. The first defaults, about which nodes may know more or less, are in `pastOverride`.
  */
-export function fieldColumnSql(
+export function fieldColumnSql(kind: KindDeclaration, path: string, type: ColumnType): ColumnSql {
+  const current = columnSqlUnder(kind, path, type);
+  const first = withFirstDefaults(kind);
+  if (first === kind) return current;
+  const { past, pastCondition } = columnSqlUnder(first, path, type);
+  return { ...current, pastCondition, pastOverride: () => past };
+}
+
+function columnSqlUnder(
   kind: KindDeclaration,
   path: string,
   type: ColumnType,
-): Pick<Column, 'past' | 'pastCondition' | 'derivedFrom'> {
+): ColumnSql & Required<Pick<Column, 'past' | 'pastCondition'>> {
   const [name = '', ...nested] = path.split('.');
   const field = Object.hasOwn(kind.fields, name) ? kind.fields[name] : undefined;
   const hasDefault = field !== undefined && fieldDefaultValue(field) !== null;

@@ -17,6 +17,7 @@ import {
   type KindDeclaration,
   type RecordPredicate,
 } from '../index.js';
+import { withFirstDefaults } from '../rules/computed/default-history.js';
 import type { ActiveKinds } from '../rules/index.js';
 import {
   findFilterError,
@@ -29,6 +30,8 @@ import {
 /** Provides the current set of kinds, which may change while a watch is open. */
 interface Kinds {
   readonly now: ActiveKinds;
+  /** The kinds with which events are presented, if they can differ from `now`. */
+  readonly presented?: ActiveKinds;
 }
 interface Partitions {
   partitions(): readonly PartitionId[];
@@ -104,7 +107,7 @@ export class WatchFilter {
     this.testOf = Object.keys(fields).length === 0 ? null : new Map();
     const sorted = Object.entries(wanted).sort(([a], [b]) => (a < b ? -1 : 1));
     this.key = JSON.stringify([namespace, sorted, this.listedKinds, this.reportsErasures]);
-    this.seen = kinds.now;
+    this.seen = this.latest;
     if (this.listedKinds !== null) {
       if (sorted.length > 0) throw invalidFieldError('kinds', 'cannot be combined with a filter');
       this.keys = null;
@@ -119,7 +122,7 @@ export class WatchFilter {
    * Null if the filter has no conditions on fields.
    */
   get tests(): ReadonlyMap<string, RecordPredicate> | null {
-    if (this.kinds.now !== this.seen) this.follow();
+    if (this.latest !== this.seen) this.follow();
     return this.testOf;
   }
 
@@ -128,7 +131,7 @@ export class WatchFilter {
    * any partition.
    */
   get partitionKeys(): readonly string[] | null {
-    if (this.kinds.now !== this.seen) this.follow();
+    if (this.latest !== this.seen) this.follow();
     return this.keys;
   }
 
@@ -155,20 +158,25 @@ export class WatchFilter {
     return { error, hasLostField };
   }
 
+  private get latest(): ActiveKinds {
+    return this.kinds.presented ?? this.kinds.now;
+  }
+
   private follow(): void {
-    const { seen } = this;
-    const { now } = this.kinds;
-    this.seen = now;
-    const changed = now.applied.flatMap(({ kind, generation }) => {
-      const definition = generation > seen.generation ? now.registry.kind(kind) : null;
-      return definition === null ? [] : [definition.declaration];
+    const { seen, latest } = this;
+    this.seen = latest;
+    const changed = latest.applied.flatMap(({ kind }) => {
+      const definition = latest.registry.kind(kind);
+      return definition === null || definition === seen.registry.kind(kind)
+        ? []
+        : [definition.declaration];
     });
     this.take(findMatchingKinds(this.wanted, changed));
   }
 
   private take(found: readonly KindWithRequiredFieldValues[]): void {
     for (const { kind } of this.testOf === null ? [] : found) {
-      this.testOf?.set(kind.kind, buildRecordPredicate(kind, this.fields));
+      this.testOf?.set(kind.kind, buildRecordPredicate(withFirstDefaults(kind), this.fields));
       this.testedDeclarations.set(kind.kind, kind);
     }
     const keys = partitionKeysMatchingFilter(found, this.namespace);

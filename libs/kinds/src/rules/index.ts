@@ -74,6 +74,7 @@ export {
   isInFinalRewrite,
   onlyReleasesClaims,
 } from './dynamic/active-kinds.js';
+export { storedDefaultHistoryOf } from './dynamic/active-kinds.js';
 export { TracedKinds } from './dynamic/traced-kinds.js';
 export {
   changesFieldType,
@@ -139,10 +140,18 @@ export { keyPath } from './key-path.js';
 export { fieldSchema } from './field-rules.js';
 export { ComputationRejected, computedFieldsOf } from './computed/computed-field.js';
 export { convertForeignRecord, convertRecord, convertsRecords } from './computed/convert-record.js';
+export {
+  DEFAULT_HISTORY_LIMITS,
+  extendDefaultHistory,
+  withDefaultHistory,
+  withFirstDefaults,
+} from './computed/default-history.js';
+export type { DefaultHistory, UncertainDefault } from './computed/default-history.js';
 export { presentEventRecord } from './computed/event-record.js';
 export {
   extendFieldHistory,
   FIELD_HISTORY_LIMITS,
+  rememberedFieldNames,
   withFieldHistory,
 } from './computed/field-history.js';
 export type { FieldHistory } from './computed/field-history.js';

@@ -22,7 +22,8 @@ export function createPointInTimeFunctionSql(
   const available = [...shape.columns, ...(shape.view?.columns?.computed ?? [])];
   const cells = new Map(available.map((column) => [column.name, column]));
   const cell = (name: string): string => {
-    const { past, pastCondition, type } = cells.get(name) ?? {};
+    const { past: declared, pastOverride, pastCondition, type } = cells.get(name) ?? {};
+    const past = pastOverride?.() ?? declared;
     if (past === undefined) return `c.${quoteIdentifier(name)}`;
     const condition = pastCondition?.('c.record') ?? null;
     const value = condition === null ? past : `CASE WHEN ${condition} THEN ${past} END`;

@@ -66,6 +66,8 @@ export interface Column {
    * does not cause a rebuild.
    */
   readonly pastCondition?: (record: string) => string | null;
+  /** Returns an expression that takes the place of `past`. Changing it does not cause a rebuild. */
+  readonly pastOverride?: () => string;
 }
 
 /** A view that the `further` statements of a table create. */

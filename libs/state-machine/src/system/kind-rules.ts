@@ -14,6 +14,7 @@ import {
   constraintName,
   constraintsOnlyIn,
   consumedRemainderErrors,
+  extendDefaultHistory,
   extendFieldHistory,
   intermediateKindNames,
   isStricterKindDeclaration,
@@ -33,6 +34,8 @@ import {
   referenceName,
   referencesOnlyIn,
   referenceTargetErrors,
+  rememberedFieldNames,
+  storedDefaultHistoryOf,
   type DynamicKind,
   type ActiveKinds,
   type DynamicKindSet,
@@ -89,7 +92,7 @@ export function decideKindCommand(
     case 'ApplyKind':
       return applyKind(state, command, featureLevel);
     case 'RemoveKind':
-      return removeKind(state, command);
+      return removeKind(state, command, featureLevel);
     case 'SettleKind':
       return settleKind(state, command, featureLevel);
   }
@@ -146,7 +149,7 @@ function applyKind(
   if (featureLevel < LEVEL_OF.enumChanges && changesFieldType(before, after)) {
     throw featureLevelError('a change between text and enum', LEVEL_OF.enumChanges, featureLevel);
   }
-  const current = withoutChange(known, generation);
+  const current = beginChange(known, generation, featureLevel);
   if (!isStricterKindDeclaration(before, after))
     return becomes(state, withDeclaration(current, written, [before, after], featureLevel));
   const syncsClaims =
@@ -166,6 +169,7 @@ export const withoutChange = (
     constraintsSince,
     referencesSince,
     fieldHistory,
+    defaultHistory,
     droppedSecrets,
   }: DynamicKind,
   generation: number,
@@ -177,10 +181,21 @@ export const withoutChange = (
   ...(constraintsSince && { constraintsSince }),
   ...(referencesSince && { referencesSince }),
   ...(fieldHistory && { fieldHistory }),
+  ...(defaultHistory && { defaultHistory }),
   ...(droppedSecrets && { droppedSecrets }),
 });
 
-/** Replaces a kind's declaration, and remembers the computations and fields that end with it. */
+/** Stores the default history, because a new generation no longer shows that the kind was never changed. */
+const beginChange = (
+  known: DynamicKind,
+  generation: number,
+  featureLevel: number,
+): DynamicKind => ({
+  ...withoutChange(known, generation),
+  ...(featureLevel >= LEVEL_OF.defaultHistory && { defaultHistory: storedDefaultHistoryOf(known) }),
+});
+
+/** Replaces a kind's declaration, and remembers the computations, fields and defaults that end with it. */
 function withDeclaration(
   known: DynamicKind,
   written: RawKindDeclaration,
@@ -193,9 +208,13 @@ function withDeclaration(
   const fieldHistory = extendFieldHistory(earlier, fields, before, after);
   const secrets = [...earlierSecrets, ...secretFieldNames(before)];
   const droppedSecrets = secrets.filter((name) => after.dropped?.includes(name));
+  const inputs = rememberedFieldNames(fieldHistory);
   return {
     ...kind,
     written,
+    ...(featureLevel >= LEVEL_OF.defaultHistory && {
+      defaultHistory: extendDefaultHistory(storedDefaultHistoryOf(known), before, after, inputs),
+    }),
     ...(fieldHistory.length > 0 && { fieldHistory }),
     ...(droppedSecrets.length > 0 && { droppedSecrets }),
   };
@@ -278,6 +297,7 @@ function parentTtlErrors(
 function removeKind(
   state: ActiveKinds,
   { kind, withRecords }: CommandOf<'RemoveKind'>,
+  featureLevel: number,
 ): DynamicKindSet {
   const known = state.applied.find((one) => one.kind === kind);
   if (known === undefined) {
@@ -302,7 +322,7 @@ function removeKind(
     state,
     state.declarations.filter((one) => one.kind === kind),
   );
-  const going = { ...withoutChange(known, state.generation + 1), next: null };
+  const going = { ...beginChange(known, state.generation + 1, featureLevel), next: null };
   return becomes(state, withRecords ? { ...going, withRecords } : going);
 }
 

@@ -16,7 +16,7 @@ import {
 import { planUndo, type UndoPlan } from '../../undo/plan.js';
 import { recordsMax, wasDeleted, type ChangedRecord } from '../../undo/changed-record.js';
 import { createLaterChangeReader } from '../../undo/later-changes.js';
-import { recoverRenamedFields } from '../../undo/renamed-fields.js';
+import { completeEarlierStates } from '../../undo/earlier-states.js';
 import { EXIT_CODES, UsageError } from '../../errors.js';
 import { currentUserAtHost } from '../../service-requester.js';
 import { requireValidMeta } from '../sending/send.js';
@@ -84,7 +84,7 @@ export const undoChanges = subcommandWithRequestTimeout(
     const kinds = await fetchKinds(session, records);
     const readLaterChanges = createLaterChangeReader(session, since);
     const selection = selectReverts(
-      await recoverRenamedFields(records, kinds, readLaterChanges),
+      await completeEarlierStates(records, kinds, readLaterChanges),
       kinds,
     );
     if (

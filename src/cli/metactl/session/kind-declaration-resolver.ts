@@ -1,7 +1,12 @@
 import { formatNameSuggestion, MetadError } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
-import { withFieldHistory, type FieldHistory } from '@metad/kinds/rules';
+import {
+  withDefaultHistory,
+  withFieldHistory,
+  type DefaultHistory,
+  type FieldHistory,
+} from '@metad/kinds/rules';
 import { NotPermitted, UsageError } from '../../errors.js';
 import type { OutputTableRow } from '../output/table.js';
 
@@ -118,9 +123,12 @@ export class KindDeclarationResolver {
 
   private async show(kind: string): Promise<KindDeclaration | null> {
     try {
-      const { declaration, fieldHistory } = await this.ask('show', { kind });
+      const { declaration, fieldHistory, defaultHistory } = await this.ask('show', { kind });
       return withFieldHistory(
-        declaration as KindDeclaration,
+        withDefaultHistory(
+          declaration as KindDeclaration,
+          defaultHistory as DefaultHistory | undefined,
+        ),
         fieldHistory as FieldHistory | undefined,
       );
     } catch (error) {

@@ -1,4 +1,5 @@
 import { hasReservedIdentityPrefix } from '@metad/contract';
+import type { JsonRecordData } from '@metad/eventsourcing';
 import { z } from 'zod';
 import {
   lockKindDeclaration,
@@ -6,6 +7,7 @@ import {
   secretFieldNames,
   type KindDeclaration,
 } from '../../index.js';
+import { uncertainDefaultsOf } from '../../rules/computed/past-record.js';
 import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
   defineListQuery,
@@ -217,11 +219,15 @@ function changedItem(kinds: readonly KindDeclaration[], row: SqlRow): QueryResul
   const [first, before, now, other] = ['first', 'before', 'now', 'other'].map(
     (name) => row[name] as SqlRow | null,
   );
+  const declaration = kinds.find((one) => one.kind === kind);
+  const stored = before?.['record'] as JsonRecordData | null | undefined;
+  const uncertainDefaults = declaration && stored ? uncertainDefaultsOf(declaration, stored) : [];
   return {
     kind,
     namespace,
     id,
     before: before ? historyRowToRecord(kinds, before) : null,
+    ...(uncertainDefaults.length > 0 && { uncertainDefaults }),
     ...(!before && first?.['type'] === HISTORY_START_EVENT_TYPE && { isUnknown: true }),
     now: historyRowToRecord(kinds, now as SqlRow),
     last: changeSummary(now as SqlRow),

@@ -5,6 +5,7 @@ import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../../declaration.js';
 import { parseFields } from '../dynamic/read-fields.js';
 import { computedFieldsOf, type ComputedField } from './computed-field.js';
+import { withFirstDefaults } from './default-history.js';
 
 type WrittenFields = Readonly<Record<string, unknown>>;
 
@@ -56,6 +57,10 @@ export function extendFieldHistory(
   return kept;
 }
 
+/** Returns the names of the fields that the ended computations have read or written. */
+export const rememberedFieldNames = (history: FieldHistory): string[] =>
+  history.flatMap(({ fields }) => Object.keys(fields));
+
 /** A symbol keeps the history out of every serialized declaration. */
 const HISTORY = Symbol('fieldHistory');
 type KindWithHistory = KindDeclaration & { readonly [HISTORY]?: FieldHistory };
@@ -76,7 +81,10 @@ export interface CompiledFieldChange {
 
 export const fieldHistoryOf = memoizeByObject((kind: KindWithHistory) => {
   const changes = (kind[HISTORY] ?? []).map(({ removed, fields }): CompiledFieldChange => {
-    const declaration = { ...kind, fields: parseFields(fields, 'fields', kind.key) };
+    const declaration = withFirstDefaults({
+      ...kind,
+      fields: parseFields(fields, 'fields', kind.key),
+    });
     const computed = computedFieldsOf(declaration).all.filter(
       ({ name }) => !removed.includes(name),
     );

@@ -9,6 +9,11 @@ import type { KindDeclaration } from '../../declaration.js';
 import { withDefaults } from '../field-values.js';
 import { ComputationRejected, computedFieldsOf } from './computed-field.js';
 import { convertRecord } from './convert-record.js';
+import {
+  findUncertainDefaults,
+  withFirstDefaults,
+  type UncertainDefault,
+} from './default-history.js';
 import { fieldHistoryOf } from './field-history.js';
 import { recoverFields } from './recover-fields.js';
 
@@ -47,12 +52,23 @@ export function convertPastRecord(kind: KindDeclaration, stored: JsonRecordData)
  */
 export function presentPastRecord(kind: KindDeclaration, stored: JsonRecordData): JsonRecordData {
   const { data, unknown } = convertPastRecord(kind, stored);
-  const presented = withDefaults(kind.fields, data);
+  const presented = withDefaults(withFirstDefaults(kind).fields, data);
   if (presented === stored || (data === stored && unknown.length === 0)) return presented;
   const isShown = ([name]: [string, unknown]): boolean =>
     Object.hasOwn(stored, name) ||
     (!unknown.includes(name) && kind.fields[name]?.from === undefined);
   return Object.fromEntries(Object.entries(presented).filter(isShown));
+}
+
+/** Returns the fields whose default in a past version is not known, apart from those that a rename explains. */
+export function uncertainDefaultsOf(
+  kind: KindDeclaration,
+  stored: JsonRecordData,
+): UncertainDefault[] {
+  const { data, unknown } = convertPastRecord(kind, stored);
+  return findUncertainDefaults(kind, data).filter(
+    ({ path: [name = ''] }) => !unknown.includes(name),
+  );
 }
 
 /** Returns the computed fields that a past version lacks, or undefined if none can be computed. */
@@ -63,7 +79,7 @@ export function computePastFields(
   const missing = computedFieldsOf(kind).all.filter(({ name }) => !(name in stored));
   if (missing.length === 0) return undefined;
   const { data, unknown } = convertPastRecord(kind, stored);
-  const converted = convertRecord(kind, data);
+  const converted = convertRecord(withFirstDefaults(kind), data);
   if (converted instanceof ComputationRejected) return undefined;
   const known = missing.filter(({ name }) => name in converted && !unknown.includes(name));
   if (known.length === 0) return undefined;

@@ -2,6 +2,12 @@ import { LEVEL_OF } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { parseJson } from '@metad/foundation';
 import type { KindDeclaration } from '../../index.js';
+import {
+  NO_REPLACED_DEFAULTS,
+  UNKNOWN_DEFAULTS,
+  withDefaultHistory,
+  type DefaultHistory,
+} from '../computed/default-history.js';
 import { withFieldHistory, type FieldHistory } from '../computed/field-history.js';
 import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
@@ -50,9 +56,18 @@ export interface DynamicKind {
   readonly referencesSince?: Readonly<Record<string, number>>;
   /** The ended computations and removed fields, through which past versions are converted. */
   readonly fieldHistory?: FieldHistory;
+  /** The first defaults of the fields. It is stored from the kind's first change at feature level 10. */
+  readonly defaultHistory?: DefaultHistory;
   /** The names in `dropped` that were secret fields. Their values are still sealed. Never empty. */
   readonly droppedSecrets?: readonly string[];
 }
+
+/** Returns what the stored state of a kind says about its first defaults. */
+export const storedDefaultHistoryOf = (kind: DynamicKind): DefaultHistory =>
+  kind.defaultHistory ?? (kind.generation === kind.since ? NO_REPLACED_DEFAULTS : UNKNOWN_DEFAULTS);
+
+/** What is known about the earlier declarations of a kind. */
+export type KindHistories = Required<Pick<DynamicKind, 'fieldHistory' | 'defaultHistory'>>;
 
 /**
  * Returns true during the last step of a change for which `needsFinalRewrite` holds. The new
@@ -215,12 +230,17 @@ export class ActiveKinds implements DynamicKindSet {
     return kinds;
   }
 
-  /** Returns these kinds with other field histories, or this instance if no history differs. */
-  withFieldHistories(histories: ReadonlyMap<string, FieldHistory>): ActiveKinds {
+  /** Returns these kinds with other histories, or this instance if no history differs. */
+  withHistories(historiesOf: (kind: DynamicKind) => KindHistories): ActiveKinds {
     const changed = this.applied.flatMap((one) => {
-      const fieldHistory = histories.get(one.kind);
-      const isSame = !fieldHistory || isJsonEqual(fieldHistory, one.fieldHistory ?? []);
-      return isSame ? [] : [{ ...one, fieldHistory }];
+      const { fieldHistory, defaultHistory } = historiesOf(one);
+      const differing = {
+        ...(!isJsonEqual(fieldHistory, one.fieldHistory ?? []) && { fieldHistory }),
+        ...(!isJsonEqual(defaultHistory, one.defaultHistory ?? NO_REPLACED_DEFAULTS) && {
+          defaultHistory,
+        }),
+      };
+      return Object.keys(differing).length === 0 ? [] : [{ ...one, ...differing }];
     });
     if (changed.length === 0) return this;
     return this.changed({ generation: this.generation, changed, removed: [] });
@@ -264,14 +284,19 @@ const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
  * parent kind, `before` must contain the parent's definition.
  */
 function definitionOf(
-  { written, next, claiming, releasing, fieldHistory, droppedSecrets }: DynamicKind,
+  { written, next, claiming, releasing, fieldHistory, defaultHistory, droppedSecrets }: DynamicKind,
   before: readonly KindDefinition[],
   taken: TakenNames,
 ): KindDefinition {
   const others = before.map(({ declaration }) => declaration);
   const made = (one: RawKindDeclaration): KindDefinition =>
     Object.assign(
-      buildKindDefinition(withFieldHistory(parseKindDeclaration(one, others, taken), fieldHistory)),
+      buildKindDefinition(
+        withDefaultHistory(
+          withFieldHistory(parseKindDeclaration(one, others, taken), fieldHistory),
+          defaultHistory,
+        ),
+      ),
       droppedSecrets && { droppedSecrets },
     );
   if (!next) return withRecordValidation(made(written), next);

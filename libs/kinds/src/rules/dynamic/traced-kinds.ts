@@ -1,12 +1,23 @@
-// Below feature level 6, the cluster stores no field history. A node derives the missing history
-// from the successive declarations of a kind, by the rule that stores it from level 6 on.
+// Below feature level 6, the cluster stores no field history, and below level 10 no default history.
+// A node derives them from the successive declarations of a kind, by the rules that store them.
 //
 // The result depends on what a node has seen, so it serves only to present past versions. It must
 // reach neither a decision nor the log.
-import { extendFieldHistory, type FieldHistory } from '../computed/field-history.js';
-import type { ActiveKinds, DynamicKind, RawKindDeclaration } from './active-kinds.js';
+import { extendDefaultHistory, NO_REPLACED_DEFAULTS } from '../computed/default-history.js';
+import {
+  extendFieldHistory,
+  rememberedFieldNames,
+  type FieldHistory,
+} from '../computed/field-history.js';
+import {
+  storedDefaultHistoryOf,
+  type ActiveKinds,
+  type DynamicKind,
+  type KindHistories,
+  type RawKindDeclaration,
+} from './active-kinds.js';
 
-const NO_CHANGES: FieldHistory = [];
+const NO_CHANGES: KindHistories = { fieldHistory: [], defaultHistory: NO_REPLACED_DEFAULTS };
 
 /**
  * A set of kinds, with the complete field history of each traced kind. A kind is traced if all its
@@ -18,7 +29,7 @@ export class TracedKinds {
 
   private constructor(
     readonly kinds: ActiveKinds,
-    private readonly histories: ReadonlyMap<string, FieldHistory>,
+    private readonly histories: ReadonlyMap<string, KindHistories>,
   ) {}
 
   static startingAt(kinds: ActiveKinds): TracedKinds {
@@ -27,7 +38,14 @@ export class TracedKinds {
 
   /** The kinds with which to present past versions. An untraced kind has its stored history. */
   get presented(): ActiveKinds {
-    return (this.presentedKinds ??= this.kinds.withFieldHistories(this.histories));
+    return (this.presentedKinds ??= this.kinds.withHistories((one) => {
+      const [traced, stored] = [this.histories.get(one.kind), storedDefaultHistoryOf(one)];
+      return {
+        fieldHistory: traced?.fieldHistory ?? one.fieldHistory ?? [],
+        // A restore that reverts a change also reverts the stored history, but not the derived one.
+        defaultHistory: stored.isComplete ? stored : (traced?.defaultHistory ?? stored),
+      };
+    }));
   }
 
   get isComplete(): boolean {
@@ -36,7 +54,7 @@ export class TracedKinds {
 
   /** Returns the complete field history of a kind, or undefined if the kind is not traced. */
   historyOf(kind: string): FieldHistory | undefined {
-    return this.histories.get(kind);
+    return this.histories.get(kind)?.fieldHistory;
   }
 
   /** Advances to a later set of kinds. A kind that may have changed twice meanwhile is no longer traced. */
@@ -58,7 +76,7 @@ export class TracedKinds {
   private historyIn(
     later: ActiveKinds,
     { kind, since, generation }: DynamicKind,
-  ): FieldHistory | undefined {
+  ): KindHistories | undefined {
     if (generation === since) return NO_CHANGES;
     const [known, history] = [this.kinds.find(kind), this.histories.get(kind)];
     if (known?.since !== since || history === undefined) return undefined;
@@ -67,8 +85,12 @@ export class TracedKinds {
     const [before, after] = [this.kinds, later].map(({ registry }) => registry.kind(kind));
     if (!before || !after) return undefined;
     const fields = (known.written['fields'] ?? {}) as RawKindDeclaration;
-    const extended = extendFieldHistory(history, fields, before.declaration, after.declaration);
+    const [earlier, was, is] = [history.fieldHistory, before.declaration, after.declaration];
+    const fieldHistory = extendFieldHistory(earlier, fields, was, is);
     // A history that has forgotten a change at its limits is no longer complete.
-    return extended === history || extended.length > history.length ? extended : undefined;
+    if (fieldHistory !== earlier && fieldHistory.length <= earlier.length) return undefined;
+    const inputs = rememberedFieldNames(fieldHistory);
+    const defaultHistory = extendDefaultHistory(history.defaultHistory, was, is, inputs);
+    return { fieldHistory, defaultHistory };
   }
 }
