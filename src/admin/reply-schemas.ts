@@ -308,6 +308,10 @@ export const ADMIN_REPLY_SCHEMAS: {
     found: z.boolean().nullable().optional(),
     items: z.array(z.object({ partition: count, ...historyRows })),
     trimmed: z.array(trimmedHistory),
+    onlyReadModels: z
+      .literal(true)
+      .optional()
+      .describe('Set if only read models may have the target'),
     buckets: z.array(text).optional().describe('KV buckets that the erasure does not change'),
     targets: retentionTargets,
   }),

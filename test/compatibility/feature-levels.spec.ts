@@ -50,6 +50,8 @@ const GOLDEN_FILE_OF = {
   rankedStandIns: 'stand-ins',
   sharedRewrites: 'shared-rewrites',
   orderAcrossPartitions: 'ordered-commands',
+  defaultHistory: 'default-history',
+  modelErasures: 'model-erasures',
 };
 
 const featuresUpTo = (last: number) =>

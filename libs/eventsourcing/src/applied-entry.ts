@@ -34,8 +34,11 @@ export interface AppliedEntry {
   readonly prolonged: readonly RecordChange[];
   /** The error code if the command was rejected when it was applied, otherwise null. */
   readonly rejected: string | null;
-  /** Set only on an accepted `erase` entry. Consumers must delete the matching history. */
-  readonly erased?: ErasureScope;
+  /**
+   * Set only on an accepted `erase` entry. Consumers must delete the matching history. With
+   * `onlyReadModels`, metad's own tables have none.
+   */
+  readonly erased?: ErasureScope & { readonly onlyReadModels?: true };
   /** Set only on an entry that commits a part of a transaction which involves other partitions. */
   readonly link?: EntryLink;
 }

@@ -554,7 +554,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
    * Erases a deleted record or an empty namespace. Once no part is open in that scope, only stored
    * command results can still hold the values.
    */
-  private applyErase({ scope, now }: EraseEntryPayload): EraseResult {
+  private applyErase({ scope, now, onlyReadModels }: EraseEntryPayload): EraseResult {
     const blocker = this.transactionsReader.blockerOfErasure(scope);
     if (blocker !== null) {
       this.dispatch(NOTHING_DONE);
@@ -567,13 +567,14 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       this.dispatch(NOTHING_DONE);
     } else {
       remembered.shortenOutcomesOf(scope.namespace);
-      if (this.state.level >= LEVEL_OF.rememberedErasures) {
+      if (this.state.level >= LEVEL_OF.rememberedErasures && !onlyReadModels) {
         const retention = this.state.retention ?? initialRetention(index);
         this.state.retention = rememberErasure(retention, scope, index);
       }
       if (now) this.retain({ through: 'now' });
       const { partition, sink } = this.options;
-      sink({ partition, index, term, time: clock.time, ...NOTHING_DONE, erased: scope });
+      const erased = onlyReadModels ? { ...scope, onlyReadModels } : scope;
+      sink({ partition, index, term, time: clock.time, ...NOTHING_DONE, erased });
     }
     return { index, horizonBefore, horizon: this.horizon(), existingRecords };
   }

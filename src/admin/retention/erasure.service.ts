@@ -1,9 +1,15 @@
 import { Injectable } from '@nestjs/common';
-import { invalidFieldError, MetadError, unknownNameError, type EraseReply } from '@metad/contract';
+import {
+  invalidFieldError,
+  LEVEL_OF,
+  MetadError,
+  unknownNameError,
+  type EraseReply,
+} from '@metad/contract';
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
-import { declaredBucketsOf, requireNoRecords } from '@metad/state-machine';
+import { declaredBucketsOf, RegisteredModels, requireNoRecords } from '@metad/state-machine';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
@@ -38,10 +44,11 @@ export class ErasureService {
     private readonly counter: HistoryRowCounter,
     private readonly sender: RetentionEntrySender,
     private readonly erasureTargetSearch: ErasureTargetSearch,
+    private readonly models: RegisteredModels,
   ) {}
 
   async erase(request: EraseBody): Promise<EraseReply> {
-    const { namespace, kind, id, now, dryRun } = request;
+    const { namespace, kind, id, dryRun } = request;
     const declaration = this.findDeclaration(kind);
     const scope =
       kind === undefined || id === undefined
@@ -55,21 +62,31 @@ export class ErasureService {
     requireNoRecords(scope, existing, []);
     const rows = await this.counter.inScope(scope, appliedIndexes(checked));
     const partitions = this.choosePartitions(request, declaration, owner, rows);
-    const entriesMax = now ? Infinity : briefSearchEntriesMax;
+    const entriesMax = request.now ? Infinity : briefSearchEntriesMax;
     const search = rows?.size
       ? 'found'
       : await this.erasureTargetSearch.find(scope, appliedIndexes(checked), entriesMax);
     const unknownKind = kind !== undefined && declaration === null;
-    if (now) requireKnownTarget(scope, checked, search);
-    else if (search === 'absent' && !(await this.isKnownNamespace(scope, checked))) {
+    const isKnown = request.now
+      ? isKnownTarget(checked, search)
+      : search !== 'absent' || (await this.isKnownNamespace(scope, checked));
+    // The tables of a read model outlast the history from which they were built.
+    const onlyReadModels =
+      !isKnown && search === 'absent' && (await this.models.existIn(namespace));
+    if (!isKnown && !onlyReadModels) {
+      if (request.now) throw unknownTargetError(scope, search);
       return { dryRun, unknownKind, found: false, items: [], trimmed: [], targets: [] };
     }
+    // A target that may be misspelled must not end the history of other records.
+    const now = request.now && isKnown;
+    const sparesTables =
+      onlyReadModels && this.directory.cluster().featureLevel >= LEVEL_OF.modelErasures;
     const trims = await this.plan(now ? partitions : [], scope);
     const trimmedRows = now ? await this.counter.upTo(appliedIndexes(trims)) : null;
     const results = await this.sender.sendAll(
       (dryRun ? [] : partitions).map((partition) => ({
         partition,
-        entry: { type: 'erase', scope, now },
+        entry: { type: 'erase', scope, now, ...(sparesTables && { onlyReadModels }) },
       })),
     );
     // A client may have created a record between the check and the `erase` entry.
@@ -83,6 +100,7 @@ export class ErasureService {
       .map(({ name }) => name);
     return {
       ...(buckets.length > 0 && { buckets }),
+      ...(onlyReadModels && { onlyReadModels }),
       dryRun,
       unknownKind,
       found: search === 'unknown' ? null : search === 'found',
@@ -90,7 +108,7 @@ export class ErasureService {
       trimmed: trims.map((plan) =>
         describeMove(plan.partition, results.get(plan.partition) ?? plan, trimmedRows),
       ),
-      targets: [...results]
+      targets: [...(sparesTables ? [] : results)]
         .sort(([a], [b]) => a - b)
         .map(([partition, { index }]) => ({
           partition,
@@ -183,24 +201,26 @@ const showsScope = ({ existingRecords, erasedAt }: ErasurePlan): boolean =>
   existingRecords > 0 || erasedAt !== undefined;
 
 /**
- * Throws NOT_FOUND unless the target was found or was erased before. An earlier erasure does not
+ * Returns true if the target was found or was erased before. An earlier erasure does not
  * count while the log has its entry but no change of the target, because it found nothing either.
  */
-function requireKnownTarget(
-  { namespace, kind, key }: ErasureScope,
-  plans: readonly ErasurePlan[],
-  search: SearchResult,
-): void {
+function isKnownTarget(plans: readonly ErasurePlan[], search: SearchResult): boolean {
   const isRepeated = plans.some(
     ({ erasedAt, horizonBefore }) =>
       erasedAt !== undefined && (search === 'unknown' || erasedAt <= horizonBefore.index),
   );
-  if (search === 'found' || isRepeated) return;
+  return search === 'found' || isRepeated;
+}
+
+function unknownTargetError(
+  { namespace, kind, key }: ErasureScope,
+  search: SearchResult,
+): MetadError {
   const advice =
     search === 'absent'
       ? 'check the spelling'
       : 'not all history could be searched; if the spelling is right, erase without now and then trim the history';
   const record = kind === undefined ? '' : `${kind} ${key} in `;
   const message = `no history of ${record}namespace ${namespace} was found, so nothing was erased; ${advice}`;
-  throw new MetadError('NOT_FOUND', message);
+  return new MetadError('NOT_FOUND', message);
 }

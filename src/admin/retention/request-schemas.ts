@@ -76,7 +76,12 @@ export const proposeBody = z.strictObject({
   entry: z.discriminatedUnion('type', [
     z.strictObject({ type: z.literal('policy') }),
     z.strictObject({ type: z.literal('trim'), through: z.union([z.literal('now'), horizon]) }),
-    z.strictObject({ type: z.literal('erase'), scope, now: z.boolean() }),
+    z.strictObject({
+      type: z.literal('erase'),
+      scope,
+      now: z.boolean(),
+      onlyReadModels: z.literal(true).optional(),
+    }),
   ]),
 });
 export type ProposeBody = z.infer<typeof proposeBody>;

@@ -36,8 +36,10 @@ export class RetentionEntrySender {
         return proposer.applyPolicy(partition);
       case 'trim':
         return proposer.retain(partition, { through: entry.through });
-      case 'erase':
-        return proposer.erase(partition, { scope: entry.scope, now: entry.now });
+      case 'erase': {
+        const { type: _type, ...payload } = entry;
+        return proposer.erase(partition, payload);
+      }
     }
   }
 }

@@ -81,6 +81,8 @@ export interface EraseReply {
   readonly trimmed: readonly TrimmedHistory[];
   /** The argument for `retention.check`. Empty in a dry run. */
   readonly targets: readonly RetentionTarget[];
+  /** Set if metad has nothing left of the target, but read models may. `now` then has no effect. */
+  readonly onlyReadModels?: true | undefined;
   /** The KV buckets of the target, which an erasure does not change. Absent if there are none. */
   readonly buckets?: readonly string[] | undefined;
 }

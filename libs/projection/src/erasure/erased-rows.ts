@@ -19,7 +19,8 @@ export async function findErasedRows(
   for (let at = after; at < end;) {
     const entries = await source.read(partition, at, Math.min(entriesMax, end - at));
     for (const { erased, index } of entries) {
-      if (erased) erasedAt.set(recordKey({ kind: '', key: '', ...erased }), index);
+      if (erased && !erased.onlyReadModels)
+        erasedAt.set(recordKey({ kind: '', key: '', ...erased }), index);
     }
     at = entries.at(-1)?.index ?? end;
   }

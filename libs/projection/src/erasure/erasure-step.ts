@@ -47,7 +47,7 @@ export function erasureStepBefore(
   { partition, index, erased: target }: AppliedEntry,
   all: ErasureStep['cursors'],
 ): ErasureStep | null {
-  if (target === undefined) return null;
+  if (target === undefined || target.onlyReadModels) return null;
   const cursors = all.filter(([version, cursor]) => {
     const known = progress.get(cursor);
     return !version.fault && cursor.index < index && !(known?.index === index && known.isFinished);

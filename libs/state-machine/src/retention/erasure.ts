@@ -9,6 +9,8 @@ export interface EraseEntryPayload {
   readonly scope: ErasureScope;
   /** True if the horizon moves to the `erase` entry, provided that the entry is accepted. */
   readonly now: boolean;
+  /** Set if metad has nothing left of the scope. Watches receive the erasure, and projections pass it. */
+  readonly onlyReadModels?: true | undefined;
 }
 
 /** The result of a `retain` or `erase` entry. */

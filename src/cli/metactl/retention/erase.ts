@@ -37,28 +37,40 @@ export const eraseHistory = subcommandWithRequestTimeout(
       kind === undefined ? `namespace ${namespace}` : `${kind} ${namespace}/${id}`,
     );
     const request = { namespace, kind, id, now };
+    const erase = (dryRun: boolean): Promise<EraseReply> =>
+      session.admin('_any', 'record', 'erase', { ...request, dryRun });
     await runRemoval<EraseReply>(session, flags, {
       async send(dryRun, preview) {
         // The user has confirmed nothing, so history that has appeared since the preview must stay.
         if (preview?.items.length === 0) return { ...preview, dryRun };
-        const reply = await session.admin('_any', 'record', 'erase', { ...request, dryRun });
+        if (now && preview?.onlyReadModels && !(await erase(true)).onlyReadModels)
+          throw new UsageError(
+            `${subject} has gained history since the preview; repeat the command`,
+          );
+        const reply = await erase(dryRun);
         if (reply.items.length === 0) {
           session.printer.note(
             `warning: namespace ${namespace} has no records and no history; check the spelling`,
           );
+        } else if (reply.onlyReadModels) {
+          session.printer.note(
+            `warning: metad has nothing left of ${subject}, so the erasure concerns only read models; check the spelling`,
+          );
         }
         return reply;
       },
-      print(printer, { items, trimmed, found }) {
+      trimmed: ({ trimmed }) => trimmed,
+      print(printer, { items, trimmed, found, onlyReadModels }) {
         if (found === false) printer.text(`No history of ${subject} was found.`);
         else printErasedHistory(printer, items);
         if (found === null) printer.text('Nothing was found, but not all history was searched.');
-        if (!now) return;
+        if (!now || onlyReadModels) return;
         printer.text('\n--now also removes this history of all records:');
         printTrimmedHistory(printer, trimmed);
       },
-      question({ items, trimmed }) {
+      question({ items, trimmed, onlyReadModels }) {
         if (items.length === 0) return null;
+        if (onlyReadModels) return `Permanently erase ${subject} from the read models?`;
         const others = now ? `, and remove ${describeTrimmedHistory(trimmed)}` : '';
         return `Permanently erase ${subject} (${describeHistoryRows(items)})${others}?`;
       },

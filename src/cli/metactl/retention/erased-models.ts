@@ -1,26 +1,12 @@
-import { MetadError, type ReadModelSummary } from '@metad/contract';
+import type { ReadModelSummary } from '@metad/contract';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { describeReadModels } from './model-warnings.js';
 
-/**
- * Returns a warning for each read model whose tables may still have erased values. The applications
- * own those tables, so a failure here never fails the erasure.
- */
-export async function describeModelsBehindErasure(session: MetactlSession): Promise<string[]> {
-  const { namespace } = session;
-  const unchecked = (cause: string): string => `not all read models could be checked: ${cause}`;
-  try {
-    const list = await session.admin('_any', 'read-model', 'list', { namespace });
-    const warnings = list.items.filter((one) => !hasPassed(one)).map(describeModel);
-    return list.unavailablePartitions.length === 0
-      ? warnings
-      : [...warnings, unchecked('no leader answered')];
-  } catch (error) {
-    const hasNoModels =
-      error instanceof MetadError &&
-      (error.code === 'UNKNOWN_COMMAND' || error.details['rule'] === 'feature-level');
-    return hasNoModels ? [] : [unchecked((error as Error).message)];
-  }
-}
+/** Returns a warning for each read model whose tables may still have erased values. */
+export const describeModelsBehindErasure = (session: MetactlSession): Promise<string[]> =>
+  describeReadModels(session, session.namespace, (model) =>
+    hasPassed(model) ? null : describeModel(model),
+  );
 
 /** The list compares each model with the end of the log, which is at or after the erasure. */
 const hasPassed = ({ position, behindMs, holdsErasedRows }: ReadModelSummary): boolean =>

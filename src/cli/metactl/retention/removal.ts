@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RetentionCheckReply, RetentionTarget } from '@metad/contract';
+import type { RetentionCheckReply, RetentionTarget, TrimmedHistory } from '@metad/contract';
 import { CheckFailedError, isTransientError, NoRespondersError, UsageError } from '../../errors.js';
 import { booleanFlag, timeSpanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
 import { Printer } from '../output/printer.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { describeStrandedModels } from './stranded-models.js';
 
 const defaultWaitMs = 300_000;
 const pollMs = 250;
@@ -32,6 +33,8 @@ export const REMOVAL_FLAGS = {
 interface Removal<Reply> {
   /** Sends the request. `confirmed` is the result of the dry run that the user has confirmed. */
   send(dryRun: boolean, confirmed?: Reply): Promise<Reply>;
+  /** Returns the moves of the horizons that the removal includes. */
+  trimmed(reply: Reply): readonly TrimmedHistory[];
   /** Prints the history that the removal covers. */
   print(printer: Printer, reply: Reply): void;
   /** Returns the confirmation question for a dry run, or null if nothing will be removed. */
@@ -52,8 +55,13 @@ export async function runRemoval<Reply extends { readonly targets: readonly Rete
   const isTable = printer.format === 'table';
   if (waitMs !== undefined && !wait) throw new UsageError('--wait-ms requires --wait');
   if (dryRun && wait) throw new UsageError('--dry-run cannot be combined with --wait');
+  const warnOfStrandedModels = async (reply: Reply, isPreview: boolean): Promise<void> => {
+    for (const warning of await describeStrandedModels(session, removal.trimmed(reply), isPreview))
+      printer.note(`warning: ${warning}`);
+  };
   if (dryRun) {
     const preview = await removal.send(true);
+    await warnOfStrandedModels(preview, true);
     if (!isTable) return printer.value(preview);
     removal.print(printer, preview);
     return printer.note('This was a dry run; nothing was removed.');
@@ -62,11 +70,13 @@ export async function runRemoval<Reply extends { readonly targets: readonly Rete
   if (preview !== undefined) {
     // The preview belongs to the question, so it goes to stderr and is never part of JSON output.
     removal.print(new Printer('table', process.stderr), preview);
+    await warnOfStrandedModels(preview, true);
     const question = removal.question(preview);
     if (question !== null) await confirm(question);
   }
   const reply = await removal.send(false, preview);
   if (isTable && yes) removal.print(printer, reply);
+  await warnOfStrandedModels(reply, false);
   const check = wait ? await waitForNodes(session, reply.targets, waitMs ?? defaultWaitMs) : null;
   if (!isTable) printer.value({ ...reply, ...(check && { check }) });
   for (const warning of (await removal.findRemains?.(reply)) ?? [])

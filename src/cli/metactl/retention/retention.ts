@@ -127,6 +127,7 @@ export const trimHistory = subcommandWithRequestTimeout(
         // An incomplete preview limits the trim, so the trim is incomplete too.
         return { ...result, complete: result.complete && confirmed?.complete !== false };
       },
+      trimmed: ({ items }) => items,
       print: (printer, { items }) => printTrimmedHistory(printer, items),
       question: ({ items }) =>
         items.some(removesHistory) ? `Permanently remove ${describeTrimmedHistory(items)}?` : null,

@@ -28,6 +28,8 @@ const isStopped = (state: ReadModelSummary['state']): state is 'failing' | 'wait
 export class ModelProgress {
   private tables: ReaderProgress;
   private condition: ReadModelCondition | null = null;
+  /** The latest condition, which outlasts the version's instances. */
+  private lastCondition: ReadModelCondition | null = null;
   private instances = 0;
   /** The last time at which the version was found running, and at which it was neither failing nor waiting. */
   private runningAt: number;
@@ -47,6 +49,7 @@ export class ModelProgress {
     const now = this.clock.monotonic();
     this.instances = surveyed?.instances ?? 0;
     this.condition = surveyed === undefined ? null : (surveyed.condition ?? this.condition);
+    this.lastCondition = this.condition ?? this.lastCondition;
     const { state, position } = this.condition ?? NO_CONDITION;
     if (state !== 'missing') this.runningAt = now;
     if (state !== 'missing' && !isStopped(state)) this.workingAt = now;
@@ -73,8 +76,11 @@ export class ModelProgress {
         ? [state, isLastOfMissingName ? this.missingMs : 0]
         : ['behind', behindMs];
     const difference = condition.differingRows > 0 ? 'differs' : null;
+    const { needs, position: lastPosition } = this.lastCondition ?? {};
     return {
       ...condition,
+      ...(needs && { needs }),
+      ...(state === 'missing' && lastPosition && { lastPosition }),
       instances: this.instances,
       behindMs,
       problem: problemMs >= READ_MODEL_LIMITS.problemMs ? problem : difference,

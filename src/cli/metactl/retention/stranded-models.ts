@@ -1,0 +1,45 @@
+import { parseLogPosition, type ReadModelSummary, type TrimmedHistory } from '@metad/contract';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { removesHistory } from './history-tables.js';
+import { describeReadModels } from './model-warnings.js';
+
+/**
+ * Returns a warning for each `history` model, in any namespace, whose tables have not reached the new
+ * horizons. Such a model can no longer read the events in between.
+ */
+export async function describeStrandedModels(
+  session: MetactlSession,
+  trimmed: readonly TrimmedHistory[],
+  isPreview: boolean,
+): Promise<string[]> {
+  const moved = trimmed.filter(removesHistory);
+  if (moved.length === 0) return [];
+  return describeReadModels(session, undefined, (model) =>
+    isStranded(model, moved) ? describeModel(model, isPreview) : null,
+  );
+}
+
+function isStranded(model: ReadModelSummary, moved: readonly TrimmedHistory[]): boolean {
+  if (model.needs === 'records') return false;
+  const position = model.position ?? model.lastPosition;
+  // A version that runs without a position has no rows to lose.
+  if (position === undefined) return model.state === 'missing';
+  const { indexes } = parseLogPosition(position);
+  return moved.some(({ partition, horizon }) =>
+    [...indexes].some(([own, index]) => own === partition && index < horizon),
+  );
+}
+
+function describeModel(model: ReadModelSummary, isPreview: boolean): string {
+  const { name, version, namespace, state, needs } = model;
+  const status =
+    state === 'missing' ? 'does not run' : `is ${state} and has not reached the new horizon`;
+  const loss = isPreview
+    ? 'will lose events unless it catches up first'
+    : state === 'missing'
+      ? 'has lost any events that it had yet to read'
+      : 'has lost events, unless it had already received them';
+  const condition = needs === undefined ? ', if it needs the history,' : '';
+  const remedy = `metactl read-model resume ${name} -n ${namespace} --model-version ${version}`;
+  return `version ${version} of read model ${name} in namespace ${namespace} ${status}, so it${condition} ${loss}; if it then waits, keep its rows with: ${remedy}`;
+}
