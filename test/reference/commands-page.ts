@@ -150,7 +150,7 @@ The row without a field holds the total. \`orMore\` is set if the query stopped 
 \`CountBy\` counts the same records per namespace and value of \`field\`.
 
 \`ChangedSince\` returns the records that changed after \`since\`, with their earlier and current
-states. \`BatchesSince\` returns the batches and transactions that changed one of them together with
+states; \`uncertainDefaults\` lists the fields of the earlier state whose [default](history.md#defaults-of-past-versions) is not known. \`BatchesSince\` returns the batches and transactions that changed one of them together with
 other records. [\`metactl undo\`](../operations/undo.md) uses both.
 
 \`awaits\` selects the records that wait for reconciliation or for cleanup. It scans the records that

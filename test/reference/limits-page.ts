@@ -19,6 +19,7 @@ import {
   EXPRESSION_LIMITS,
   MAX_FILLED_DEFAULTS_BYTES,
   MAX_PATTERN_WORK,
+  DEFAULT_HISTORY_LIMITS,
   FIELD_HISTORY_LIMITS,
 } from '@metad/kinds/rules';
 import {
@@ -501,6 +502,11 @@ function kindRows(): Row[] {
       'Remembered changes of a kind that ended a computation or removed a field',
       `${count(FIELD_HISTORY_LIMITS.changesMax)}, and ${bytes(FIELD_HISTORY_LIMITS.bytesMax)} together`,
       'The oldest is [forgotten](reference/history.md#past-versions-after-a-kind-has-changed)',
+    ],
+    [
+      'Remembered first defaults of a kind',
+      bytes(DEFAULT_HISTORY_LIMITS.bytesMax),
+      'Further ones are [not remembered](reference/history.md#defaults-of-past-versions)',
     ],
     [
       'Expression',
