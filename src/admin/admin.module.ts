@@ -48,21 +48,13 @@ import { RetentionStatusService } from './retention/retention-status.service.js'
 import { RetentionOperations } from './retention/retention.operations.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
 import { TransactionOperations } from './transaction.operations.js';
-import { WatchModule } from '../watch/watch.module.js';
 import { FieldKeysModule } from '../secrets/field-keys.module.js';
 import { FieldKeyAdministration } from './secrets/field-key-administration.js';
 import { SecretOperations } from './secrets/secret.operations.js';
 
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
 @Module({
-  imports: [
-    FindingsModule,
-    DiscoveryModule,
-    CommandModule,
-    FieldKeysModule,
-    ProjectionModule,
-    WatchModule,
-  ],
+  imports: [FindingsModule, DiscoveryModule, CommandModule, FieldKeysModule, ProjectionModule],
   controllers: [AdminController],
   providers: [
     AdminRequestHandler,

@@ -48,7 +48,7 @@ async function recordPartition() {
   log.kinds({ type: 'ApplyKind', written: DECLARED }, 7);
   put({ email: 'ann@example.com', phone: '555 0100' });
   log.kinds({ type: 'ApplyKind', written: DROPPED }, 7);
-  log.settleKinds();
+  log.settleKinds(7);
   const { data, result } = put({ phone: '555 0199' });
   const { kinds, records } = await log.restored();
   return {

@@ -9,7 +9,7 @@ import {
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
-import { declaredBucketsOf, RegisteredModels, requireNoRecords } from '@metad/state-machine';
+import { declaredBucketsOf, requireNoRecords } from '@metad/state-machine';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
@@ -44,7 +44,6 @@ export class ErasureService {
     private readonly counter: HistoryRowCounter,
     private readonly sender: RetentionEntrySender,
     private readonly erasureTargetSearch: ErasureTargetSearch,
-    private readonly models: RegisteredModels,
   ) {}
 
   async erase(request: EraseBody): Promise<EraseReply> {
@@ -71,8 +70,7 @@ export class ErasureService {
       ? isKnownTarget(checked, search)
       : search !== 'absent' || (await this.isKnownNamespace(scope, checked));
     // The tables of a read model outlast the history from which they were built.
-    const onlyReadModels =
-      !isKnown && search === 'absent' && (await this.models.existIn(namespace));
+    const onlyReadModels = !isKnown && search === 'absent' && (await this.hasReadModels(scope));
     if (!isKnown && !onlyReadModels) {
       if (request.now) throw unknownTargetError(scope, search);
       return { dryRun, unknownKind, found: false, items: [], trimmed: [], targets: [] };
@@ -142,6 +140,11 @@ export class ErasureService {
       if (error instanceof MetadError) return true;
       throw error;
     }
+  }
+
+  private async hasReadModels(scope: ErasureScope): Promise<boolean> {
+    const home = this.directory.map().homeOf(scope.namespace);
+    return (await this.inspector.planErasure(home, scope)).hasReadModels === true;
   }
 
   private plan(partitions: readonly PartitionId[], scope: ErasureScope): Promise<PartitionPlan[]> {

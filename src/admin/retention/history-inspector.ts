@@ -44,6 +44,8 @@ export interface ErasurePlan extends HorizonMove {
   readonly existingRecords: number;
   /** The index of the latest erasure of the same scope, if the partition remembers one. */
   readonly erasedAt?: LogIndex | undefined;
+  /** Set if a read model of the namespace is registered, which only the namespace's home partition knows. */
+  readonly hasReadModels?: true;
 }
 
 /** Reads the horizon of a partition and plans trims and erasures, on any replica of the partition. */
@@ -118,6 +120,7 @@ export class HistoryInspector {
     const hash = hashErasureScope(scope);
     return {
       erasedAt: machine.erasures().items.find((erasure) => erasure.hash === hash)?.index,
+      ...(machine.readers.models.list(scope.namespace).length > 0 && { hasReadModels: true }),
       applied: machine.appliedIndex(),
       existingRecords: countRecordsInScope(machine.records, scope),
       horizonBefore: machine.horizon(),

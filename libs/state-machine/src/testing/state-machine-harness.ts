@@ -114,7 +114,7 @@ export class StateMachineHarness {
   }
 
   /** Finishes the pending kind changes. Each takes effect unless an existing record violates it. */
-  settleKinds(): void {
+  settleKinds(featureLevel?: number): void {
     for (const applied of this.machine.kinds.applied) {
       const { kind, next, generation } = applied;
       const definition = this.machine.kinds.registry.kind(kind);
@@ -145,9 +145,9 @@ export class StateMachineHarness {
       }
       const refused =
         records.length === 0 ? null : { reason: 'records-fit', records, count: records.length };
-      this.kinds({ type: 'SettleKind', kind, generation, refused });
+      this.kinds({ type: 'SettleKind', kind, generation, refused }, featureLevel);
     }
-    if (this.machine.kinds.applied.some(isInFinalRewrite)) this.settleKinds();
+    if (this.machine.kinds.applied.some(isInFinalRewrite)) this.settleKinds(featureLevel);
   }
 
   /** Simulates a leader change: starts a new term with a no-op entry. */

@@ -103,7 +103,7 @@ export const withFirstDefaults = memoizeByObject((kind: KindDeclaration): KindDe
       ...(first && { default: first.value }),
       ...(field.type === 'object' && { fields: convertAll(field.fields, `${path}.fields`) }),
       ...(typeof of === 'object' && { of: convert(of, `${path}.of`) }),
-    } as FieldDeclaration;
+    };
   };
   return { ...kind, fields: convertAll(kind.fields, 'fields') };
 });

@@ -78,13 +78,6 @@ export class RegisteredModels {
     return gatherLed(ports, namespace, replies.values(), keyOf, limitSummaries);
   }
 
-  /** Returns true if a version is registered in the namespace, whether or not it runs. */
-  async existIn(namespace: string): Promise<boolean> {
-    const needed = LEVEL_OF.registeredModels;
-    if ((await this.ports.readLevel(needed)) < needed) return false;
-    return (await this.readRegistered(namespace)).length > 0;
-  }
-
   /** Describes the models of the partitions that this node leads, as of the last sweep or list. */
   describeLed(): ReadModelSummary[] {
     return this.monitor.describe();
