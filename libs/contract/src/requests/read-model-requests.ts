@@ -59,6 +59,7 @@ const gap = z
 
 const condition = z.object({
   state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
+  needs: z.enum(['records', 'history']).optional(),
   position,
   holdsErasedRows: z.boolean(),
   differingRows: count,
