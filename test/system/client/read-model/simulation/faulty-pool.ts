@@ -22,6 +22,7 @@ const REJECTION = `DO $$ BEGIN RAISE '${INJECTED}' USING ERRCODE = '40001'; END 
 /** The connections of one instance, which fail where the hooks say. */
 export class FaultyPool {
   isKilled = false;
+  private isDown = false;
   readonly dataSource: DataSource;
   /** The statements of each connection's latest transaction. */
   private readonly transactions = new Map<Client, string[]>();
@@ -47,8 +48,15 @@ export class FaultyPool {
     this.hooks.onKilled();
   }
 
+  /** Closes all connections, and fails every statement until the returned function is called. */
+  interrupt(): () => void {
+    this.isDown = true;
+    for (const client of this.transactions.keys()) void client.end();
+    return () => void (this.isDown = false);
+  }
+
   private async intercept(client: Client, text: string, send: (text: string) => Promise<unknown>) {
-    if (this.isKilled) throw new Error(INJECTED);
+    if (this.isKilled || this.isDown) throw new Error(INJECTED);
     const earlier = text === 'START TRANSACTION' ? [] : (this.transactions.get(client) ?? []);
     this.transactions.set(client, [...earlier, text]);
     const mayFail = this.dataSource.isInitialized && text !== 'ROLLBACK';

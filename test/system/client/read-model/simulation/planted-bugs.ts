@@ -1,11 +1,14 @@
 // Bugs that the simulation must find. They are patched in, so production code has no hooks for them.
-import { parseLogPosition } from '@metad/contract';
+import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
+import { BatchApplier } from '../../../../../libs/client/src/read-model/batch-applier.js';
+import { ClusterInquiries } from '../../../../../libs/client/src/read-model/cluster-inquiries.js';
 import { FeedCheckpoints } from '../../../../../libs/client/src/read-model/feed-checkpoints.js';
 import { JobDriver } from '../../../../../libs/client/src/read-model/job-driver.js';
 import { ModelLog } from '../../../../../libs/client/src/read-model/model-log.js';
 import { positionOf } from '../../../../../libs/client/src/read-model/model-state.js';
 import { PositionWaits } from '../../../../../libs/client/src/read-model/position-waits.js';
 import { TableBuffer } from '../../../../../libs/client/src/read-model/tables/index.js';
+import { MemoryPartitions } from '../../../../../libs/client/src/testing/double/memory-partitions.js';
 import { patch } from '../../../../fixtures/patch.js';
 import { WRITES_STATE } from './faulty-pool.js';
 import type { ModelWorld } from './model-world.js';
@@ -42,6 +45,13 @@ async function divideWork(world: ModelWorld): Promise<void> {
 async function rebuildAfterTrim(world: ModelWorld): Promise<void> {
   await world.trim();
   await world.runJob(0, 'rebuild');
+}
+
+async function loseAWrite(world: ModelWorld): Promise<void> {
+  await world.trim();
+  const restore = world.backup();
+  await world.waitFor(0, await world.put('a'));
+  await restore();
 }
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
@@ -141,5 +151,110 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     violation: /comparison: verify/,
     plant: concludeAtOnce,
     scenario: (world) => world.runJob(0, 'verify'),
+  },
+  {
+    bug: 'a replay shows the present default in a version that is older than the field',
+    violation: /invariant 4.*\+1\$2/,
+    plant: () =>
+      patch(MemoryPartitions, 'changeKinds', (_self, changeKinds, state) => {
+        const applied = state.applied.map((kind) => ({ ...kind, defaultHistory: undefined }));
+        changeKinds({ generation: state.generation, applied });
+      }),
+    scenario: async (world) => {
+      await world.changeDefault();
+      await world.changeDefault();
+      await world.runJob(0, 'rebuild');
+    },
+  },
+  {
+    bug: 'a skip passes all the rewrites of an entry',
+    violation: /invariant 1/,
+    plant: () =>
+      patch(BatchApplier, 'callOrSkip', async (self, callOrSkip, transaction, messages) => {
+        const { skips } = (await self.store.readIn(transaction.manager)).model;
+        await callOrSkip(transaction, skips.length > 0 && messages.length > 1 ? [] : messages);
+      }),
+    scenario: async (world) => {
+      // The model rejects the rewrite of `c`.
+      await world.put('b', 'c');
+      await world.changeKind();
+    },
+  },
+  {
+    bug: 'a skip passes only the failing record of a transaction',
+    violation: /invariant 1/,
+    plant: () =>
+      patch(BatchApplier, 'callOrSkip', (_self, callOrSkip, transaction, messages) =>
+        callOrSkip(
+          transaction,
+          messages.map((message) => ({ ...message, commandId: null })),
+        ),
+      ),
+    scenario: (world) => world.transact(['a', 'b'], 'b'),
+  },
+  {
+    bug: 'an entry that swaps unique values is left out',
+    violation: /invariant 1/,
+    plant: () =>
+      patch(BatchApplier, 'call', (_self, call, manager, messages, mode, afterEach) =>
+        call(manager, mode === 'replacing' ? [] : messages, mode, afterEach),
+      ),
+    scenario: (world) => world.swap('a', 'b', (position) => world.waitFor(0, position)),
+  },
+  {
+    bug: 'a model continues one entry too early after a restore',
+    violation: /invariant 1/,
+    plant: () =>
+      patch(JobDriver, 'continueAt', (_driver, continueAt, state, manager, plan) => {
+        const { incarnation, indexes } = parseLogPosition(plan.position);
+        const earlier = new Map([...indexes].map(([partition, index]) => [partition, index - 1]));
+        const position = formatMultiPartitionPosition(incarnation, earlier);
+        return continueAt(state, manager, { ...plan, position });
+      }),
+    scenario: async (world) => {
+      await world.trim();
+      await world.waitFor(0, await world.put('a'));
+      await world.backup()();
+    },
+  },
+  {
+    bug: 'a model continues by itself although a restore has lost one of its events',
+    violation: /invariant 1/,
+    plant: () =>
+      patch(ClusterInquiries, 'factsOf', (_self, factsOf, state) => {
+        const facts = structuredClone(factsOf(state));
+        for (const { lastIndexes } of facts.lineage?.restores ?? []) lastIndexes.fill(Infinity);
+        return facts;
+      }),
+    scenario: loseAWrite,
+  },
+  {
+    bug: 'resume omits writes that follow its gap',
+    violation: /invariant 1/,
+    plant: () =>
+      patch(JobDriver, 'continueAt', async (driver, continueAt, state, manager, plan) =>
+        continueAt(state, manager, { ...plan, position: await driver.dependencies.readLogEnd() }),
+      ),
+    scenario: async (world) => {
+      await loseAWrite(world);
+      await world.put('b');
+      await world.settle({ prefersResume: true });
+    },
+  },
+  {
+    bug: 'the buffer survives when the database goes back',
+    violation: /invariant 1/,
+    plant: () =>
+      patch(FeedCheckpoints, 'transaction', async (self, transaction, work) => {
+        const row = (await self.store.read())[self.name];
+        if (self.buffered?.generation === row.generation) self.buffered = row;
+        return transaction(work);
+      }),
+    scenario: async (world) => {
+      await divideWork(world);
+      const goBack = await world.saveDatabase();
+      await world.waitFor(0, await world.put('a'));
+      await goBack();
+    },
   },
 ];

@@ -67,7 +67,7 @@ describe('live tables that cannot follow the log', () => {
     await world.until('the rebuild is applied', () => {
       return world.oracle.ageOf(world.reader.latest.position) === 1;
     });
-    expect(world.reader.latest.rows).toEqual({ 'trail a': '+1 +2' });
+    expect(world.reader.latest.rows).toEqual({ 'trail a': '+1$1 +2$1', 'slot a': '2' });
   });
 
   it('do not report the failure at an event that a restore has removed', async () => {

@@ -19,9 +19,9 @@ describe('a read model keeps its invariants', () => {
     async ({ seed, ...options }) => {
       const world = await openWorld(options);
       await runRandomHistory(world, seed);
-      expect(world.warnings.filter((text) => !/is waiting|spread namespace/.test(text))).toEqual(
-        [],
-      );
+      expect(
+        world.warnings.filter((text) => !/is waiting|spread namespace|skips the change/.test(text)),
+      ).toEqual([]);
     },
   );
 });

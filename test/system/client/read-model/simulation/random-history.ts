@@ -1,4 +1,3 @@
-import type { MetadError } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
 import { pause } from '../../../../fixtures/eventually.js';
 import { INJECTED, type Fault } from './faulty-pool.js';
@@ -20,20 +19,45 @@ export async function runRandomHistory(world: ModelWorld, seed: number): Promise
   const anyInstance = (): number => random.below(2);
   const backups = [world.backup()];
   const positions = [await world.put('a'), await world.put('b')];
+  world.start();
+  world.start();
+  // The first build is usually still running.
+  const moments = [await world.saveDatabase()];
 
   const write = async (position: Promise<string>): Promise<void> => {
     positions.push(await position);
     if (random.below(3) === 0) void world.waitFor(anyInstance(), positions.at(-1));
   };
-  const putBatch = (): Promise<string> =>
-    world
-      .put(pick(IDS), pick(IDS), pick(IDS))
-      .catch((error: MetadError) =>
-        error.code === 'CROSS_PARTITION' ? putBatch() : Promise.reject(error),
-      );
+  /** Returns the ids of a disk's partition, which include its own. */
+  const neighboursOf = (id: string): string[] =>
+    IDS.filter((one) => world.oracle.partitionOf(one) === world.oracle.partitionOf(id));
+  const pickThree = (ids: string[]): string[] => [pick(ids), pick(ids), pick(ids)];
+  const transact = (): Promise<string> => {
+    const ids = pickThree(IDS);
+    // After a skip, a `records` model has other rows than its next snapshot.
+    const isBroken = world.needs === 'history' && random.below(2) === 0;
+    return world.transact(ids, isBroken ? pick(ids) : undefined);
+  };
+  const swap = (): Promise<string> => {
+    const id = pick(IDS);
+    // A `history` model cannot swap values across partitions.
+    const others = (world.needs === 'history' ? neighboursOf(id) : IDS).filter((one) => one !== id);
+    return others.length === 0
+      ? swap()
+      : world.swap(id, pick(others), () => pause(pick([0, 20, 40])));
+  };
+  const restoreTrimmed = async (): Promise<void> => {
+    await world.trim();
+    await write(world.put(pick(IDS)));
+    await world.backup()();
+  };
   const usual: [number, () => unknown][] = [
-    [10, () => write(world.put(pick(IDS)))],
-    [3, () => write(putBatch())],
+    [7, () => write(world.put(pick(IDS)))],
+    [2, () => write(world.put(...pickThree(neighboursOf(pick(IDS)))))],
+    [2, () => write(transact())],
+    [2, () => write(swap())],
+    [1, () => world.changeDefault()],
+    [1, async () => moments.push(await world.saveDatabase())],
     [2, () => write(world.putNote())],
     [2, () => world.delete(pick(IDS))],
     [1, () => world.erase(pick(IDS))],
@@ -51,14 +75,15 @@ export async function runRandomHistory(world: ModelWorld, seed: number): Promise
     () => world.changeKind(),
     () => world.backup()(),
     () => pick(backups)(),
+    restoreTrimmed,
+    () => void world.resume(anyInstance()),
+    () => pick(moments)(),
   ];
 
-  world.start();
-  world.start();
   for (let round = 0; round < rounds; round += 1) {
     const actions = [
       ...usual.flatMap(([weight, action]) => Array<() => unknown>(weight).fill(action)),
-      ...[pick(rare), pick(rare), pick(rare)],
+      ...[pick(rare), pick(rare), pick(rare), pick(rare)],
     ];
     // The few replies to COMMIT would otherwise rarely be lost.
     world.faultOf = (statement) =>
@@ -73,6 +98,6 @@ export async function runRandomHistory(world: ModelWorld, seed: number): Promise
     }
     world.faultOf = () => null;
     world.afterEvent = () => null;
-    await world.settle();
+    await world.settle({ prefersResume: random.below(2) === 0 });
   }
 }
