@@ -76,16 +76,20 @@ export class ModelRequests {
       const reason = findReasonNotToResume(state, plan);
       if (reason !== null) throw refusal(`${title} cannot resume: ${reason}`);
     };
+    const changed = (): MetadError =>
+      refusal(`${title} has changed since its state was read. Look at it again`);
     const seen = await store.read();
     check(seen);
     const position = positionOf(seen.live) ?? '';
+    if (shown !== undefined && shown !== position) throw changed();
     const lineage = await runner.inquiries.readLineage(position);
     if (lineage === null) throw refusal(`${title} cannot resume: that needs nodes of metad 0.10`);
     const plan = planContinuation(seen.live, position, lineage);
-    await store.update(['model', 'build', 'live'], (now, manager) => {
+    check(seen, plan);
+    // Resuming ends the job, whose handler may never return.
+    await store.updateWithoutWaiting(undefined, (now, manager) => {
       check(now, plan);
-      if (positionOf(now.live) !== position || (shown !== undefined && shown !== position))
-        throw refusal(`${title} has changed since its state was read. Look at it again`);
+      if (positionOf(now.live) !== position) throw changed();
       return runner.jobs.continueAt(now, manager, plan);
     });
     runner.wake();

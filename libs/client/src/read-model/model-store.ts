@@ -185,7 +185,7 @@ export class ModelStore {
     const work = async (manager: EntityManager): Promise<void> => {
       const seen = await this.readIn(manager);
       const { job } = seen.model;
-      // The change refuses in this case, which needs no lock.
+      // A cancellation refuses in this case, which needs no lock.
       if (job === null || job.id !== (jobId ?? job.id)) await change(seen, manager);
       await this.lock(manager, 'model');
       await this.lock(manager, 'build');

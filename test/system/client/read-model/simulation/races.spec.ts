@@ -82,6 +82,21 @@ describe('live tables that cannot follow the log', () => {
     await world.untilState('waiting');
   });
 
+  it('are resumed although a handler of their rebuild does not return', async () => {
+    const world = await startOne();
+    const restore = world.backup();
+    await world.waitFor(0, await world.put('a'));
+    let release;
+    world.afterEvent = () => new Promise((resolve) => (release = resolve));
+    await restore();
+    await world.until('the rebuild calls the handler', () => release !== undefined);
+    world.afterEvent = () => null;
+    await world.resume(0);
+    release();
+    await world.settle();
+    expect(world.reader.latest.rows['trail a']).toBe('+1$1 +2$1');
+  });
+
   it('are waiting again when an outage of the database has ended', async () => {
     const world = await startOne();
     const restore = world.backup();
