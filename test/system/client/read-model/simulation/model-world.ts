@@ -1,31 +1,20 @@
-// A cluster, the instances of one read model, and a reader that checks the invariants throughout.
+// Adds to a cluster the instances of one read model, their operator, and a reader that checks the invariants throughout.
 import { afterAll, afterEach, beforeAll } from '@jest/globals';
 import { Client } from 'pg';
 import type { ReadModelReport, ReadModelStatus } from '@metad/client/read-model';
-import { MemoryMetad } from '@metad/client/testing';
 import { defineModel } from '../../../../../libs/client/src/read-model/model-definition.js';
 import { ReadModelInstance } from '../../../../../libs/client/src/read-model/read-model-instance.js';
 import { patienceMs, pause } from '../../../../fixtures/eventually.js';
 import { openTestDatabase } from '../../../../fixtures/test-database.js';
 import { CheckingReader } from './checking-reader.js';
-import { CommandOracle } from './command-oracle.js';
 import { DROP_SCHEMAS } from './database-moments.js';
-import {
-  diskKind,
-  firstPrice,
-  MODELS,
-  NO_PRICE,
-  noteKind,
-  REJECTED,
-  type Disk,
-  type Needs,
-} from './disk-models.js';
-import { disksAfter, type Effect } from './expected-rows.js';
+import { DiskCluster, type Layout } from './disk-cluster.js';
+import { MODELS, NO_PRICE, REJECTED, type Needs } from './disk-models.js';
 import { FaultyPool, INJECTED, type Fault } from './faulty-pool.js';
 
 export interface WorldOptions {
   readonly needs?: Needs;
-  readonly layout?: 'gathered' | 'spread';
+  readonly layout?: Layout;
   /** The instances poll at a tenth of this time, and take over a job after it. */
   readonly capMs?: number;
 }
@@ -53,10 +42,8 @@ const EXPECTED_ERROR = new RegExp(
   ].join('|'),
 );
 
-export class ModelWorld {
+export class ModelWorld extends DiskCluster {
   readonly needs: Needs;
-  readonly memory: MemoryMetad;
-  readonly oracle: CommandOracle;
   readonly reader: CheckingReader;
   /** A killed instance is replaced in its place. */
   readonly instances: Instance[] = [];
@@ -65,19 +52,10 @@ export class ModelWorld {
   faultOf: (statement: string, earlier: readonly string[], instance: Instance) => Fault | null =
     () => null;
   afterEvent: (event: any) => unknown = () => undefined;
-  /** The size of the latest write. */
-  private size = 0;
-  /** The arguments of `diskKind`. */
-  private kind: { readonly revision: number; readonly price?: number } = { revision: 0 };
-  private hasNote = false;
-  /** True until the model has settled after the kind may have gained the field `price`. */
-  private isPriceNew = false;
   private hasCancelled = false;
   private failovers = 0;
   private failingOver: Promise<unknown> = Promise.resolve();
-  private client: any;
   private violation: string | null = null;
-  private readonly trace: string[] = [];
   private readonly requests = new Set<Promise<unknown>>();
   private readonly stops: Promise<unknown>[] = [];
   private isClosed = false;
@@ -88,10 +66,8 @@ export class ModelWorld {
     private readonly connection: Client,
     private readonly options: WorldOptions,
   ) {
+    super(options.layout);
     this.needs = options.needs ?? 'history';
-    const gathered = options.layout === 'spread' ? 'none' : 'prod';
-    this.memory = new MemoryMetad({ kinds: [diskKind(), noteKind], partitions: 3, gathered });
-    this.oracle = new CommandOracle(this.memory);
     this.reader = new CheckingReader(connection, this.needs, this.oracle, (violation) => {
       this.violation ??= violation;
     });
@@ -99,7 +75,7 @@ export class ModelWorld {
 
   async open(): Promise<this> {
     await this.connection.query(`${DROP_SCHEMAS}; DROP SCHEMA IF EXISTS moments CASCADE`);
-    this.client = await this.memory.client({ namespace: 'prod', onWarning() {} });
+    await this.connect();
     this.polling = this.poll();
     return this;
   }
@@ -168,97 +144,14 @@ export class ModelWorld {
     }
   }
 
-  /** Writes disks in one entry, and returns its position. The ids must share a partition. */
-  put(...ids: string[]): Promise<string> {
-    return this.write(
-      ids.length === 1 ? 'command' : 'batch',
-      ids.map((name) => this.newDisk(name)),
-    );
-  }
-
-  /** Writes disks of any partitions in a transaction. The `history` model rejects the one named `broken`. */
-  transact(ids: string[], broken?: string): Promise<string> {
-    const disks = ids.map((name) => this.newDisk(name, name === broken ? { broken: true } : {}));
-    return this.write('transaction', disks);
-  }
-
-  /** Gives two disks new slots, so that no skip or gap can leave a duplicate, and then swaps them. */
-  async swap(one: string, other: string, between: (position: string) => unknown): Promise<string> {
-    const [first, second] = [this.newDisk(one), this.newDisk(other)];
-    await between(await this.write('transaction', [first, second]));
-    const swapped = [
-      this.newDisk(one, { slot: second.slot }),
-      this.newDisk(other, { slot: first.slot }),
-    ];
-    return this.write('transaction', swapped);
-  }
-
-  async putNote(): Promise<string> {
-    this.hasNote = true;
-    return (await this.client.command('PutNote', { name: 'note', gb: (this.size += 1) })).position;
-  }
-
-  async delete(name: string): Promise<void> {
-    const disk = this.disks.get(name);
-    if (disk === undefined) return;
-    const send = () => this.client.command('DeleteDisk', { name });
-    const { position } = await this.oracle.record<any>([{ type: 'delete', id: name, disk }], send);
-    this.note(`delete ${name} at ${position}`);
-  }
-
-  async erase(id: string): Promise<void> {
-    await this.delete(id);
-    this.note(`erase ${id}`);
+  override erase(id: string): Promise<void> {
     this.reader.erasedUpTo.set(id, this.size);
-    await this.oracle.record([{ type: 'erase', id }], () =>
-      this.memory.erase({ namespace: 'prod', kind: 'disk', id }),
-    );
+    return super.erase(id);
   }
 
-  async eraseNamespace(): Promise<void> {
-    for (const id of this.disks.keys()) await this.delete(id);
-    if (this.hasNote) await this.client.command('DeleteNote', { name: 'note' });
-    this.hasNote = false;
-    this.note('erase the namespace');
+  override eraseNamespace(): Promise<void> {
     this.reader.allowDiscarding();
-    this.oracle.markBeginning();
-    await this.memory.erase({ namespace: 'prod' });
-  }
-
-  trim(): Promise<void> {
-    this.note('trim');
-    return this.oracle.trim();
-  }
-
-  changeKind(): Promise<void> {
-    const revision = this.kind.revision + 1;
-    const rewritten = revision % 2 === 1 ? [...this.disks] : [];
-    const effects = rewritten.map(([id, disk]): Effect => ({
-      type: 'rewrite',
-      id,
-      disk,
-      revision,
-    }));
-    return this.applyKind({ ...this.kind, revision }, effects);
-  }
-
-  /** Adds the field `price`, or raises its default. Neither changes what any disk costs. */
-  changeDefault(): Promise<void> {
-    const { price = firstPrice - 1 } = this.kind;
-    this.isPriceNew ||= price < firstPrice;
-    return this.applyKind({ ...this.kind, price: price + 1 }, []);
-  }
-
-  /** Returns a function that restores the cluster to the present. */
-  backup(): () => Promise<void> {
-    const [restore, { kind, hasNote }] = [this.oracle.backup(), this];
-    const name = `backup ${this.trace.length}`;
-    this.note(name);
-    return () => {
-      this.note(`restore ${name}`);
-      Object.assign(this, { kind, hasNote });
-      return restore();
-    };
+    return super.eraseNamespace();
   }
 
   /** Returns a function that takes the database back to the present. The instances lose only their connections. */
@@ -386,54 +279,13 @@ export class ModelWorld {
     throw new Error(`${this.violation}\nafter:\n${this.trace.slice(-60).join('\n')}`);
   }
 
-  note(text: string): void {
-    if (text !== this.trace.at(-1)) this.trace.push(text);
-  }
-
   private get mayDiffer(): boolean {
     return this.needs === 'history' ? this.reader.mayDiscard : this.isPriceNew;
-  }
-
-  private get disks(): Map<string, Disk> {
-    return disksAfter(this.oracle.present.parts);
   }
 
   private get lacksPrice(): boolean {
     const rows = Object.values(this.reader.latest?.rows ?? {});
     return this.kind.price !== undefined && rows.some((steps) => steps.endsWith(NO_PRICE));
-  }
-
-  private newDisk(name: string, fields: Partial<Disk> = {}) {
-    this.size += 1;
-    return { name, gb: this.size, slot: this.size, ...fields };
-  }
-
-  private async write(
-    method: 'command' | 'batch' | 'transaction',
-    disks: ReturnType<ModelWorld['newDisk']>[],
-  ): Promise<string> {
-    const { price = firstPrice } = this.kind;
-    // A command has one event for each record, with its last write.
-    const last = [...new Map(disks.map((one) => [one.name, one])).values()];
-    const effects = last.map((one): Effect => ({
-      type: 'put',
-      id: one.name,
-      disk: { ...one, price },
-    }));
-    const { position } = await this.oracle.record<any>(effects, () =>
-      method === 'command'
-        ? this.client.command('PutDisk', disks[0])
-        : this.client[method](disks.map((data) => ({ command: 'PutDisk', data }))),
-    );
-    this.note(`${method} ${JSON.stringify(disks)} at ${position}`);
-    return position;
-  }
-
-  private applyKind(kind: ModelWorld['kind'], effects: Effect[]): Promise<void> {
-    this.note(`change the kind to ${JSON.stringify((this.kind = kind))}`);
-    return this.oracle.record(effects, () =>
-      this.memory.applyKind(diskKind(kind.revision, kind.price)),
-    );
   }
 
   /** Returns null unless the model has a right to an operator. */
