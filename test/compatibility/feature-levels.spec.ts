@@ -50,6 +50,7 @@ const GOLDEN_FILE_OF = {
   rankedStandIns: 'stand-ins',
   sharedRewrites: 'shared-rewrites',
   orderAcrossPartitions: 'ordered-commands',
+  restoreBounds: 'restore-bounds',
 };
 
 const featuresUpTo = (last: number) =>

@@ -156,4 +156,6 @@ export const LEVEL_OF = {
 
   /** A command may have `afterInPartitions`, `barrierId`, and more than 32 ids in `after`. */
   orderAcrossPartitions: 10,
+  /** A restore records what read models need to continue, and a recovery's backup has its commit indexes. */
+  restoreBounds: 10,
 } as const;
