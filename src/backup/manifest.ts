@@ -19,6 +19,8 @@ const partitionSchema = z.strictObject({
   partition: count,
   /** Index of the last backed-up entry. */
   last: count,
+  /** Only after a recovery, from feature level 10 on: the later entries may never have been committed. */
+  committed: count.optional(),
   /** Earliest time to which the partition can be restored. */
   from: time,
   /** The backup contains everything that was committed up to this time. */

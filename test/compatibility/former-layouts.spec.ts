@@ -50,6 +50,19 @@ it('records the former layouts as level 8 does', async () => {
   expect(restored.digest()).toBe(golden.digest);
 });
 
+it('records the bounds for read models as level 10 does', async () => {
+  const bounds = {
+    transcript: { changeIndexes: [0, 28], historyIndexes: [0, 18] },
+    namespaceErasures: { '0123456789abcdef01234567': [0, 12] },
+  };
+  const recovery = { ...plain, committedIndexes: [1, 17] };
+  const layoutEnd = { ...end, keepsHistory: true, ...bounds };
+  const stored = await afterRestores(10, [{ layout, layoutEnd }, recovery]);
+  const { state } = JSON.parse(stored.snapshot);
+  expect(state).toMatchObject({ formerLayouts: [bounds], forks: [recovery] });
+  expect(stored).toEqual(await readGoldenJson('restore-bounds', 10, () => stored));
+});
+
 it.each([
   ['a change by release 0.7', 7, [{ layout }, plain]],
   ['a copy of the cluster', 8, [change(true), { clusterId: 'drill' }]],

@@ -5,7 +5,7 @@ export interface RestoreDescription {
   /** The time of the restore, in ISO 8601 format. */
   readonly time: string;
   /**
-   * The last restored index of each former log. Null if the restore has abandoned the incarnation in
+   * The last index that each restored log certainly shares with the former one. Null if the restore has abandoned the incarnation in
    * question, so that nobody knows which entries the two have in common.
    */
   readonly lastIndexes: readonly number[] | null;

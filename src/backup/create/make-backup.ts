@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import {
   BackupFault,
@@ -20,6 +21,8 @@ export interface MakeBackupOptions
   extends BackupFolderOptions, Omit<PartitionCopyOptions, 'onEntries' | 'expiry'> {
   /** Retention period of the backup in milliseconds. By default, the backup keeps everything. */
   readonly keepMs?: number | undefined;
+  /** In a recovery, the last index of each partition that is known to be committed. */
+  readonly commitIndexes?: ReadonlyMap<number, number> | undefined;
   /** Receives warnings for the operator about problems that do not fail the run. */
   readonly onWarning?: (message: string) => void;
   /** S3 destination of the backup. If it is set, the local directory is only used for staging. */
@@ -72,7 +75,11 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
       const message = `cluster ${facts.cluster} was restored or founded again while this backup was being created`;
       throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
     }
-    const partitions = partitionsOf(pulled);
+    const partitions = partitionsOf(pulled).map((one) => {
+      const committed = options.commitIndexes?.get(one.partition) ?? one.last;
+      const isRecorded = committed < one.last && facts.featureLevel >= LEVEL_OF.restoreBounds;
+      return isRecorded ? { ...one, committed } : one;
+    });
     const madeAt = new Date(clock.now()).toISOString();
     const files = folder.describeFiles(pulled.flatMap((each) => each.files));
     const copied: BackupManifest = { format: 1, ...facts, madeAt, partitions, files };

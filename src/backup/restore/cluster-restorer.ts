@@ -185,17 +185,30 @@ export class ClusterRestorer {
   }
 
   /** Returns where the restored logs leave those of the backup, so that their readers can continue. */
-  private describeFork(): Partial<Record<'lastIndexes' | 'markerIndexes', readonly number[]>> {
+  private describeFork(): Partial<
+    Record<'lastIndexes' | 'markerIndexes' | 'committedIndexes', readonly number[]>
+  > {
     const { lastIndexes } = this;
     const markerIndexes = lastIndexes.map(
       (last, at) => this.begun.get(asPartitionId(at))?.index ?? last + 1,
     );
+    const committedIndexes = this.findCommittedIndexes();
     const hasAddedEntries = lastIndexes.some((last, at) => markerIndexes[at] !== last + 1);
     // A lossless restore migrates release 0.1, which has no event delivery to continue.
     return {
       ...(!this.options.isLossless && { lastIndexes }),
       ...(hasAddedEntries && { markerIndexes }),
+      ...(committedIndexes && { committedIndexes }),
     };
+  }
+
+  /** Returns null unless the restored logs end with entries that a recovery found uncommitted. */
+  private findCommittedIndexes(): number[] | null {
+    const { lastIndexes, manifest } = this;
+    const indexes = lastIndexes.map((last, at) =>
+      Math.min(last, manifest.partitions[at]?.committed ?? last),
+    );
+    return indexes.some((index, at) => index !== lastIndexes[at]) ? indexes : null;
   }
 
   private describeLayoutEnd(system: SystemStateMachine): LayoutEnd {
@@ -203,7 +216,8 @@ export class ClusterRestorer {
     const at = Math.max(system.logTime(), ...this.restored.map(({ latestTime }) => latestTime));
     const keepsHistory = this.options.layoutChange?.keepsHistory === true;
     const startIndexes = [0, ...[...this.begun.values()].map(({ index }) => index)];
-    const { transcript } = this;
+    // No reader of the former logs can be trusted to have seen the same uncommitted entries.
+    const transcript = this.findCommittedIndexes() === null ? this.transcript : null;
     return {
       ...{ at, restoredUntil, lastIndexes, erasureIndexes, startIndexes, keepsHistory },
       ...(keepsHistory && transcript && { transcript }),

@@ -228,6 +228,24 @@ describe('a restored cluster', () => {
     expect(system.state()?.kinds.generation).toBe(1);
   });
 
+  it.each([
+    [9, undefined],
+    [10, 3],
+  ])('knows which entries a recovery at level %i found committed', async (level, committed) => {
+    const source = new InMemoryBackupSource(level);
+    source.write(5);
+    const options = await backedUp(source);
+    const settings = {
+      source,
+      clock: source.clock,
+      withHistory: true,
+      commitIndexes: new Map([[1, 3]]),
+    };
+    await makeBackup({ directory: options.backup, ...settings });
+    const { system } = await restored(options);
+    expect(system.state().forks[0].committedIndexes?.[1]).toBe(committed);
+  });
+
   it('becomes a copy under another name, and does not own the tables of the original', async () => {
     const options = { ...(await backedUp(new InMemoryBackupSource())), cluster: 'drill' };
     await restoreDataDirectoryFromBackup(options);

@@ -43,11 +43,12 @@ export function beginClusterIncarnation(
   // copy therefore gets no earlier ids, which keeps it from taking over the original's tables.
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
-  const { lastIndexes, markerIndexes } = command;
+  const { lastIndexes, markerIndexes, committedIndexes } = command;
   const fork = lastIndexes && {
     incarnation: from,
     lastIndexes,
     ...(markerIndexes && { markerIndexes }),
+    ...(committedIndexes && { committedIndexes }),
   };
   const forks = fork && [...(state.forks ?? []), fork].slice(-formerMax);
   const formerLayouts = formerLayoutsAfter(state, command.layoutEnd, former);

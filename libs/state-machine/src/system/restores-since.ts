@@ -65,5 +65,5 @@ function describeEnd(
   );
   if (fork === undefined) return null;
   const { lastIndexes, markerIndexes = lastIndexes.map((last) => last + 1) } = fork;
-  return { lastIndexes, startIndexes: markerIndexes };
+  return { lastIndexes: fork.committedIndexes ?? lastIndexes, startIndexes: markerIndexes };
 }

@@ -22,7 +22,7 @@ export interface LayoutEnd {
   /** The index of the restore's last entry by new partition number. New events follow it. */
   readonly startIndexes: readonly number[];
   readonly keepsHistory: boolean;
-  /** Present if the history was kept. Restores record this and the next field from release 0.10 on. */
+  /** Present if the history was kept. Restores record this and the next field from feature level 10 on. */
   readonly transcript?: TranscriptBounds;
   /**
    * Like `erasureIndexes`, for the erasures of whole namespaces, by their `hashErasureScope`. It covers
@@ -60,6 +60,11 @@ export interface SystemState {
     readonly lastIndexes: readonly number[];
     /** The last index that the restore wrote. Absent if it added only one entry to each log. */
     readonly markerIndexes?: readonly number[];
+    /**
+     * Present if a recovery has restored uncommitted entries. After these indexes, the lost majority may
+     * have committed other entries.
+     */
+    readonly committedIndexes?: readonly number[];
   }[];
   /** The layouts of the `former` incarnations, newest last. Recorded from feature level 8 on. */
   readonly formerLayouts?: readonly FormerLayout[];
@@ -262,6 +267,7 @@ export type SystemCommand =
       readonly type: 'BeginIncarnation';
       /** The last restored log index by partition number. Written from feature level 4 on. */
       readonly lastIndexes?: readonly number[];
+      readonly committedIndexes?: readonly number[];
       readonly markerIndexes?: readonly number[];
       /** The cluster's incarnation id before the restore or forced recovery. */
       readonly from: string;

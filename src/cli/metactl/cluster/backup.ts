@@ -58,12 +58,13 @@ interface BackupSettings {
   readonly keep?: number;
   readonly quiet?: true;
   readonly survivors?: ReadonlyMap<number, string>;
+  readonly commitIndexes?: ReadonlyMap<number, number>;
 }
 
 function buildBackupOptions(
   session: MetactlSession,
   place: string,
-  { node, withoutHistory, keep, survivors }: BackupSettings,
+  { node, withoutHistory, keep, survivors, commitIndexes }: BackupSettings,
   signal?: AbortSignal,
 ) {
   const ask = (to: string, act: string, body: object): Promise<OutputTableRow | null> => {
@@ -87,6 +88,7 @@ function buildBackupOptions(
     clock: systemClock,
     withHistory,
     keepMs: keep,
+    commitIndexes,
     onWarning: (message: string) => session.printer.note(message),
   };
 }

@@ -219,7 +219,9 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
     }
     const { printer } = session;
     const survivors = new Map(now.partitions.map(({ partition, node }) => [partition, node]));
-    const { manifest } = await backUpWithProgress(session, place, { ...values, survivors });
+    const commitIndexes = new Map(now.partitions.map((one) => [one.partition, one.commitIndex]));
+    const settings = { ...values, survivors, commitIndexes };
+    const { manifest } = await backUpWithProgress(session, place, settings);
     const writtenDuringCopy = await findWrittenPartitions(
       now,
       await survey(session, values.node),
