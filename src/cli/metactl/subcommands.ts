@@ -437,6 +437,11 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         from(readModels, 'activateReadModel'),
       ],
       [
+        'resume <name>',
+        'keep the rows of a model that cannot follow the log, and continue after a gap',
+        from(readModels, 'resumeReadModel'),
+      ],
+      [
         'cancel <name>',
         'end the running job, or discard the result for which a model waits',
         from(readModels, 'cancelReadModelJob'),

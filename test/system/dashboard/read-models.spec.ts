@@ -302,6 +302,33 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     await page.getByText('Its schema moves_v2 remains.').waitFor();
   });
 
+  it('are resumed after the operator has seen the gap', async () => {
+    await useNamespace('resumed');
+    const earlier = await start();
+    await earlier.waitFor(await rig.assign('a@1'));
+    await rig.stop(earlier);
+    await rig.assign('a@2');
+    expect(
+      (await cluster.admin('_any', 'retention.trim', { before: 'now' })).error,
+    ).toBeUndefined();
+    await cluster.settled();
+    const moves = await start();
+    await desk.show('projections');
+    await panel().getByText('resume to keep the rows').waitFor();
+    await expectSoundLayout();
+    await panel().getByRole('button', { name: 'Resume:' }).click();
+    await dialog()
+      .getByText(/may lack the events.*Repeat the erasures/)
+      .waitFor();
+    await expectSoundLayout();
+    await submit('Resume');
+    await untilRow(/Following.*resumed after a gap/);
+    await row().getByText('Gap', { exact: true }).click();
+    await expectSoundLayout();
+    await moves.waitFor(await rig.assign('a@3'));
+    expect([await rowsOf(moves), desk.faults]).toEqual([['a@3*2'], []]);
+  });
+
   it('are paged, those with a problem first', async () => {
     const [model] = (await cluster.admin('_any', 'read-model.list')).items;
     const items = Array.from({ length: 12 }, (_, at) => ({

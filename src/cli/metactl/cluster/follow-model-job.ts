@@ -1,5 +1,6 @@
 import {
   MetadError,
+  type ReadModelGap,
   type ReadModelJobOutcome,
   type ReadModelJobReply,
   type ReadModelShowReply,
@@ -23,6 +24,8 @@ interface Result extends Partial<Pick<ReadModelJobOutcome, 'report'>> {
   /** The job of a model that is `failing` or `waiting` has not ended, but needs an administrator. */
   readonly state: 'done' | 'failed' | 'failing' | 'waiting';
   readonly reason?: string | null;
+  /** Set if the model can be resumed instead. */
+  readonly gapIfResumed?: ReadModelGap;
 }
 
 /** Shows the progress of a read model's job, prints its result, and sets the exit code. */
@@ -64,6 +67,7 @@ export async function followModelJob(
   const command = (action: string): string =>
     `metactl read-model ${action} ${name} --model-version ${version} -n ${namespace}`;
   if (result.state === 'waiting') printer.note(`to apply the new tables: ${command('activate')}`);
+  if (result.gapIfResumed) printer.note(`to keep the rows and continue: ${command('resume')}`);
   if (result.state === 'failing')
     printer.note(`the job keeps trying; to pass the entry: ${command('skip')}`);
   process.exitCode = exitCodeOf(verb, result);
@@ -79,12 +83,13 @@ function ignoreAbsence(error: unknown): null {
 }
 
 function resultOf(shown: ReadModelShowReply, jobId: string, keepsFailing: boolean): Result | null {
-  const { outcome, job, waitingReason } = shown;
+  const { outcome, job, waitingReason, gapIfResumed } = shown;
+  const choice = gapIfResumed ? { gapIfResumed } : {};
   if (outcome?.report) return { state: 'done', report: outcome.report };
-  if (outcome?.error) return { state: 'failed', reason: outcome.error };
+  if (outcome?.error) return { state: 'failed', reason: outcome.error, ...choice };
   if (job?.jobId !== jobId)
     return { state: 'failed', reason: 'the model no longer knows how the job has ended' };
-  if (job.isWaiting) return { state: 'waiting', reason: waitingReason };
+  if (job.isWaiting) return { state: 'waiting', reason: waitingReason, ...choice };
   return keepsFailing ? { state: 'failing', reason: describeModelError(shown) } : null;
 }
 

@@ -63,6 +63,9 @@ export const listReadModels = subcommandWithRequestTimeout(
       items.map((one) => ({ ...one })),
       columns,
     );
+    for (const { namespace: own, name, version, gap } of items) {
+      if (gap) printer.note(`Version ${version} of ${name} in ${own} was resumed. ${gap.message}`);
+    }
     if (left > 0) printer.note(`Versions not listed: ${left}.`);
     if (unavailablePartitions.length === 0) return;
     throw new CheckFailedError(
@@ -142,6 +145,29 @@ export const activateReadModel = subcommandWithRequestTimeout(
     });
     if (flags.detach) session.printer.record({ ...activated });
     else await followModelJob(session, 'activate', activated);
+  },
+  requestTimeoutMs,
+);
+
+export const resumeReadModel = subcommandWithRequestTimeout(
+  { ...SELECTION_FLAGS, yes: YES_FLAG },
+  async (session, flags, name) => {
+    const { printer } = session;
+    const selection = selectionOf(session, flags, name);
+    const { id, version, position, gapIfResumed } = await send(session, 'show', selection);
+    const title = `version ${version} of read model ${name}`;
+    if (gapIfResumed) {
+      printer.note(gapIfResumed.message);
+      if (!flags.yes) await confirm(`Keep the rows of ${title}, and continue after that gap?`);
+    }
+    // Without a position, the instance refuses and names the cause.
+    const shown = gapIfResumed || flags.yes ? position : null;
+    const reply = await send(session, 'resume', { ...selection, version, id, position: shown });
+    if (printer.format !== 'table') return printer.value(reply);
+    printer.text(`Resumed ${title}.`);
+    // A retention policy may have widened the gap since it was shown.
+    if (reply.gap !== null && reply.gap.message !== gapIfResumed?.message)
+      printer.note(reply.gap.message);
   },
   requestTimeoutMs,
 );

@@ -19,7 +19,7 @@ export interface ActedModel extends ListedModel {
 
 export interface ModelAction {
   /** The name of the operation in metactl and in the admin API. */
-  readonly verb: 'rebuild' | 'verify' | 'skip' | 'activate' | 'cancel' | 'drop';
+  readonly verb: 'rebuild' | 'verify' | 'skip' | 'activate' | 'resume' | 'cancel' | 'drop';
   readonly title: string;
   /** What the action concerns, unless that is the whole version. */
   readonly object?: string;
@@ -28,7 +28,7 @@ export interface ModelAction {
   readonly isPossible: (model: ListedModel) => boolean;
   /** Shows what the operator confirms. */
   readonly content?: (model: ListedModel) => ComponentChildren;
-  /** Names the failure or job that was shown, so that the instance refuses if it has another by now. */
+  /** Names the failure, job or position that was shown, so that the instance refuses if it has another by now. */
   readonly body?: (model: ListedModel) => object;
 }
 
@@ -57,6 +57,15 @@ export const PANEL_ACTIONS: readonly ModelAction[] = [
     isPossible: ({ job }) => job?.isWaiting === true,
     content: ({ waitingReason }) => waitingReason !== null && <p>{toSentence(waitingReason)}</p>,
     body: ({ job }) => ({ jobId: job?.jobId }),
+  },
+  {
+    verb: 'resume',
+    title: 'Resume',
+    look: 'danger',
+    does: 'Keeps the rows, and continues after a gap. A later rebuild must be activated.',
+    isPossible: ({ gapIfResumed }) => Boolean(gapIfResumed),
+    content: ({ gapIfResumed }) => <p>{gapIfResumed?.message}</p>,
+    body: ({ position }) => ({ position }),
   },
   {
     verb: 'cancel',

@@ -109,7 +109,9 @@ const ModelTable = createTableComponent<ModelRow>(TITLE, keyOf, [
     'State',
     (model) => [
       <StatusBadge is={stateLabelOf(model)} />,
-      model.holdsErasedRows && 'still has the rows of an erased namespace',
+      model.holdsErasedRows
+        ? 'still has the rows of an erased namespace'
+        : model.gap && 'resumed after a gap',
     ],
   ],
   ['Instances', ({ instances }) => formatCount(instances), 'r'],
@@ -129,5 +131,15 @@ const ModelTable = createTableComponent<ModelRow>(TITLE, keyOf, [
 function latestJob(model: ModelRow) {
   if (model.state === 'missing') return null;
   if (model.job !== null) return <span class="muted">under way</span>;
-  return <LatestJob key={model.actionCount} {...model} />;
+  return (
+    <>
+      <LatestJob key={model.actionCount} {...model} />
+      {model.gap && (
+        <details class="sub">
+          <summary>Gap</summary>
+          {model.gap.message}
+        </details>
+      )}
+    </>
+  );
 }
