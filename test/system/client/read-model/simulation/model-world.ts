@@ -33,6 +33,7 @@ const EXPECTED_ERROR = new RegExp(
   [
     ...[INJECTED, 'Connection terminated', 'not queryable', 'has stopped'],
     ...['is waiting', 'was cancelled', 'already runs', 'has no (tables|job|result)'],
+    'continues with its live tables',
   ].join('|'),
 );
 
