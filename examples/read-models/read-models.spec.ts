@@ -9,11 +9,14 @@ import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { Pool } from 'pg';
 import { ERROR_CODES } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
-import { currentBuild } from '../../test/cluster/process/release-builds.js';
 import { startOwnBroker } from '../../test/fixtures/broker/test-broker.js';
 import { Shell } from '../../test/fixtures/cli/console-session.js';
 import { expectGuideOutput } from '../../test/fixtures/cli/typed-guide.js';
-import { expectMetactl, LayoutChange } from '../../test/fixtures/cluster/layout-change.js';
+import {
+  expectMetactl,
+  LayoutChange,
+  restoreOnlyNode,
+} from '../../test/fixtures/cluster/layout-change.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs, pause } from '../../test/fixtures/eventually.js';
 import { describeWith, missingPostgres } from '../../test/fixtures/needs.js';
@@ -39,6 +42,7 @@ const permanentCount = customers.length * names.length;
 let cluster: TestCluster;
 let pool: Pool;
 let folder: string;
+let gathering: LayoutChange;
 /** The month in which the permanent volumes were created. */
 let firstMonth: string;
 /** The name of a volume's size, which one test changes. */
@@ -334,21 +338,33 @@ async function expectRightRows(changes = CHANGES): Promise<void> {
 }
 
 /** Waits until all models have moved to the cluster's new incarnation, and checks that none had to wait. */
-async function expectModelsToGoOn(): Promise<void> {
+async function expectModelsToGoOn(historySince = null, changes = CHANGES): Promise<void> {
   const { position } = await eventually('the cluster accepts writes', () =>
     tryToSend('PutCustomer', { customer: 'c0', company: 'Restored' }),
   );
   for (const model of MODELS) {
-    const status = await eventually(`${model} has rebuilt itself, or waits`, async () => {
+    const status = await eventually(`${model} has moved, or waits`, async () => {
       const status = await statusOf(model);
       const hasMoved = status.position.split('.')[1] === position.split('.')[1];
       return (hasMoved || status.state === 'waiting') && status;
     });
     expect(status.waitingReason).toBeNull();
   }
-  expect(await readHistorySince()).toBeNull();
-  await expectRightRows();
+  expect(await readHistorySince()).toBe(historySince);
+  await expectRightRows(changes);
 }
+
+async function restoreCompleteBackup(name: string, env: NodeJS.ProcessEnv = {}): Promise<void> {
+  const backup = join(cluster.folder, name);
+  await metactl('cluster pause-writes');
+  await metactl(`backup create ${backup}`);
+  await restoreOnlyNode(cluster, backup, { env });
+}
+
+/** The changes of a bill that begins at a horizon. */
+const changesSince = (horizon: string) => `SELECT record_id, valid_from_index, step, record,
+  CASE type WHEN 'HistoryBegins' THEN '${horizon}' ELSE valid_from END AS valid_from
+  FROM (${CHANGES}) retained`;
 
 async function createRecords(): Promise<void> {
   for (const [datacenter, city] of Object.entries({ ber: 'Berlin', osl: 'Oslo', dub: 'Dublin' }))
@@ -515,21 +531,14 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
   });
 
   it('goes on by itself after the restore of a complete backup', async () => {
-    const backup = join(cluster.folder, 'backup');
-    await metactl('cluster pause-writes');
-    await metactl(`backup create ${backup}`);
-    await cluster.stop('n1');
-    renameSync(cluster.disk('n1'), join(cluster.folder, 'lost-disk'));
-    const line = `restore ${backup} --node n1 --members n1 --data-dir ${cluster.disk('n1')}`;
-    const restore = new ProcessUnderTest(currentBuild.node, line.split(' '), {});
-    expect([await restore.exited(), restore.text]).toEqual([0, expect.any(String)]);
-    await cluster.start('n1');
+    await restoreCompleteBackup('backup');
     await expectModelsToGoOn();
   });
 
   it('goes on by itself after the namespace is gathered with its history', async () => {
     await cluster.jobsEnded();
-    await new LayoutChange(cluster, '--gather prod').run();
+    gathering = new LayoutChange(cluster, '--gather prod');
+    await gathering.run();
     await expectModelsToGoOn();
   });
 
@@ -563,9 +572,28 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
       'the bill follows',
       async () => (await statusOf('billing')).state === 'following',
     );
+    await expectRightRows(changesSince(await readHistorySince()));
+  });
+
+  it('keeps its totals through a restore and a change of the layout, under a retention policy', async () => {
     const historySince = await readHistorySince();
-    await expectRightRows(`SELECT record_id, valid_from_index, step, record,
-      CASE type WHEN 'HistoryBegins' THEN '${historySince}' ELSE valid_from END AS valid_from
-      FROM (${CHANGES}) retained`);
+    await writer.stop();
+    await cluster.settled();
+    // The copy has negative indexes, so that it precedes the later changes in any layout.
+    await sql(`CREATE TABLE public.billed AS SELECT record_id, valid_from_index - 1000000 AS valid_from_index,
+      step, record, valid_from FROM (${changesSince(historySince)}) changes`);
+    const changes = `TABLE public.billed UNION ALL SELECT record_id, valid_from_index, step, record, valid_from
+      FROM (${CHANGES}) later
+      WHERE type <> 'HistoryBegins' AND valid_from > (SELECT max(valid_from) FROM public.billed)`;
+    await metactl('retention set --keep 30d');
+    await metactl('retention trim --before now --yes --wait');
+    writer.start();
+    await expectRightRows(changes);
+
+    await restoreCompleteBackup('trimmed-backup', gathering.settings);
+    await expectModelsToGoOn(historySince, changes);
+    await cluster.jobsEnded();
+    await new LayoutChange(cluster, '--gather none --partitions 3').run();
+    await expectModelsToGoOn(historySince, changes);
   });
 });

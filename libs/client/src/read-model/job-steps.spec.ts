@@ -109,6 +109,73 @@ describe('a job', () => {
   });
 });
 
+describe('a history model after a restore', () => {
+  const live = { lost: 'INCARNATION_CHANGED' };
+  const atLimit = { checkpoint: at(20, 'second'), limit: at(20, 'second') };
+  const lineageOf = (last, incarnation = 'second') => ({
+    incarnation,
+    time: HORIZON,
+    restores: [{ time: HORIZON, lastIndexes: [0, last], startIndexes: [0, last + 1] }],
+    partitions: [{ partition: 1, horizonIndex: 0, endIndex: 20, namespaceErasureIndex: 0 }],
+  });
+
+  it.each([
+    ['without a job', {}],
+    ['that has halted', { model: { halt: { cause: 'lost', reason: 'cancelled' } } }],
+    ['with a job', { model: { job: rebuild }, build: atLimit }],
+  ])('%s waits for the lineage, and continues if nothing is lost', (_, rows) => {
+    expect(stepOf({ ...rows, live }, { lineage: 'pending' })).toEqual({ type: 'none' });
+    expect(stepOf({ ...rows, live }, { lineage: lineageOf(10) })).toMatchObject({
+      type: 'continue',
+      plan: { position: at(10, 'second') },
+    });
+  });
+
+  it('rebuilds if an event is lost, or its namespace was erased', () => {
+    expect(stepOf({ live }, { lineage: lineageOf(9) })).toEqual({ type: 'start', cause: 'lost' });
+    expect(stepOf({ live: { ...live, isErased: true } }, { lineage: lineageOf(10) })).toEqual({
+      type: 'start',
+      cause: 'erased',
+    });
+  });
+
+  it('concludes only with the lineage of the incarnation of its scratch tables', () => {
+    const rows = { model: { job: rebuild }, live, build: atLimit };
+    expect(stepOf(rows, { lineage: lineageOf(9) }).type).toBe('conclude');
+    expect(stepOf(rows, { lineage: lineageOf(9, 'other') }).type).toBe('none');
+  });
+});
+
+describe('the defaults of a records model', () => {
+  const built = { defaults: { generation: 5, hashes: { site: 'one' } } };
+  const now = (hashes, changes = {}) => ({
+    defaults: { incarnation: 'first', generation: 6, hashes, ...changes },
+  });
+
+  it.each([
+    ['have changed', { live: built }, now({ site: 'two' }), 'note-defaults'],
+    ['are the same', { live: built }, now({ site: 'one', added: '' }), 'none'],
+    ['belong to a removed kind', { live: built }, now({}), 'none'],
+    ['come from a node that lags', { live: built }, now({ site: '' }, { generation: 4 }), 'none'],
+    [
+      'come from another incarnation',
+      { live: built },
+      now({ site: '' }, { incarnation: 'x' }),
+      'none',
+    ],
+    ['are unknown to tables of 0.9', {}, now({ site: 'one' }), 'note-defaults'],
+    [
+      'were applied by 0.9',
+      { model: { rebuiltFor: { site: 'one' } } },
+      now({ site: 'one' }),
+      'none',
+    ],
+    ['are noted', { live: { ...built, hasOldDefaults: true } }, now({ site: 'two' }), 'start'],
+  ])('%s', (_, rows, facts, type) => {
+    expect(stepOf(rows, facts).type).toBe(type);
+  });
+});
+
 describe('the common limit', () => {
   it.each([
     [5, 10],
