@@ -52,6 +52,7 @@ const GOLDEN_FILE_OF = {
   orderAcrossPartitions: 'ordered-commands',
   defaultHistory: 'default-history',
   modelErasures: 'model-erasures',
+  restoreBounds: 'restore-bounds',
 };
 
 const featuresUpTo = (last: number) =>

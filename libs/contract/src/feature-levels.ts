@@ -160,4 +160,6 @@ export const LEVEL_OF = {
   defaultHistory: 10,
   /** An `erase` entry may have `onlyReadModels`. */
   modelErasures: 10,
+  /** A restore records what read models need to continue, and a recovery's backup has its commit indexes. */
+  restoreBounds: 10,
 } as const;

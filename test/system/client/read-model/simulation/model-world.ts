@@ -33,12 +33,8 @@ const EXPECTED_ERROR = new RegExp(
   [
     ...[INJECTED, 'Connection terminated', 'not queryable', 'has stopped'],
     ...['is waiting', 'was cancelled', 'already runs', 'has no (tables|job|result)'],
-    ...[
-      'continues with its live tables',
-      'cannot resume',
-      'since its state was read',
-      'does not fail at',
-    ],
+    'continues with its live tables',
+    ...['cannot resume', 'since its state was read', 'does not fail at'],
   ].join('|'),
 );
 
