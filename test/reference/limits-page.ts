@@ -228,6 +228,21 @@ function applicationRows(): Row[] {
       'An error names the unfinished commands',
     ],
     [
+      "Duration of a subscription's handler",
+      `${seconds(ofClient('cqrs/event-subscription', 'slowHandlerMs'))}, or a read model's ${code('timeoutMs')}`,
+      'The log and the status name its record, and the handler goes on',
+    ],
+    [
+      'Wait for a handler when its subscription stops',
+      `${seconds(ofClient('cqrs/event-subscription', 'stopMsMax'))}, or ${seconds(ofClient('read-model/read-model-instance', 'stopMsMax'))} for a read model`,
+      'A warning names its record, and its checkpoint is not saved',
+    ],
+    [
+      "Wait for a read model's statements when it stops",
+      seconds(ofClient('read-model/read-model-instance', 'interruptMs')),
+      'Their sessions are ended',
+    ],
+    [
       'Attempts of `EventSubscriptions.rebuild` to replace a moving checkpoint',
       count(ofClient('cqrs/event-subscription', 'rebuildAttemptsMax')),
       'The call throws',

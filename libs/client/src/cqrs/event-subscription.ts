@@ -107,7 +107,8 @@ const logEndWaitMsMax = 5_000;
 /** Number of times that `rebuild` tries to replace a checkpoint that keeps moving. */
 const rebuildAttemptsMax = 100;
 const rebuildPollMs = 100;
-const handlerLimitsDefault: HandlerLimits = { slowMs: 30_000, stopMs: 20_000 };
+const slowHandlerMs = 30_000;
+const stopMsMax = 20_000;
 export const batchSizeMax = 1_000;
 
 type Messages = AsyncIterator<FollowedMessage, unknown>;
@@ -176,7 +177,7 @@ export class EventSubscription {
       options.batchSize,
       optional(integer(1, batchSizeMax)),
     );
-    const { logger, onSlow, handlerLimits = handlerLimitsDefault } = ports;
+    const { logger, onSlow, handlerLimits = { slowMs: slowHandlerMs, stopMs: stopMsMax } } = ports;
     this.calls = new HandlerCalls({ ...handlerLimits, title: this.title, logger, onSlow });
   }
 

@@ -51,7 +51,7 @@ const waitMsDefault = 30_000;
 /** A model that stops abandons its handlers after this time, and their transactions are rolled back. */
 const stopMsMax = 5_000;
 /** It then ends the statements that are still running or waiting for a lock. */
-const interruptMs = stopMsMax + 2_000;
+const interruptMs = 7_000;
 
 /** The handle of a read model. The model starts with the application, or with an earlier use of the handle. */
 export class ReadModelInstance implements ReadModelHandle {
