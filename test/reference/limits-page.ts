@@ -234,8 +234,8 @@ function applicationRows(): Row[] {
       'The log and the status name its record, and the handler goes on',
     ],
     [
-      'Wait for a handler when its subscription stops',
-      `${seconds(ofClient('cqrs/event-subscription', 'stopMsMax'))}, or ${seconds(ofClient('read-model/read-model-instance', 'stopMsMax'))} for a read model`,
+      'Wait for a handler when its read model stops',
+      seconds(ofClient('read-model/read-model-instance', 'stopMsMax')),
       'A warning names its record, and its checkpoint is not saved',
     ],
     [

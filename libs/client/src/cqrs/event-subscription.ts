@@ -108,7 +108,6 @@ const logEndWaitMsMax = 5_000;
 const rebuildAttemptsMax = 100;
 const rebuildPollMs = 100;
 const slowHandlerMs = 30_000;
-const stopMsMax = 20_000;
 export const batchSizeMax = 1_000;
 
 type Messages = AsyncIterator<FollowedMessage, unknown>;
@@ -177,7 +176,7 @@ export class EventSubscription {
       options.batchSize,
       optional(integer(1, batchSizeMax)),
     );
-    const { logger, onSlow, handlerLimits = { slowMs: slowHandlerMs, stopMs: stopMsMax } } = ports;
+    const { logger, onSlow, handlerLimits = { slowMs: slowHandlerMs } } = ports;
     this.calls = new HandlerCalls({ ...handlerLimits, title: this.title, logger, onSlow });
   }
 
@@ -195,7 +194,7 @@ export class EventSubscription {
 
   /**
    * Stops the subscription. Resolves when running handlers have finished and their position is
-   * saved, or when they have been abandoned.
+   * saved, or when a read model has abandoned them.
    */
   async stop(): Promise<void> {
     this.isEnding = true;

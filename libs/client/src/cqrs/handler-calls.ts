@@ -4,8 +4,11 @@ import type { FailurePlace, HandlerFailure } from './handler-failure.js';
 export interface HandlerLimits {
   /** A call that takes longer is reported, and goes on. */
   readonly slowMs: number;
-  /** Time for which a subscription that stops waits for its handlers. */
-  readonly stopMs: number;
+  /**
+   * Time after which a subscription that stops abandons its handlers. Only a read model has this limit,
+   * because a rollback undoes all that its handlers have done.
+   */
+  readonly stopMs?: number;
 }
 
 export type SlowCall = { readonly message: string; readonly time: string } & FailurePlace;
@@ -65,6 +68,7 @@ export class HandlerCalls {
     const { stopMs } = this.dependencies;
     let timer: NodeJS.Timeout | undefined;
     const overdue = new Promise<void>((resolve) => {
+      if (stopMs === undefined) return;
       timer = setTimeout(() => {
         this.abandon();
         timer = setTimeout(resolve, unwindMsMax);
