@@ -676,6 +676,11 @@ function readRows(): Row[] {
       'Those with a problem are listed',
     ],
     [
+      'Erased namespaces that a change of the layout remembers',
+      count(sourceConstant('src/backup/restore/layout/namespace-erasures.ts', 'namespacesMax')),
+      "A read model's `resume` cannot refuse for the others",
+    ],
+    [
       "A read model's error",
       `${count(READ_MODEL_LIMITS.textCharsMax)} characters`,
       'It is shortened',
