@@ -219,7 +219,12 @@ export class ClusterRestorer {
     // No reader of the former logs can be trusted to have seen the same uncommitted entries.
     const transcript = this.findCommittedIndexes() === null ? this.transcript : null;
     return {
-      ...{ at, restoredUntil, lastIndexes, erasureIndexes, startIndexes, keepsHistory },
+      at,
+      restoredUntil,
+      lastIndexes,
+      erasureIndexes,
+      startIndexes,
+      keepsHistory,
       ...(keepsHistory && transcript && { transcript }),
       ...this.namespaceErasures.describe(),
     };

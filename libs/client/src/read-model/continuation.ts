@@ -179,7 +179,12 @@ export function continueRow(live: FeedRow, plan: Continuation, generation: strin
   const { position: checkpoint, received, gap } = plan;
   return {
     ...live,
-    ...{ generation, checkpoint, received, limit: null, failure: null, lost: null },
+    generation,
+    checkpoint,
+    received,
+    limit: null,
+    failure: null,
+    lost: null,
     ...(gap && { gap: widenGap(live.gap ?? null, gap.since, gap.until, gap.hasLostEvents) }),
     ...(plan.hasOmittedEvents && { hasOmittedEvents: true }),
   };

@@ -11,7 +11,9 @@ const lineage = {
     {
       incarnation: '2',
       forks: [{ incarnation: '1', lastIndexes: [3, 10] }],
-      ...{ lastIndexes: [6, 20], startIndexes: [0, 30], erasureIndexes: [0, 15] },
+      lastIndexes: [6, 20],
+      startIndexes: [0, 30],
+      erasureIndexes: [0, 15],
       namespaceErasures: { [hashErasureScope({ namespace: 'gone' })]: [0, 12] },
     },
   ],
