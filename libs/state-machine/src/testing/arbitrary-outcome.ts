@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { asCumulativeLeaderTimeMs, asLogIndex, asLogTime } from '@metad/foundation';
+import { asCumulativeLeaderTimeMs, asLogIndex, asLogTime, parseJson } from '@metad/foundation';
 import type { Lease, StoredRecord, JsonRecordData } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { AcceptedCommandOutcome } from '../outcome.js';
@@ -8,7 +8,7 @@ const field = fc.string({ unit: 'binary', maxLength: 12 });
 const content = fc.oneof(fc.jsonValue({ maxDepth: 2 }), fc.string({ unit: 'binary' }));
 const value = fc
   .dictionary(field, content as fc.Arbitrary<unknown>, { maxKeys: 6 })
-  .map((value): JsonRecordData => JSON.parse(JSON.stringify(value)) as JsonRecordData);
+  .map((value): JsonRecordData => parseJson(JSON.stringify(value)) as JsonRecordData);
 const time = fc.integer({ min: 0, max: 4e12 }).map(asLogTime);
 const index = fc.integer({ min: 1, max: 1e9 }).map(asLogIndex);
 
