@@ -1,4 +1,5 @@
 // Log entries that change several records, and values that pass from one record to another.
+// @covers node_modules/typeorm
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
