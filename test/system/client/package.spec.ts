@@ -65,7 +65,7 @@ const metad = await new MemoryMetad().client('prod');
 const error = await metad.query('GetTenant', { tenantId: 'nobody' }).catch((thrown) => thrown);
 await metad.close();
 const isOne = other.MetadError === MetadError && error instanceof MetadError;
-console.log(JSON.stringify({ isOne, holdsService: /state-machine|zod/.test(loaded) }));
+console.log(JSON.stringify({ isOne, holdsService: /state-machine|node_modules.zod/.test(loaded) }));
 `;
 
 describe('the package @metad/client', () => {
