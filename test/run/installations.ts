@@ -23,7 +23,10 @@ const OLDEST_USABLE: Ranges = { rxjs: '7.2.0' };
 
 /** Returns what an application adds to the package, and what the suites need besides. */
 const companionsOf = (name: string, ranges: Ranges): Ranges => ({
-  ...(name === '@metad/client' && { '@nestjs/typeorm': ranges['@nestjs/core'] ?? '*' }),
+  ...(name === '@metad/client' && {
+    '@nestjs/platform-express': ranges['@nestjs/core'] ?? '*',
+    '@nestjs/typeorm': ranges['@nestjs/core'] ?? '*',
+  }),
   '@nestjs/testing': ranges['@nestjs/core'] ?? '*',
   pg: '8',
   'reflect-metadata': '*',
