@@ -107,7 +107,8 @@ export class EncodedChange {
     const when = `"position":"${this.position}","time":"${formatIsoTime(entry.time)}"`;
     const proof = entry.provedBy === null ? '' : `,"provedBy":${JSON.stringify(entry.provedBy)}`;
     const reason = entry.reason === null ? '' : `,"reason":${JSON.stringify(entry.reason)}`;
-    const whose = `"commandId":${commandId},"actor":${actor}${proof}${reason}`;
+    const origin = change.origin ? `,${JSON.stringify(change.origin).slice(1, -1)}` : '';
+    const whose = `"commandId":${commandId},"actor":${actor}${proof}${reason}${origin}`;
     return `{"event":"change",${named},${what}${was},"record":${record?.text ?? 'null'}${computed},${when},${whose}}`;
   }
 }

@@ -162,4 +162,8 @@ export const LEVEL_OF = {
   modelErasures: 10,
   /** A restore records what read models need to continue, and a recovery's backup has its commit indexes. */
   restoreBounds: 10,
+  /** A kind may have `commands`, and its fields may have `commandsOnly`. */
+  declaredCommands: 10,
+  /** A change has an origin: its intent, its cause, and the correlation and causation ids of its command. */
+  changeOrigins: 10,
 } as const;

@@ -30,6 +30,7 @@ export {
 } from './command-order.js';
 export type { KeysReply, KeysRequest, KindKeys } from './command-order.js';
 export { expectsFence, isExplicitRenewal, mayDescribeRenewal } from './renewals.js';
+export type { ChangeCause, ChangeIntent, ChangeOrigin } from './change-origin.js';
 export { withErrorLimit } from './zod-internals.js';
 export { collectFieldErrors, parseWithSchema } from './schema-errors.js';
 export type {

@@ -1,3 +1,4 @@
+import type { ChangeOrigin } from '@metad/contract';
 import { commandIdOf, type AppliedEntry } from './applied-entry.js';
 import type { RecordChange, StoredRecord, JsonRecordData } from './record.js';
 
@@ -48,6 +49,8 @@ export class CommittedEvent<Data = JsonRecordData> {
   readonly reason: string | null;
   /** Set if the record's kind had `history: false` when the event occurred. */
   declare readonly hasNoHistory?: true;
+  /** The intent, the cause and the ids of the change. Absent if the change has none of them. */
+  declare readonly origin?: ChangeOrigin;
 
   constructor(change: RecordChange, entry: AppliedEntry) {
     this.type = change.type;
@@ -68,6 +71,7 @@ export class CommittedEvent<Data = JsonRecordData> {
     this.provedBy = entry.provedBy;
     this.reason = entry.reason;
     if (change.hasNoHistory) this.hasNoHistory = true;
+    if (change.origin) this.origin = change.origin;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { LogIndex, LogTime, Term } from '@metad/foundation';
-import type { ErrorCode } from '@metad/contract';
+import type { ChangeIntent, ErrorCode } from '@metad/contract';
 import type { RecordOwnerLease, JsonRecordData } from './record.js';
 
 /**
@@ -97,6 +97,8 @@ export type Decision<E extends DomainEvent = DomainEvent> =
       readonly accepted: true;
       readonly events: readonly E[];
       readonly renews: LeaseRenewalTarget | null;
+      /** Set by a declared command, whose event carries the intent to the readers. */
+      readonly intent?: ChangeIntent;
     }
   | { readonly accepted: false; readonly rejection: Rejection };
 

@@ -1,3 +1,4 @@
+import type { ChangeOrigin } from '@metad/contract';
 import type { CumulativeLeaderTimeMs, LogIndex, LogTime } from '@metad/foundation';
 
 /** The data of a record or event. It contains only JSON values and is never mutated. */
@@ -89,6 +90,8 @@ export interface RecordChange {
   readonly hasNoHistory?: true;
   /** Set if the change has its own command id, because its entry carries several commands. */
   readonly commandId?: string;
+  /** Absent if it would be empty, and in every entry below feature level 10. */
+  readonly origin?: ChangeOrigin;
 }
 
 /**

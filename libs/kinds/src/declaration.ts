@@ -23,6 +23,8 @@ interface FieldOptions {
   readonly default?: unknown;
   /** True if the field cannot be changed or removed once it has a value. */
   readonly immutable?: true;
+  /** True if no put or patch can change this top-level field of an existing record. */
+  readonly commandsOnly?: true;
   /** A CEL expression that computes this top-level field from others. */
   readonly from?: string;
   /** Conditions on the field's value, which their expressions call `self`. */
@@ -42,6 +44,26 @@ export interface CheckDeclaration {
   /** True if a kind's check with `oldSelf` also applies to a write that changes only secret fields. */
   readonly bindsSecrets?: boolean | undefined;
 }
+
+/** An expression, a bare value of the field's enum, or a literal. Null removes the field. */
+export type AssignedValue = string | number | boolean | null;
+
+/** A command that an application declares. It is a standard write whose values each replica computes. */
+export interface DeclaredCommand {
+  readonly about?: string;
+  /** `update` needs the record, `create` needs its absence, and `delete` is the standard deletion. */
+  readonly effect: 'update' | 'create' | 'delete';
+  /** The fields that the command takes besides the key. */
+  readonly input: Readonly<Record<string, FieldDeclaration>>;
+  /** Conditions over `self`, `input` and `now`. */
+  readonly require?: Readonly<Record<string, Omit<CheckDeclaration, 'bindsSecrets'>>>;
+  /** The new value of each field path, computed from the record as it was before the command. */
+  readonly set: Readonly<Record<string, AssignedValue>>;
+  /** The name under which readers get the change. The change keeps the type of its standard event. */
+  readonly event: string;
+}
+
+export type DeclaredCommands = Readonly<Record<string, DeclaredCommand>>;
 
 /** Declares that some fields of a record give the key of a record that must exist. */
 export interface ReferenceDeclaration {
@@ -173,7 +195,8 @@ export interface IntegerKeyField {
  * - `put` replaces the whole record, and `delete` removes it.
  * - `finalize` removes one finalizer from a record that is being deleted.
  * - `claim`, `transfer` and `release` change the record's owner.
- * - `rule` is implemented in code, which also defines the schema of the command's data.
+ * - `rule` is one of the kind's `declaredCommands`, or is implemented in code, which then also
+ *   defines the schema of the command's data.
  */
 export type CommandVerb =
   | 'merge'
@@ -231,6 +254,8 @@ export interface KindDeclaration {
   readonly partitionKey: string;
   readonly fields: Readonly<Record<string, FieldDeclaration>>;
   readonly commands: Readonly<Record<string, CommandVerb>>;
+  /** The submitted `commands`. `commands` lists each of them with the verb `rule`. Never empty. */
+  readonly declaredCommands?: DeclaredCommands;
   readonly events: Readonly<Record<string, EventEffectOnRecord>>;
   /**
    * True if a client can claim ownership of a record of this kind. An ownership has a fencing token

@@ -47,9 +47,18 @@ export {
   itemDeclaration,
   keyFieldDeclaration,
 } from './declaration.js';
+export {
+  commandsThatSet,
+  declaredEventNames,
+  findDeclaredCommand,
+  inputKindOf,
+} from './declared-commands.js';
 export type {
+  AssignedValue,
   CheckDeclaration,
   CommandVerb,
+  DeclaredCommand,
+  DeclaredCommands,
   EventEffectOnRecord,
   FieldDeclaration,
   FieldType,

@@ -34,6 +34,7 @@ import {
   type RegisteredCommand,
 } from '@metad/kinds/rules';
 import { applyUnchecked } from './apply-unchecked.js';
+import { DeclaredStepWork } from './checks/declared-step-work.js';
 import { checkCommandPreconditions } from './checks/expectation.js';
 import { checkDeletionMayBegin } from './managed/lifecycle.js';
 import { ManagedFieldRules, unmanagedBytesOf } from './managed/managed-field-rules.js';
@@ -251,6 +252,7 @@ export class CommandRunner {
     const reads: (StoredRecord | null)[] = [];
     const [changePositions, readPositions]: [number[], number[]] = [[], []];
     const deferred: { check: () => Rejection | null; at: number; name: string }[] = [];
+    let declaredWork: DeclaredStepWork | undefined;
     let last = { at: -1, outcome: accepted(execution, false, [], null) };
     for (const [step, given] of commands.entries()) {
       const { command: name, data, expect = null, knownFields, ifExists } = given;
@@ -259,6 +261,12 @@ export class CommandRunner {
       const command = { namespace, command: name, data, expect, knownFields, ifExists };
       const outcome = this.run(command, execution);
       if (!outcome.accepted) return this.rejectStep(outcome, at, name, execution);
+      if (execution.changes[changePositions.length]?.origin?.intent !== undefined) {
+        declaredWork ??= new DeclaredStepWork(this.registry);
+        const excess = declaredWork.add(execution, changePositions.length);
+        if (excess !== null)
+          return this.rejectStep(refused(excess, null, execution), at, name, execution);
+      }
       for (const check of execution.deferredChecks.splice(0)) deferred.push({ check, at, name });
       while (changePositions.length < execution.changes.length) changePositions.push(at);
       if (!isReadOnlyStep(name)) last = { at, outcome };
@@ -318,8 +326,9 @@ export class CommandRunner {
       : { accepted: true, changed, version, fence, index, time, events, record, reads };
   }
 
-  private readonly isWhole = ({ kind, type }: RecordChange): boolean =>
-    this.registry.kind(kind)?.declaration.events[type] === 'put';
+  /** A change with an intent is never merged, because readers must get each declared event. */
+  private readonly isWhole = ({ kind, type, origin }: RecordChange): boolean =>
+    origin?.intent === undefined && this.registry.kind(kind)?.declaration.events[type] === 'put';
 
   private decide(
     address: RecordAddress,
@@ -365,7 +374,7 @@ export class CommandRunner {
       this.renew(address, decision.renews, before, execution);
     }
     if (decision.events.length === 0) return null;
-    return this.applyEvents(address, before, decision.events, execution, command);
+    return this.applyEvents(address, before, decision, execution, command);
   }
 
   private renew(
@@ -402,7 +411,7 @@ export class CommandRunner {
   private applyEvents(
     { kind, namespace, key }: RecordAddress,
     before: StoredRecord | null,
-    events: readonly DomainEvent[],
+    { events, intent }: Decision & { accepted: true },
     execution: EntryExecution,
     command: string,
   ): Rejection | null {
@@ -430,7 +439,10 @@ export class CommandRunner {
       this.store.replace(from, after, hash);
       const { type, data } = event;
       const change = { type, kind: kind.kind, namespace, key, version, data, before: from, after };
-      execution.add(change, bytes);
+      execution.add(
+        intent === undefined ? change : Object.assign(change, { origin: { intent } }),
+        bytes,
+      );
       from = after;
     }
     return null;

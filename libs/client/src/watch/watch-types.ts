@@ -1,6 +1,6 @@
 import type { Clock, Random } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
-import type { KindDefaults, MetadError, ModelQuestion } from '@metad/contract';
+import type { ChangeOrigin, KindDefaults, MetadError, ModelQuestion } from '@metad/contract';
 import type { AnyRecord } from '../compat/record-types.js';
 
 /** The part of a generated declaration that says which fields the application's types require. */
@@ -67,7 +67,7 @@ export interface ErasureMessage {
 }
 
 /** A watch message with one committed event. */
-export interface ChangeMessage {
+export interface ChangeMessage extends ChangeOrigin {
   readonly event: 'change';
   readonly type: string;
   readonly data: Plain;

@@ -10,7 +10,7 @@ import {
   type FieldError,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { isLockKind } from '../index.js';
+import { findDeclaredCommand, isLockKind } from '../index.js';
 import {
   CHECK_STEP_NAME,
   findCheckStep,
@@ -390,7 +390,9 @@ function dataFaults(
 
 /** Returns true if a command deletes a whole record by its key. */
 export const isDeleteCommand = ({ kind, definition: { name } }: RegisteredCommand): boolean =>
-  kind.declaration.commands[name] === 'delete' || name === 'DropShardMap';
+  kind.declaration.commands[name] === 'delete' ||
+  findDeclaredCommand(kind.declaration, name)?.effect === 'delete' ||
+  name === 'DropShardMap';
 
 function expectationFaults({ kind }: RegisteredCommand, expect: unknown, path: string) {
   if (expect === undefined || kind.plainExpectation?.()(expect) === true) return [];

@@ -109,8 +109,9 @@ function takenBy(
           return may ? patch.nullable() : patch;
         };
         const plain = verb === 'put' ? plainPut : may ? orNull(plainPatch) : plainPatch;
-        // A put that omits the status of a reconciled record keeps the stored one.
-        const isKept = kind.reconciled === true && field === 'status' && whole === 'schema';
+        // A put that omits the status of a reconciled record, or a field with `commandsOnly`, keeps the stored value.
+        const isStatus = kind.reconciled === true && field === 'status';
+        const isKept = (isStatus || declared.commandsOnly === true) && whole === 'schema';
         return [field, { schema, plain, isOptional: may || isKept || verb === 'patch' }] as const;
       });
       const dropped = whole === 'schema' ? (kind.dropped ?? []) : [];
@@ -186,7 +187,7 @@ function withPatternWorkLimit(
 
 /**
  * Generates the definition (validation and partition routing) of each standard command of a kind.
- * Commands declared as `rule` are skipped, because their definitions are written by hand.
+ * Commands declared as `rule` are skipped, because their definitions are declared or written by hand.
  */
 export function buildStandardCommands(kind: KindDeclaration): readonly CommandDefinition[] {
   const about = commandRoutingForKind(kind) as Omit<CommandDefinition, 'name' | 'schema' | 'grows'>;

@@ -3,6 +3,7 @@ import { invariant, memoizeFactory } from '@metad/foundation';
 import type { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
 import { buildStandardCommands, commandValidators } from './commands.js';
+import { buildDeclaredCommands } from './declared-commands/command-definitions.js';
 import { StandardCommandDecider } from './declared/standard-command.decider.js';
 import { SET_RECORD_COMMAND_NAME, type SetRecordCommandData } from './declared/set-record.js';
 import { buildPreconditionSchema, buildPlainPreconditions } from './expectation.js';
@@ -41,7 +42,11 @@ export function buildKindDefinition<
 >(declaration: KindDeclaration, coded?: CodedRules<V, C, E>): KindDefinition {
   const declared = new StandardCommandDecider(declaration);
   const expectation = memoizeFactory(() => buildPreconditionSchema(declaration, coded?.expectable));
-  const commands = [...buildStandardCommands(declaration), ...(coded?.commands ?? [])];
+  const commands = [
+    ...buildStandardCommands(declaration),
+    ...buildDeclaredCommands(declaration),
+    ...(coded?.commands ?? []),
+  ];
   const isWhole = Object.keys(declaration.commands).length === commands.length;
   invariant(isWhole, 'every command of a kind must be declared and have a schema');
   // The cast is safe because a decider receives only its own kind's records and commands.

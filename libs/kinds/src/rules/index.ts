@@ -54,9 +54,17 @@ export { checkInvariants, checkPatchable, checkTransitions } from './checks/run-
 export { describeUnboundSecrets } from './checks/unbound-secrets.js';
 export { hasChecks, isCheckedField } from './checks/kind-checks.js';
 export { CHECK_LIMITS, EXPRESSION_LIMITS } from './expressions/expression-limits.js';
+export { COMMAND_LIMITS } from './declared-commands/command-limits.js';
+export { predictAssignedValues } from './declared-commands/evaluate-command.js';
 export { evaluatesExpressions } from './expressions/evaluates-expressions.js';
 export { WorkBudget } from './expressions/work-budget.js';
-export { checkBatchPatternWork, hasPatterns, MAX_PATTERN_WORK, patternWork } from './patterns.js';
+export {
+  checkBatchPatternWork,
+  hasPatterns,
+  MAX_PATTERN_WORK,
+  patternWork,
+  TOO_MUCH_PATTERN_WORK,
+} from './patterns.js';
 export { UniqueIndex } from './declared/unique-index.js';
 export { parseKindDeclaration, parseNewKindDeclaration } from './dynamic/read-kind.js';
 export {

@@ -1,11 +1,12 @@
 import { LEVEL_OF, MetadError } from '@metad/contract';
-import { hashContent } from '@metad/eventsourcing';
-import { keyFieldsOf } from '@metad/kinds';
+import { hashContent, type JsonRecordData } from '@metad/eventsourcing';
+import { findDeclaredCommand, keyFieldsOf } from '@metad/kinds';
 import {
   checkBatchPatternWork,
   hasPatterns,
   isReadOnlyStep,
   patternWork,
+  predictAssignedValues,
   type ValidatedCommand,
   type ValidatedCommandStep,
 } from '@metad/kinds/rules';
@@ -29,7 +30,7 @@ const RENEWAL_COST = 1 / 8;
  * write. Repeated writes are cheaper because they are merged into one event before projections and
  * watchers receive them.
  */
-const MERGED_CHANGE_COST = 1 / 4;
+export const MERGED_CHANGE_COST = 1 / 4;
 const MERGEABLE_VERBS: readonly unknown[] = ['put', 'merge', 'patch'];
 
 /**
@@ -69,7 +70,9 @@ function patternWorkOfSteps(
   steps: readonly ValidatedCommandStep[],
 ): number[] {
   const workByRecord = new Map<string, number>();
-  return steps.map(({ registered: { definition, kind }, data }) => {
+  return steps.map((step) => {
+    const { registered, data } = step;
+    const { definition, kind } = registered;
     const { fields, commands } = kind.declaration;
     if (!definition.grows || !hasPatterns(fields)) return 0;
     const key = definition.recordKeys(data)[0] as string;
@@ -79,10 +82,17 @@ function patternWorkOfSteps(
         ? 0
         : (workByRecord.get(name) ??
           patternWork(fields, records.get(kind.kind, namespace, key)?.value));
-    const work = kept + patternWork(fields, data);
+    const work = kept + patternWork(fields, knownValuesOf(step));
     workByRecord.set(name, work);
     return work;
   });
+}
+
+/** Returns the values that a step is known to write. `DeclaredStepWork` counts what a declared step really wrote. */
+function knownValuesOf({ registered, data }: ValidatedCommandStep): JsonRecordData {
+  const { declaration } = registered.kind;
+  const declared = findDeclaredCommand(declaration, registered.definition.name);
+  return declared === undefined ? data : predictAssignedValues(declaration, declared, data);
 }
 
 function workOfRenewals(
@@ -105,7 +115,8 @@ function workOfBatch(
 ): number {
   const sizes = new Map<string, number>();
   let work = 0;
-  for (const { registered, data } of steps) {
+  for (const step of steps) {
+    const { registered, data } = step;
     const { definition, kind } = registered;
     const key = definition.recordKeys(data)[0] as string;
     const name = `${kind.kind}/${key}`;
@@ -122,7 +133,7 @@ function workOfBatch(
     work += isJoined ? size * MERGED_CHANGE_COST : size;
     if (isReadOnlyStep(definition.name) || !records.consumed.isConsumer(kind.kind)) continue;
     const stored = records.get(kind.kind, namespace, key)?.value;
-    const written = { ...stored, ...data, ...keyFieldsOf(kind.declaration, key) };
+    const written = { ...stored, ...knownValuesOf(step), ...keyFieldsOf(kind.declaration, key) };
     for (const target of records.consumed.targetsOf(kind.kind, stored, written)) {
       const targetName = `${target.kind}/${target.key}`;
       const known = sizes.get(targetName);

@@ -63,6 +63,11 @@ export class EntryExecution {
     this.recordBytes += bytes;
   }
 
+  /** Returns the size of the record after the change at the index `at`. It is not valid after `join`. */
+  bytesAfterChange(at: number): number {
+    return this.sizes[at] as number;
+  }
+
   /** Runs `work`, whose changes get versions and can be undone, but emit no events. */
   withoutEvents<Result>(work: () => Result): Result {
     const { changes, recordBytes } = this;

@@ -8,6 +8,7 @@ const CLIENT_OPTIONS = ['keepUnknownFields', 'replacedFields', 'computedFields']
 const DERIVED_OPTIONS = [
   'partitionKey',
   'commands',
+  'declaredCommands',
   'events',
   'numbered',
   'keyPatterns',
@@ -31,6 +32,7 @@ export function toWrittenKind(
   const written = {
     ...omit(declaration, DERIVED_OPTIONS),
     ...writtenUses(kind),
+    ...(kind.declaredCommands && { commands: kind.declaredCommands }),
     fields: { ...kind.numbered, ...kind.keyPatterns, ...writtenFields(Object.fromEntries(fields)) },
     indexes: [...indexedPaths(kind.fields), ...(kind.indexes ?? [])],
     ...(kind.ttl === true && { ttl: 'required' }),

@@ -7,15 +7,18 @@ import type {
   RecordCommand,
   LeaseRenewalTarget,
   RecordState,
+  Rejection,
   StoredRecord,
   JsonRecordData,
 } from '@metad/eventsourcing';
 import {
   CHILDREN_FINALIZER,
   finalizersOf,
+  findDeclaredCommand,
   isBeingDeleted,
   keyFieldsOf,
   recordKeyOf,
+  type DeclaredCommand,
   type EventEffectOnRecord,
   type KindDeclaration,
 } from '../../index.js';
@@ -27,6 +30,8 @@ import {
   convertRecord,
   convertsRecords,
 } from '../computed/convert-record.js';
+import { checkCommandsOnly, withOmittedCommandsOnly } from '../declared-commands/commands-only.js';
+import { evaluateCommand } from '../declared-commands/evaluate-command.js';
 import { WorkBudget } from '../expressions/work-budget.js';
 import {
   checkFinalizer,
@@ -46,9 +51,22 @@ import { checkWrite, type Writer } from './write-checks.js';
 
 type Command = RecordCommand<string, JsonRecordData>;
 
+/** A command that replaces a record's data. */
+interface Write {
+  readonly command: Command;
+  /** The record's state, converted to the current declaration. */
+  readonly current: ManagedRecordState;
+  /** The whole new data, before defaults and computed fields are filled in. */
+  readonly data: JsonRecordData;
+  /** True if `data` was derived from the stored record. */
+  readonly isPatch: boolean;
+  readonly isDeclared: boolean;
+}
+
 /**
  * Accepts or rejects a kind's standard commands (put, merge, patch, delete, finalize, claim,
- * transfer and release) and returns their events. A record counts as unowned as soon as its owner's
+ * transfer and release) and returns their events. A declared command is one of these with computed
+ * values, so the same rules bind it. A record counts as unowned as soon as its owner's
  * TTL has run out, even before the log entry that records the expiry is applied.
  */
 export class StandardCommandDecider {
@@ -71,15 +89,15 @@ export class StandardCommandDecider {
 
   decide(state: ManagedRecordState, command: Command, context: DecideContext): Decision {
     const { data } = command;
+    const declared = findDeclaredCommand(this.kind, command.name);
+    if (declared !== undefined) return this.decideDeclared(state, command, declared, context);
     const verb = this.kind.commands[command.name];
-    if (state.value === null && verb !== 'merge' && verb !== 'put') {
-      return reject('NOT_FOUND', 'record-exists', `there is no ${this.nameOf(data)}`);
-    }
+    if (state.value === null && verb !== 'merge' && verb !== 'put') return this.notFound(data);
     switch (verb) {
       case 'put':
       case 'merge':
       case 'patch':
-        return this.write(state, command, context);
+        return this.putOrPatch(state, command, context);
       case 'delete':
         return this.remove(state, command, context);
       case 'finalize':
@@ -146,16 +164,55 @@ export class StandardCommandDecider {
     return value;
   }
 
-  /** Replaces a record's data, unless the declaration forbids the change. */
-  private write(state: ManagedRecordState, command: Command, context: DecideContext): Decision {
+  private putOrPatch(
+    state: ManagedRecordState,
+    command: Command,
+    context: DecideContext,
+  ): Decision {
     const { kind } = this;
-    const { level } = context;
     const current = this.convert(state, context);
     if (current instanceof ComputationRejected) return rejectWith(current);
-    const patch = kind.commands[command.name] === 'put' ? undefined : command.data;
-    const data = patch
-      ? applyMergePatch(this.patchBaseOf(current.value), patch)
-      : withOmittedStatus(kind, current.value, command.data);
+    const { value } = current;
+    const isPatch = kind.commands[command.name] !== 'put';
+    const data = isPatch
+      ? applyMergePatch(this.patchBaseOf(value), command.data)
+      : withOmittedStatus(kind, value, withOmittedCommandsOnly(kind, value, command.data));
+    return this.write(state, { command, current, data, isPatch, isDeclared: false }, context);
+  }
+
+  private decideDeclared(
+    state: ManagedRecordState,
+    command: Command,
+    declared: DeclaredCommand,
+    context: DecideContext,
+  ): Decision {
+    const { kind } = this;
+    const { name, data: given } = command;
+    const exists = state.value !== null;
+    if (!exists && declared.effect !== 'create') return this.notFound(given);
+    if (exists && declared.effect === 'create')
+      return reject('PRECONDITION_FAILED', 'expect-absent', `${this.nameOf(given)} exists already`);
+    const current = this.convert(state, context);
+    if (current instanceof ComputationRejected) return rejectWith(current);
+    const self = exists
+      ? withDefaults(kind.fields, this.patchBaseOf(current.value))
+      : this.keyOf(given);
+    const result = evaluateCommand({ kind, name, command: declared, data: given, self }, context);
+    if (!('intent' in result)) return rejectWith({ rejection: result });
+    const { intent, data } = result;
+    const decision =
+      declared.effect === 'delete'
+        ? this.remove(state, command, context)
+        : this.write(state, { command, current, data, isPatch: exists, isDeclared: true }, context);
+    if (!decision.accepted) return decision;
+    return { accepted: true, events: decision.events, renews: decision.renews, intent };
+  }
+
+  /** Replaces a record's data, unless the declaration forbids the change. */
+  private write(state: ManagedRecordState, write: Write, context: DecideContext): Decision {
+    const { kind } = this;
+    const { level } = context;
+    const { command, current, data, isPatch, isDeclared } = write;
     const given =
       level >= LEVEL_OF.richValues
         ? normalizeFieldValues(kind.fields, data)
@@ -168,7 +225,7 @@ export class StandardCommandDecider {
               ? {}
               : withDefaults(kind.fields, this.patchBaseOf(current.value)),
           given,
-          isPatch: patch !== undefined,
+          isPatch,
           knownFields: command.knownFields,
           isCurrent: expectsCurrentValues(kind, command),
           budget: WorkBudget.within(context),
@@ -178,7 +235,8 @@ export class StandardCommandDecider {
     if (record instanceof ComputationRejected) return rejectWith(record);
     return (
       checkWrite(writerOf(command, level), kind, current, record, context) ??
-      this.put(state, current, record, patch)
+      (isDeclared ? null : checkCommandsOnly(kind, current.value, record)) ??
+      this.put(state, current, record, isPatch && !isDeclared ? command.data : undefined)
     );
   }
 
@@ -332,12 +390,16 @@ export class StandardCommandDecider {
     return reject('RULE_VIOLATED', rule, `${message}; ${owner ?? 'nobody'} does`, { owner });
   }
 
+  private notFound(data: JsonRecordData): Decision {
+    return reject('NOT_FOUND', 'record-exists', `there is no ${this.nameOf(data)}`);
+  }
+
   private nameOf(data: JsonRecordData): string {
     return `${this.kind.kind} ${recordKeyOf(this.kind, data)}`;
   }
 }
 
-const rejectWith = ({ rejection }: ComputationRejected): Decision => ({
+const rejectWith = ({ rejection }: { readonly rejection: Rejection }): Decision => ({
   accepted: false,
   rejection,
 });

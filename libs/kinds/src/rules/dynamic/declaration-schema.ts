@@ -1,6 +1,7 @@
 import { isObject } from '@metad/foundation';
 import { z } from 'zod';
 import { DELETION_FIELDS } from '../../managed-fields.js';
+import { COMMAND_LIMITS } from '../declared-commands/command-limits.js';
 import { DECLARATION_LIMITS } from './declaration-limits.js';
 
 // The schema of the kind declarations that applications submit.
@@ -11,6 +12,7 @@ const { consumedNamesMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
 const { namespaceConstraintsMax, expressionCharsMax, referencesMax, checksMax } =
   DECLARATION_LIMITS;
+const { commandsMax, assignmentsMax } = COMMAND_LIMITS;
 const finalizersMax = DELETION_FIELDS.finalizers.max;
 
 const NAME = '[a-z][a-zA-Z0-9_]{0,29}';
@@ -25,12 +27,8 @@ const nestedNameRule = 'must be 1 to 63 letters, digits and underscores that beg
  */
 export const fieldNameSchema = z.string().regex(new RegExp(`^${NAME}$`), nameRule);
 const nestedFieldNameSchema = z.string().regex(new RegExp(`^${NESTED_NAME}$`), nestedNameRule);
-const fieldPathSchema = z
-  .string()
-  .regex(
-    new RegExp(`^${NAME}(\\.${NESTED_NAME})*$`),
-    'must be the name or the path of a field, such as gpuCount or issuer.name',
-  );
+const pathRule = 'must be the name or the path of a field, such as gpuCount or issuer.name';
+const fieldPathSchema = z.string().regex(new RegExp(`^${NAME}(\\.${NESTED_NAME})*$`), pathRule);
 const fewOf = (name: z.ZodString) =>
   z.array(name).min(1, 'must name a field').max(8, 'must have at most 8 fields');
 const fieldNames = fewOf(fieldNameSchema);
@@ -60,6 +58,7 @@ const options = {
   optional: z.boolean().optional(),
   default: z.unknown().optional(),
   immutable: z.boolean().optional(),
+  commandsOnly: z.boolean().optional(),
   from: expression.optional(),
   checks,
 };
@@ -249,6 +248,34 @@ const apiGroup = z
 
 export const isApiGroup = (text: unknown): text is string => apiGroup.safeParse(text).success;
 
+const messageNameRule =
+  'must be 1 to 64 letters and digits that begin with a capital letter, such as MoveTenant or TenantMoved';
+const messageName = z.string(messageNameRule).regex(/^[A-Z][a-zA-Z0-9]{0,63}$/, messageNameRule);
+const assignedValue = z.union(
+  [expression, z.number(), z.boolean(), z.null()],
+  'must be an expression, a number, true, false or null; put a list or a map in quotes, as an expression',
+);
+
+const declaredCommand = z.strictObject({
+  about: descriptionSchema.optional(),
+  effect: z
+    .enum(['update', 'create', 'delete'], 'must be update, create or delete')
+    .default('update'),
+  input: topLevelFieldsSchema.default({}),
+  require: namedChecks(check),
+  set: namedFields(fieldPathSchema, pathRule, assignedValue, assignmentsMax).default({}),
+  event: messageName,
+});
+
+const declaredCommands = z
+  .record(messageName, declaredCommand, {
+    error: ({ code }) => (code === 'invalid_key' ? messageNameRule : undefined),
+  })
+  .refine(
+    (all) => Object.keys(all).length <= commandsMax,
+    `must have at most ${commandsMax} entries`,
+  );
+
 export const kindDeclarationSchema = z.strictObject({
   kind: kindName,
   plural: kindName.optional(),
@@ -294,6 +321,7 @@ export const kindDeclarationSchema = z.strictObject({
     .optional(),
   consumes,
   checks,
+  commands: declaredCommands.optional(),
   parent: z
     .strictObject({ kind: z.string(), by: fieldNames, required: z.boolean().default(false) })
     .optional(),

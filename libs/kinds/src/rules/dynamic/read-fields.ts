@@ -78,6 +78,7 @@ export function parseFields(
     const parsed: Record<string, unknown> = { ...field };
     if (field.optional !== true) delete parsed['optional'];
     if (field.immutable !== true) delete parsed['immutable'];
+    if (field.commandsOnly !== true) delete parsed['commandsOnly'];
     if (parsed['secret'] !== true) delete parsed['secret'];
     if (parsed['remainderOf'] !== undefined) parsed['managed'] = true;
     if (field.type === 'object') {
@@ -137,6 +138,12 @@ function* optionErrors(
   if (field.from !== undefined && role !== 'data') {
     yield ['from', 'is allowed only for a top-level field of a kind that is not in the key'];
   }
+  if (field.commandsOnly && role !== 'data') {
+    yield [
+      'commandsOnly',
+      'is allowed only for a top-level field of a kind that is not in the key',
+    ];
+  }
   if (field.checks !== undefined && role === 'key') {
     yield ['checks', 'is not allowed for a key field; use the checks of the kind'];
   }
@@ -161,7 +168,7 @@ function* secretOptionErrors(
   if (role !== 'data') {
     yield ['secret', 'is allowed only for a top-level field of a kind that is not in the key'];
   }
-  for (const option of ['default', 'immutable', 'from', 'checks'] as const) {
+  for (const option of ['default', 'immutable', 'commandsOnly', 'from', 'checks'] as const) {
     if ((field[option] ?? false) === false) continue;
     yield [option, 'is not allowed with secret, because the rules cannot read the value'];
   }
@@ -184,6 +191,7 @@ function* capacityOptionErrors(
       'max',
       'default',
       'immutable',
+      'commandsOnly',
       'optional',
       'consumes',
       'from',

@@ -3,6 +3,7 @@ import {
   isScalarField,
   itemDeclaration,
   type CommandVerb,
+  type DeclaredCommands,
   type EventEffectOnRecord,
   type FieldDeclaration,
   type KindDeclaration,
@@ -14,6 +15,8 @@ import { defersDeletion, lifecycleFieldsOf } from '../../managed-fields.js';
 import { filterNameOf, lastKeyFieldAdvice, toPascalCase } from '../../names.js';
 import { checkErrors } from '../checks/declaration-errors.js';
 import { computedFieldErrors } from '../computed/declaration-errors.js';
+import { declaredCommandErrors } from '../declared-commands/declaration-errors.js';
+import { commandNameErrors, parseDeclaredCommands } from '../declared-commands/read-commands.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
 import { referenceErrors } from '../references/declaration-errors.js';
 import { hasDefaultAtPath } from '../unique-in-namespace.js';
@@ -24,11 +27,15 @@ import { managedFieldErrors } from './managed-field-errors.js';
 import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './read-fields.js';
 import { withCapacityUses } from './read-uses.js';
-import { describeTakenNames, namesTakenBy, type TakenNames } from './shared-names.js';
+import { describeTakenNames, namesOfKind, namesTakenBy, type TakenNames } from './shared-names.js';
 import { isSecretField } from '../../secret-fields.js';
 
 /** A submitted kind declaration whose properties and fields are each well-formed. */
-type ParsedKindDeclaration = Omit<ValidatedKindProperties, 'fields' | 'uniqueInNamespace'> & {
+type ParsedKindDeclaration = Omit<
+  ValidatedKindProperties,
+  'fields' | 'uniqueInNamespace' | 'commands'
+> & {
+  readonly commands: DeclaredCommands | undefined;
   readonly uniqueInNamespace: readonly string[][];
   readonly fields: DeclaredFields;
 };
@@ -94,6 +101,7 @@ export function parseKindDeclaration(
     ...whole,
     uniqueInNamespace: (whole.uniqueInNamespace ?? []).map((names) => [names].flat()),
     fields: { ...submitted, ...lifecycleFieldsOf(whole) },
+    commands: parseDeclaredCommands(whole.commands),
   };
   const ofKey = fields.filter(isOfKey);
   const faults = [
@@ -138,6 +146,8 @@ export function parseNewKindDeclaration(
     ...checkErrors(kind),
     ...referenceErrors(kind),
   ];
+  // The validation of commands uses the fields' patterns and expressions, so those must be valid.
+  if (faults.length === 0) faults.push(...declaredCommandErrors(kind));
   if (hasReservedPgPrefix(kind.kind)) {
     faults.push({
       field: 'kind',
@@ -228,7 +238,11 @@ function completed(
     ...(form.apiGroup !== undefined && { apiGroup: form.apiGroup }),
     partitionKey: partitionKeyTemplate(form, parent),
     fields: withIndexes(form.fields, alone),
-    commands: Object.fromEntries(commandsOf(form)),
+    commands: Object.fromEntries([
+      ...commandsOf(form),
+      ...Object.keys(form.commands ?? {}).map((name) => [name, 'rule'] as const),
+    ]),
+    ...(form.commands && { declaredCommands: form.commands }),
     events: Object.fromEntries(eventsOf(form)),
     ...(owner && { owner }),
     ...(ttl !== undefined && { ttl: ttl === 'required' || ttl }),
@@ -319,8 +333,11 @@ function nameErrors(form: ParsedKindDeclaration, taken: TakenNames): FieldError[
   if (isReservedKindName(kind)) return [{ field: 'kind', reason: `${kind} is a reserved name` }];
   const commands = Object.fromEntries(commandsOf(form));
   const events = Object.fromEntries(eventsOf(form));
-  const reasons = describeTakenNames({ kind, plural, commands, events }, taken);
-  return reasons.map((reason) => ({ field: 'kind', reason }));
+  const standard = { kind, plural, commands, events };
+  return [
+    ...describeTakenNames(standard, taken).map((reason) => ({ field: 'kind', reason })),
+    ...commandNameErrors(form.commands ?? {}, namesOfKind(standard), taken),
+  ];
 }
 
 function fieldErrors({ key, fields, dropped = [] }: ParsedKindDeclaration): FieldError[] {

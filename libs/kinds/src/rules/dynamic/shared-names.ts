@@ -2,12 +2,13 @@
  * No two kinds may have the same name for a command, an event or a query. Earlier releases let a kind
  * take a name of another kind's pending change, so stored kinds can still share one, and must load.
  * Such kinds work, except that a shared query belongs to the older kind. They cannot share a command
- * or an event, because the names of those contain the kind's own name.
+ * or an event, because those releases had only standard ones, whose names contain the kind's own name.
  */
 import type { KindDeclaration } from '../../declaration.js';
+import { declaredEventNames } from '../../declared-commands.js';
 import { queryNames } from '../../names.js';
 
-type NamedKind = Pick<KindDeclaration, 'kind' | 'commands' | 'events'> & {
+type NamedKind = Pick<KindDeclaration, 'kind' | 'commands' | 'events' | 'declaredCommands'> & {
   readonly plural?: string | undefined;
 };
 
@@ -26,6 +27,7 @@ export const namesOfKind = (kind: NamedKind): string[] => [
   ...Object.values(queryNames(kind)),
   ...Object.keys(kind.commands),
   ...Object.keys(kind.events),
+  ...declaredEventNames(kind),
 ];
 
 /** Returns the names of current declarations, and of pending ones, which may still take effect. */

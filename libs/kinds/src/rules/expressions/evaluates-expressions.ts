@@ -1,4 +1,5 @@
 import { memoizeByObject } from '@metad/foundation';
+import { findDeclaredCommand } from '../../declared-commands.js';
 import type { ValidatedCommandStep } from '../check-command.js';
 import { hasChecks } from '../checks/kind-checks.js';
 import { convertsRecords } from '../computed/convert-record.js';
@@ -11,6 +12,9 @@ const traitsOf = memoizeByObject((kind: KindDefinition) => ({
   ),
 }));
 
-/** Returns true if a step writes to a kind whose current or pending declaration has expressions. */
-export const evaluatesExpressions = ({ registered }: ValidatedCommandStep): boolean =>
-  registered.definition.grows && traitsOf(registered.kind).hasExpressions;
+/** Returns true if a step is a declared command, or writes to a kind whose current or pending declaration has expressions. */
+export const evaluatesExpressions = ({
+  registered: { kind, definition },
+}: ValidatedCommandStep): boolean =>
+  (definition.grows && traitsOf(kind).hasExpressions) ||
+  findDeclaredCommand(kind.declaration, definition.name) !== undefined;

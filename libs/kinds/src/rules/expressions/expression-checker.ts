@@ -1,7 +1,12 @@
 import { RE2JS } from 're2js';
 import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
 import type { SyntaxNode } from './cel-library.js';
-import { ExpressionError, UnknownInputError, UnknownTargetInputError } from './expression-error.js';
+import {
+  ExpressionError,
+  UnknownInputError,
+  UnknownNameError,
+  UnknownTargetInputError,
+} from './expression-error.js';
 import { EXPRESSION_LIMITS } from './expression-limits.js';
 import { PATTERN_FUNCTIONS } from './functions.js';
 import { meteredFunctions } from './metering.js';
@@ -28,19 +33,30 @@ export class ExpressionChecker {
   /** The members of `self` and `oldSelf` that the expression reads. */
   readonly inputs = new Set<string>();
   readonly targetInputs = new Set<string>();
+  /** The names in `variables` that the expression reads. */
+  readonly usedVariables = new Set<string>();
   readonly patterns = new Map<string, RE2JS>();
   patternSize = 0;
   readsOldSelf = false;
 
-  /** Only a condition on a reference has a `target`. Elsewhere, a loop may use that name. */
+  /**
+   * Only a condition on a reference has a `target`, and only a declared command has `variables`.
+   * Elsewhere, a loop may use their names.
+   */
   constructor(
     private readonly self: ValueType,
     private readonly target?: ValueType,
+    private readonly variables = TOP.variables,
   ) {}
 
   /** Checks the rule of a check, which may also use `oldSelf`, and `self` as a whole. */
   checkCondition(node: SyntaxNode): void {
     requireType(this.typeOf(node, { ...TOP, isCheck: true }), 'its result', 'bool');
+  }
+
+  /** Checks a rule in the `require` of a declared command. */
+  checkRequirement(node: SyntaxNode): void {
+    requireType(this.typeOf(node, TOP), 'its result', 'bool');
   }
 
   /** Checks an expression whose result, in each of its branches, must have the type `wanted`. */
@@ -58,7 +74,7 @@ export class ExpressionChecker {
       case 'constExpr':
         return typeOfConstant(node.value);
       case 'identExpr':
-        return scope.variables.get(node.value.name) ?? this.typeOfSelf(node.value.name, scope);
+        return scope.variables.get(node.value.name) ?? this.typeOfGlobal(node.value.name, scope);
       case 'selectExpr': {
         const type = this.typeOfMember(node.value, scope);
         return node.value.testOnly ? BOOL : type;
@@ -80,10 +96,16 @@ export class ExpressionChecker {
     }
   }
 
+  private typeOfGlobal(name: string, scope: Scope): ValueType {
+    const variable = this.variables.get(name);
+    if (variable === undefined) return this.typeOfSelf(name, scope);
+    this.usedVariables.add(name);
+    return variable;
+  }
+
   private typeOfSelf(name: string, scope: Scope): ValueType {
     if (this.isTarget(name)) fail('cannot use target as a whole; read a field as target.<field>');
-    if (!scope.isCheck || !isSelf(name, scope))
-      fail(`cannot use the name ${name} here; read a field as self.<field>`);
+    if (!scope.isCheck || !isSelf(name, scope)) throw new UnknownNameError(name);
     this.readsOldSelf ||= name === 'oldSelf';
     for (const member of this.self.members?.keys() ?? []) this.inputs.add(member);
     return this.self;
@@ -92,6 +114,8 @@ export class ExpressionChecker {
   private typeOfMember({ operand, field }: NodeOf<'selectExpr'>, scope: Scope): ValueType {
     const name = operand?.exprKind.case === 'identExpr' ? operand.exprKind.value.name : '';
     if (this.isTarget(name)) return this.typeOfTargetField(field);
+    if (this.variables.get(name)?.members?.has(field) === false)
+      fail(`reads ${name}.${field}, which is not declared`);
     if (!isSelf(name, scope) || this.self.members === undefined)
       return memberOf(this.typeOf(operand, scope), field);
     this.readsOldSelf ||= name === 'oldSelf';
@@ -126,7 +150,11 @@ export class ExpressionChecker {
   }
 
   private typeOfLoop(loop: NodeOf<'comprehensionExpr'>, scope: Scope): ValueType {
-    if (isSelf(loop.iterVar, scope) || this.isTarget(loop.iterVar))
+    if (
+      isSelf(loop.iterVar, scope) ||
+      this.isTarget(loop.iterVar) ||
+      this.variables.has(loop.iterVar)
+    )
       fail(`must not name a variable ${loop.iterVar}`);
     const range = this.typeOf(loop.iterRange, scope);
     requireType(range, 'the range of a loop', 'list', 'map');

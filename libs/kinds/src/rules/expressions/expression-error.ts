@@ -11,9 +11,16 @@ export class UnknownTargetInputError extends ExpressionError {
   }
 }
 
+/** An expression uses a name that is no variable. */
+export class UnknownNameError extends ExpressionError {
+  constructor(readonly unknownName: string) {
+    super(`cannot use the name ${unknownName} here; read a field as self.<field>`);
+  }
+}
+
 /** An expression reads a member that `self` lacks. */
 export class UnknownInputError extends ExpressionError {
-  constructor(private readonly input: string) {
+  constructor(readonly input: string) {
     super(`reads the unknown field ${input}`);
   }
 

@@ -20,7 +20,9 @@ type Patterns = ReadonlyMap<string, RE2JS>;
 let running: { readonly budget: WorkBudget; readonly patterns: Patterns };
 let environment: CelEnv | undefined;
 
-export type Bindings = Readonly<Record<'self' | 'oldSelf', CelValue> & { target?: CelValue }>;
+export type Bindings = Readonly<
+  Record<'self' | 'oldSelf', CelValue> & Partial<Record<'target' | 'input' | 'now', CelValue>>
+>;
 /** Throws if the expression fails or exhausts the budget. */
 export type MeteredExpression = (bindings: Bindings, budget: WorkBudget) => CelValue;
 

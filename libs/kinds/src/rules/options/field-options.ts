@@ -238,6 +238,11 @@ export const FIELD_OPTIONS: Readonly<Record<KeysOf<SubmittedField>, FieldOption>
     ...CHANGES_FREELY,
     loosens: loosensIfRemoved('immutable', 'the value may change'),
   },
+  commandsOnly: {
+    level: LEVEL_OF.declaredCommands,
+    ...CHANGES_FREELY,
+    loosens: loosensIfRemoved('commandsOnly', 'a put or patch may change the value'),
+  },
   from: {
     level: LEVEL_OF.computedFields,
     isStricter: (was, is) => was.from !== is.from,

@@ -5,6 +5,7 @@ import { capacityUsesOf, remainderFields } from '../capacity-fields.js';
 import type { ValidatedKindProperties } from '../dynamic/declaration-schema.js';
 import { changesUniqueInNamespace, namespaceConstraintNames } from '../unique-in-namespace.js';
 import { CHECKS_OPTION } from './checks-option.js';
+import { COMMANDS_OPTION } from './commands-option.js';
 import {
   CHANGES_FREELY,
   loosensIf,
@@ -21,7 +22,7 @@ import {
   permanentFieldErrors,
   rewritesFields,
 } from './fields-option.js';
-import { commonPaths, commonRules } from './moved-rules.js';
+import { commonPaths, withCommonRules } from './moved-rules.js';
 import { REFERENCES_OPTION } from './references-option.js';
 import { losesUse } from './lost-uses.js';
 
@@ -87,15 +88,8 @@ const loosenedConstraints =
       .map((names) => ({ field: '', effect: `records may have the same ${names.join(' and ')}` }));
   };
 
-const loosenedChecks: KindOption['loosens'] = (was, is) => {
-  const common = commonRules(was, is);
-  const renamed = ({ checks = {} }: KindDeclaration) => ({
-    checks: Object.fromEntries(
-      Object.entries(checks).map(([name, check]) => [name, { ...check, rule: common(check.rule) }]),
-    ),
-  });
-  return CHECKS_OPTION.loosens(renamed(was), renamed(is));
-};
+const loosenedChecks: KindOption['loosens'] = (was, is) =>
+  CHECKS_OPTION.loosens(withCommonRules(was, is, was.checks), withCommonRules(was, is, is.checks));
 
 function apiGroupErrors({ apiGroup }: KindDeclaration, is: KindDeclaration): FieldError[] {
   return apiGroup === undefined ? [] : mustKeep('apiGroup', apiGroup, is.apiGroup ?? apiGroup);
@@ -289,6 +283,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     loosens: loosenedChecks,
     permanentInTypeScript: none,
   },
+  commands: { ...COMMANDS_OPTION, permanentInTypeScript: none },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,
     isStricter: changesUniqueInNamespace,

@@ -1,6 +1,6 @@
 // A rule that moves from one field of a pair to the other is not loosened. To see this, the rules of
 // both declarations are compared under one name for the two fields.
-import type { KindDeclaration } from '../../declaration.js';
+import type { Checks, KindDeclaration } from '../../declaration.js';
 import { computedFieldsOf, type ComputedField } from '../computed/computed-field.js';
 
 type Rename = (text: string) => string;
@@ -47,4 +47,17 @@ export function commonRules(was: KindDeclaration, is: KindDeclaration): Rename {
     rule.replace(tokens, (token, _quote, self: string, name: string) =>
       names.has(name) ? `${self}.${names.get(name)}` : token,
     );
+}
+
+/** Applies `commonRules` to each check of one of the two declarations. */
+export function withCommonRules(
+  was: KindDeclaration,
+  is: KindDeclaration,
+  checks: Checks = {},
+): { readonly checks: Checks } {
+  const common = commonRules(was, is);
+  const renamed = Object.entries(checks).map(
+    ([name, check]) => [name, { ...check, rule: common(check.rule) }] as const,
+  );
+  return { checks: Object.fromEntries(renamed) };
 }

@@ -10,6 +10,7 @@ import {
 } from '@metad/contract';
 import { isObject, memoizeByObject } from '@metad/foundation';
 import type { FieldDeclaration } from '../../declaration.js';
+import { findDeclaredCommand } from '../../declared-commands.js';
 import {
   isDisplayedSecret,
   isSealedText,
@@ -148,7 +149,8 @@ function findWrite(
   const isSetRecord = registered === null && command === SET_RECORD_COMMAND_NAME;
   const kind = isSetRecord ? registry.kind(given['kind'] as string) : registered?.kind;
   const data = isSetRecord ? given['data'] : given;
-  if (!kind || !isObject(data)) return [];
+  // The data of a declared command has only inputs, and one may be named like a dropped secret.
+  if (!kind || !isObject(data) || findDeclaredCommand(kind.declaration, command)) return [];
   const fields = clearFieldsOf(kind);
   const write = { kind, fields, data, path: isSetRecord ? [...at, 'data'] : at };
   return secretValuesOf(write).length > 0 ? [write] : [];

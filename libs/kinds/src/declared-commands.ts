@@ -1,0 +1,52 @@
+// Reads the commands that a kind declares. `rules/declared-commands` validates and runs them.
+import { memoizeByObject } from '@metad/foundation';
+import type { DeclaredCommand, KindDeclaration } from './declaration.js';
+
+type WithCommands = Pick<KindDeclaration, 'declaredCommands'>;
+
+/** Returns undefined for a standard command, and for a command that is implemented in code. */
+export const findDeclaredCommand = (
+  { declaredCommands }: WithCommands,
+  name: string,
+): DeclaredCommand | undefined =>
+  declaredCommands !== undefined && Object.hasOwn(declaredCommands, name)
+    ? declaredCommands[name]
+    : undefined;
+
+/** Returns the distinct events of a kind's declared commands. They are not among the kind's `events`. */
+export const declaredEventNames = ({ declaredCommands = {} }: WithCommands): string[] => [
+  ...new Set(Object.values(declaredCommands).map(({ event }) => event)),
+];
+
+/** Returns the top-level field in which a path of `set` begins. */
+export const topLevelNameOf = (path: string): string => path.split('.', 1)[0] as string;
+
+/** Returns the declared commands that can change a top-level field of an existing record. */
+export const commandsThatSet = ({ declaredCommands = {} }: WithCommands, field: string): string[] =>
+  Object.entries(declaredCommands).flatMap(([name, { effect, set }]) =>
+    effect === 'update' && Object.keys(set).map(topLevelNameOf).includes(field) ? [name] : [],
+  );
+
+const inputKindsOf = memoizeByObject((kind: KindDeclaration) =>
+  memoizeByObject(({ input }: DeclaredCommand): KindDeclaration => {
+    const { about, key, numbered, keyPatterns, partitionKey } = kind;
+    return {
+      kind: kind.kind,
+      about,
+      key,
+      ...(numbered && { numbered }),
+      ...(keyPatterns && { keyPatterns }),
+      partitionKey,
+      fields: input,
+      commands: {},
+      events: {},
+    };
+  }),
+);
+
+/**
+ * Describes the data of a declared command as a kind that has the command's inputs as its fields. A
+ * put of that kind takes the same data, so validators, schemas and forms need no second implementation.
+ */
+export const inputKindOf = (kind: KindDeclaration, command: DeclaredCommand): KindDeclaration =>
+  inputKindsOf(kind)(command);

@@ -1,0 +1,183 @@
+// Compiles the `require` and the `set` of a declared command.
+import { memoizeByObject } from '@metad/foundation';
+import type {
+  AssignedValue,
+  CheckDeclaration,
+  DeclaredCommand,
+  FieldDeclaration,
+  KindDeclaration,
+} from '../../declaration.js';
+import { fieldAtPath } from '../../field-paths.js';
+import { MAX_TTL_MS, MIN_TTL_MS } from '../../ttl-limits.js';
+import type { Check } from '../checks/kind-checks.js';
+import type { SyntaxNode } from '../expressions/cel-library.js';
+import { ExpressionChecker } from '../expressions/expression-checker.js';
+import { planMetered, type MeteredExpression } from '../expressions/metering.js';
+import { parseExpression } from '../expressions/parse-expression.js';
+import {
+  readableFieldsOf,
+  TIMESTAMP,
+  typeOfField,
+  withOnlyMembers,
+  type ValueType,
+} from '../expressions/value-types.js';
+import type { Fields } from '../field-values.js';
+
+export const NOW_TYPE: ValueType = { name: TIMESTAMP };
+
+/** What an expression reads, and what its patterns cost. */
+interface Reads {
+  /** The members of `self`. */
+  readonly inputs: readonly string[];
+  /** Some of `input` and `now`. */
+  readonly variables: readonly string[];
+  readonly patternSize: number;
+}
+
+/** The source of an assigned value. The first three forms are the common ones, and need no evaluation. */
+export type ValueSource =
+  | { readonly type: 'literal'; readonly value: AssignedValue }
+  | { readonly type: 'input'; readonly name: string }
+  | { readonly type: 'now' }
+  | ({ readonly type: 'expression'; readonly run: MeteredExpression } & Reads);
+
+export interface Assignment {
+  readonly path: string;
+  /** The names in `path`. */
+  readonly names: readonly [string, ...string[]];
+  readonly type: ValueType;
+  readonly source: ValueSource;
+}
+
+export type Requirement = Check & Reads;
+
+export interface CompiledCommand {
+  readonly requirements: readonly Requirement[];
+  readonly assignments: readonly Assignment[];
+  /** The type of `self`, without the members that no expression reads. */
+  readonly selfType: ValueType;
+  /** The type of `input`, or null if no expression reads that variable. */
+  readonly inputType: ValueType | null;
+  readonly readsNow: boolean;
+}
+
+/** Returns the top-level fields in which a path of `set` may begin, including the time to live. */
+export const assignableFieldsOf = memoizeByObject(({ fields, ttl }: KindDeclaration): Fields => {
+  if (ttl === undefined) return fields;
+  const ttlMs = { type: 'integer', min: MIN_TTL_MS, max: MAX_TTL_MS } as const;
+  return { ...fields, ttlMs: ttl === true ? ttlMs : { ...ttlMs, optional: true } };
+});
+
+export const assignedFieldOf = (
+  kind: KindDeclaration,
+  path: string,
+): FieldDeclaration | undefined => fieldAtPath({ fields: assignableFieldsOf(kind) }, path);
+
+/** A record that is being created has only its key. Unlike a check, a command can read managed fields. */
+export function fieldsOfSelf(kind: KindDeclaration, { effect }: DeclaredCommand): Fields {
+  if (effect === 'create') return readableFieldsOf({ ...kind, fields: {} });
+  const managed = Object.entries(kind.fields).filter(([, field]) => field.managed);
+  return { ...readableFieldsOf(kind), ...Object.fromEntries(managed) };
+}
+
+/** Compiles the expressions of one command. The methods throw `ExpressionError`. */
+export class CommandCompiler {
+  private readonly selfType: ValueType;
+  private readonly inputType: ValueType;
+
+  constructor(
+    private readonly kind: KindDeclaration,
+    private readonly command: DeclaredCommand,
+  ) {
+    this.selfType = typeOfField({ type: 'object', fields: fieldsOfSelf(kind, command) });
+    this.inputType = typeOfField({ type: 'object', fields: command.input });
+  }
+
+  compile(): CompiledCommand {
+    const { require = {}, set } = this.command;
+    const requirements = Object.entries(require).map(([name, check]) =>
+      this.compileRequirement(name, check),
+    );
+    const assignments = Object.entries(set).map(([path, value]) =>
+      this.compileAssignment(path, value),
+    );
+    const expressions: Reads[] = [
+      ...requirements,
+      ...assignments.flatMap(({ source }) => (source.type === 'expression' ? source : [])),
+    ];
+    const members = expressions.flatMap(({ inputs }) => inputs);
+    const variables = expressions.flatMap((one) => one.variables);
+    return {
+      requirements,
+      assignments,
+      selfType: withOnlyMembers(this.selfType, members),
+      inputType: variables.includes('input') ? this.inputType : null,
+      readsNow: variables.includes('now'),
+    };
+  }
+
+  compileRequirement(name: string, check: CheckDeclaration): Requirement {
+    const [root, checker] = [parseExpression(check.rule), this.createChecker()];
+    checker.checkRequirement(root);
+    const run = planMetered(root, checker.patterns);
+    return { name, ...check, ...readsOf(checker), targetInputs: [], readsOldSelf: false, run };
+  }
+
+  /** `path` must name a field. */
+  compileAssignment(path: string, value: AssignedValue): Assignment {
+    const field = assignedFieldOf(this.kind, path) as FieldDeclaration;
+    const names = path.split('.') as [string, ...string[]];
+    return { path, names, type: typeOfField(field), source: this.compileValue(field, value) };
+  }
+
+  private compileValue(field: FieldDeclaration, value: AssignedValue): ValueSource {
+    if (typeof value !== 'string' || (field.type === 'enum' && field.values.includes(value)))
+      return { type: 'literal', value };
+    const [root, checker] = [parseExpression(value), this.createChecker()];
+    checker.check(root, typeOfField(field));
+    return (
+      plainSourceOf(root) ?? {
+        type: 'expression',
+        ...readsOf(checker),
+        run: planMetered(root, checker.patterns),
+      }
+    );
+  }
+
+  private createChecker(): ExpressionChecker {
+    const variables = new Map([
+      ['input', this.inputType],
+      ['now', NOW_TYPE],
+    ]);
+    return new ExpressionChecker(this.selfType, undefined, variables);
+  }
+}
+
+const readsOf = ({ inputs, usedVariables, patternSize }: ExpressionChecker): Reads => ({
+  inputs: [...inputs],
+  variables: [...usedVariables],
+  patternSize,
+});
+
+const isName = (node: SyntaxNode | undefined, name: string): boolean =>
+  node?.exprKind.case === 'identExpr' && node.exprKind.value.name === name;
+
+/** Recognises an expression that is only `now`, one input or a quoted text. */
+function plainSourceOf(root: SyntaxNode): ValueSource | null {
+  if (isName(root, 'now')) return { type: 'now' };
+  const { exprKind: node } = root;
+  if (node.case === 'selectExpr' && !node.value.testOnly && isName(node.value.operand, 'input'))
+    return { type: 'input', name: node.value.field };
+  const constant = node.case === 'constExpr' ? node.value.constantKind.value : null;
+  return typeof constant === 'string' ? { type: 'literal', value: constant } : null;
+}
+
+const compiledCommandsOf = memoizeByObject((kind: KindDeclaration) =>
+  memoizeByObject((command: DeclaredCommand) => new CommandCompiler(kind, command).compile()),
+);
+
+/** Compiles a command of a valid declaration at its first use. */
+export const compiledCommandOf = (
+  kind: KindDeclaration,
+  command: DeclaredCommand,
+): CompiledCommand => compiledCommandsOf(kind)(command);

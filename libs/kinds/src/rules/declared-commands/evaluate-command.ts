@@ -1,0 +1,246 @@
+// Turns a declared command into the data of a standard write, on every replica, when the entry is applied.
+import type { ChangeIntent } from '@metad/contract';
+import {
+  formatIsoTime,
+  rejection,
+  type DecideContext,
+  type JsonRecordData,
+  type Rejection,
+} from '@metad/eventsourcing';
+import { isObject } from '@metad/foundation';
+import {
+  isOptionalField,
+  type DeclaredCommand,
+  type FieldDeclaration,
+  type KindDeclaration,
+} from '../../declaration.js';
+import { checkRejection } from '../checks/run-checks.js';
+import { meteredInput, type Bindings } from '../expressions/metering.js';
+import { toJsonValue } from '../expressions/values.js';
+import { WorkBudget } from '../expressions/work-budget.js';
+import { fieldSchema, issuePath, validationRulesForField } from '../field-rules.js';
+import { normalizeFieldValue, normalizeFieldValues } from '../field-values.js';
+import { MAX_PATTERN_WORK, patternWork, TOO_MUCH_PATTERN_WORK } from '../patterns.js';
+import { inputValidatorsOf } from './command-definitions.js';
+import { COMMAND_LIMITS } from './command-limits.js';
+import {
+  assignableFieldsOf,
+  compiledCommandOf,
+  NOW_TYPE,
+  type Assignment,
+  type CompiledCommand,
+  type Requirement,
+} from './compile-command.js';
+
+export interface CommandCall {
+  readonly kind: KindDeclaration;
+  readonly name: string;
+  readonly command: DeclaredCommand;
+  /** The key fields and the inputs, as the client sent them. */
+  readonly data: JsonRecordData;
+  /** The record's data with its defaults, or only the key fields if the command creates the record. */
+  readonly self: JsonRecordData;
+}
+
+export interface EvaluatedCommand {
+  readonly intent: ChangeIntent;
+  /** `self` with the values that the command sets. */
+  readonly data: JsonRecordData;
+}
+
+export function evaluateCommand(
+  call: CommandCall,
+  context: DecideContext,
+): EvaluatedCommand | Rejection {
+  const input = readInput(call);
+  const invalid = checkInput(call, input);
+  if (invalid !== null) return invalid;
+  const evaluation = new CommandEvaluation(call, input, context);
+  const rejected = evaluation.checkRequirements() ?? evaluation.assignAll();
+  const intent = { command: call.name, event: call.command.event, input };
+  return rejected ?? { intent, data: evaluation.data };
+}
+
+function readInput({ command, data }: CommandCall): JsonRecordData {
+  const given: Record<string, unknown> = {};
+  for (const name in command.input) if (data[name] !== undefined) given[name] = data[name];
+  return normalizeFieldValues(command.input, given);
+}
+
+/** The declaration may have changed since the request was validated. */
+function checkInput(
+  { kind, name, command, data }: CommandCall,
+  input: JsonRecordData,
+): Rejection | null {
+  const { plain, schema } = inputValidatorsOf(kind, command);
+  if (!plain(data) && !schema().safeParse(data).success) {
+    const message = `the inputs of ${name} have changed, and the data no longer fits their declaration`;
+    return rejection('INVALID_ARGUMENT', 'command-input', message);
+  }
+  const { inputBytesMax: max } = COMMAND_LIMITS;
+  const bytes = Buffer.byteLength(JSON.stringify(input));
+  if (bytes <= max) return null;
+  const message = `the input of ${name} has ${bytes} bytes as JSON; inputBytesMax is ${max}`;
+  return rejection('TOO_LARGE', 'input-bytes', message, { limit: 'inputBytesMax', max });
+}
+
+/** Runs the expressions of one command. All of them read the record as it was before the command. */
+class CommandEvaluation {
+  data: JsonRecordData;
+  private readonly compiled: CompiledCommand;
+  private readonly budget: WorkBudget;
+  private bindings: Bindings | null = null;
+
+  constructor(
+    private readonly call: CommandCall,
+    private readonly input: JsonRecordData,
+    private readonly context: DecideContext,
+  ) {
+    this.data = call.self;
+    this.compiled = compiledCommandOf(call.kind, call.command);
+    this.budget = WorkBudget.within(context, COMMAND_LIMITS);
+  }
+
+  checkRequirements(): Rejection | null {
+    for (const requirement of this.compiled.requirements) {
+      const result = this.test(requirement);
+      if (result === true) continue;
+      const { name, inputs } = requirement;
+      const details = { check: name, fields: inputs };
+      const absent = inputs.filter((field) => this.call.self[field] === undefined);
+      const report = { subject: '', details, isError: result !== false, absent };
+      return checkRejection(requirement, report, this.budget);
+    }
+    return null;
+  }
+
+  assignAll(): Rejection | null {
+    const { assignments } = this.compiled;
+    for (const assignment of assignments) {
+      try {
+        const value = this.valueOf(assignment);
+        if (value !== undefined) this.data = withValueAt(this.data, assignment.names, value);
+      } catch {
+        return this.rejectAssignment(assignment);
+      }
+    }
+    return this.checkAssignedFields(new Set(assignments.map(({ names }) => names[0])));
+  }
+
+  /** Returns null if the rule cannot be evaluated. */
+  private test({ run }: Requirement): unknown {
+    try {
+      return run(this.bind(), this.budget);
+    } catch {
+      return null;
+    }
+  }
+
+  /** Returns undefined for an optional input that was omitted. Throws if an expression fails. */
+  private valueOf({ source, type }: Assignment): unknown {
+    switch (source.type) {
+      case 'literal':
+        return source.value;
+      case 'input':
+        return this.input[source.name];
+      case 'now':
+        return formatIsoTime(this.context.now);
+      case 'expression':
+        return toJsonValue(source.run(this.bind(), this.budget), type);
+    }
+  }
+
+  /** Converts the variables to CEL once for all expressions. */
+  private bind(): Bindings {
+    const { budget, compiled } = this;
+    return (this.bindings ??= {
+      self: meteredInput(this.call.self, compiled.selfType, budget),
+      oldSelf: null,
+      input: compiled.inputType && meteredInput(this.input, compiled.inputType, budget),
+      now: compiled.readsNow
+        ? meteredInput(formatIsoTime(this.context.now), NOW_TYPE, budget)
+        : null,
+    });
+  }
+
+  private rejectAssignment({ path, source }: Assignment): Rejection {
+    const { name, self } = this.call;
+    if (this.budget.exceededMax !== null)
+      return this.budget.rejectionOf(`computing ${path} in ${name}`, { field: path });
+    const inputs = source.type === 'expression' ? source.inputs : [];
+    const absent = inputs.filter((field) => self[field] === undefined);
+    const hint = absent.length === 0 ? '' : `; there is no ${absent.join(' and no ')}`;
+    const message = `${name} cannot compute ${path}${hint}`;
+    return rejection('RULE_VIOLATED', 'command-value', message, { field: path });
+  }
+
+  /**
+   * The rules of a standard write rely on values that the request's validation has accepted, so the
+   * computed values get the same validation first.
+   */
+  private checkAssignedFields(names: ReadonlySet<string>): Rejection | null {
+    const { kind, name: command } = this.call;
+    const fields = assignableFieldsOf(kind);
+    const rejectAs = (field: string, reason: string): Rejection =>
+      rejection('RULE_VIOLATED', 'command-value', `${command} gives an invalid value: ${reason}`, {
+        field,
+      });
+    for (const name of names) {
+      const [field, value] = [fields[name] as FieldDeclaration, this.data[name]];
+      const reason =
+        patternWork(fields, { [name]: value }) > MAX_PATTERN_WORK
+          ? `${name} ${TOO_MUCH_PATTERN_WORK}`
+          : whyValueIsInvalid(name, field, value);
+      if (reason !== null) return rejectAs(name, reason);
+    }
+    return null;
+  }
+}
+
+/** Returns null if a put may give the field this value. Undefined and null stand for an omitted field. */
+export function whyValueIsInvalid(
+  path: string,
+  field: FieldDeclaration,
+  value: unknown,
+): string | null {
+  if ((value ?? null) === null)
+    return isOptionalField(field) || field.from !== undefined ? null : `${path} is required`;
+  if (validationRulesForField(field).plain(value)) return null;
+  // Snapshots contain the rejection, and only the errors of the stored form keep their wording.
+  const stored = normalizeFieldValue(field, value);
+  const [issue] = fieldSchema(field, 'stored').safeParse(stored).error?.issues ?? [];
+  if (issue === undefined) return null;
+  const nested = issuePath(issue);
+  return `${path}${/^\w/.test(nested) ? '.' : ''}${nested} ${issue.message}`;
+}
+
+/** Null removes the field. An object on the path is created only to hold a value. */
+function withValueAt(
+  data: JsonRecordData,
+  [name, ...rest]: readonly string[],
+  value: unknown,
+): JsonRecordData {
+  const key = name as string;
+  const present = data[key];
+  if (value === null && present === undefined) return data;
+  const copy: Record<string, unknown> = { ...data };
+  if (rest.length > 0) copy[key] = withValueAt(isObject(present) ? present : {}, rest, value);
+  else if (value === null) delete copy[key];
+  else copy[key] = value;
+  return copy;
+}
+
+/** Returns the top-level values that a declared command sets and that the request alone determines. */
+export function predictAssignedValues(
+  kind: KindDeclaration,
+  command: DeclaredCommand,
+  data: JsonRecordData,
+): JsonRecordData {
+  const values: Record<string, unknown> = {};
+  for (const { path, names, source } of compiledCommandOf(kind, command).assignments) {
+    const value =
+      source.type === 'literal' ? source.value : source.type === 'input' ? data[source.name] : null;
+    if (names.length === 1 && (value ?? null) !== null) values[path] = value;
+  }
+  return values;
+}
