@@ -211,7 +211,9 @@ export function whyValueIsInvalid(
   const [issue] = fieldSchema(field, 'stored').safeParse(stored).error?.issues ?? [];
   if (issue === undefined) return null;
   const nested = issuePath(issue);
-  return `${path}${/^\w/.test(nested) ? '.' : ''}${nested} ${issue.message}`;
+  const isWrongType = issue.code === 'invalid_type' && nested === '';
+  const reason = isWrongType ? `must be of type ${field.type}` : issue.message;
+  return `${path}${/^\w/.test(nested) ? '.' : ''}${nested} ${reason}`;
 }
 
 /** Null removes the field. An object on the path is created only to hold a value. */
