@@ -15,7 +15,7 @@ export interface ChangeIntent<
  * The reason for a change that no client's command asked for:
  *
  * - `remainder`: another record consumed or released capacity of this record.
- * - `cascade`: an ancestor of the record is being deleted.
+ * - `cascade`: the deletion of an ancestor deletes the record, or the record's last child is gone.
  * - `rewrite`: the record's kind was changed or removed.
  * - `expiry`: the time to live of the record or of its ownership ran out.
  * - `set`: an undo or an import set the record.

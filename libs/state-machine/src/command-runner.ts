@@ -42,6 +42,7 @@ import { recordAfterEvent, renewedLease, type RecordAddress } from './next-recor
 import type { AcceptedCommandOutcome, CommandOutcome, RejectedCommandOutcome } from './outcome.js';
 import type { StateMachineSettings } from './machine-settings.js';
 import type { EntryExecution } from './state/entry-execution.js';
+import { EXPIRY_ORIGIN, REMAINDER_ORIGIN, SET_ORIGIN } from './state/origins.js';
 import { checkConvertedSize } from './records/converted-size.js';
 import { parentKeyOf } from './records/parent-key.js';
 import type { RecordStore } from './records/record-store.js';
@@ -127,6 +128,7 @@ export class CommandRunner {
     execution: EntryExecution,
   ): void {
     applyUnchecked(this.store, address, record, address.kind.expiryOf(lease, record), execution);
+    execution.addOrigin(EXPIRY_ORIGIN, execution.changes.length - 1);
     this.updateTargets(record, null, execution);
   }
 
@@ -185,8 +187,10 @@ export class CommandRunner {
     execution: EntryExecution,
   ): DomainEvent[] {
     const updates = this.managedFieldRules.targetUpdates(was, is, execution.version + 1);
-    for (const { address, before, event } of updates)
+    for (const { address, before, event } of updates) {
       applyUnchecked(this.store, address, before, event, execution);
+      execution.addOrigin(REMAINDER_ORIGIN, execution.changes.length - 1);
+    }
     return updates.map(({ event }) => event);
   }
 
@@ -439,12 +443,11 @@ export class CommandRunner {
       this.store.replace(from, after, hash);
       const { type, data } = event;
       const change = { type, kind: kind.kind, namespace, key, version, data, before: from, after };
-      execution.add(
-        intent === undefined ? change : Object.assign(change, { origin: { intent } }),
-        bytes,
-      );
+      execution.add(change, bytes);
       from = after;
     }
+    if (intent !== undefined) execution.addOrigin({ intent }, changesBefore);
+    else if (command === SET_RECORD_COMMAND_NAME) execution.addOrigin(SET_ORIGIN, changesBefore);
     return null;
   }
 

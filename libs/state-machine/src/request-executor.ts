@@ -34,6 +34,7 @@ import {
 import type { ReferenceReader } from './references/reference-reader.js';
 import { EntryExecution } from './state/entry-execution.js';
 import { hasIdsPerNamespace, type UserPartitionState } from './state/machine-state.js';
+import { originOfMeta } from './state/origins.js';
 import {
   applyClaimChanges,
   claimChangesOf,
@@ -103,6 +104,7 @@ export class RequestExecutor {
     if (this.state.isPaused) return this.executeDuringPause(addressed, execution);
     const outcome = this.runCommand(addressed, execution);
     if (!outcome.accepted) return this.remember(addressed, outcome, execution);
+    execution.addOrigin(originOfMeta(request.meta), 0);
     const effects = this.foreignEffectsOf(namespace, execution);
     if (execution.isGathered) {
       const completed = this.completeGathered(namespace, outcome, effects, execution);
@@ -133,6 +135,7 @@ export class RequestExecutor {
     // The part's updates are undone before the callback returns, so they are never serialised.
     return this.state.records.withDeferredWrites(() => {
       const outcome = this.runPart(payload, execution);
+      execution.addOrigin(originOfMeta(payload.meta), 0);
       if (outcome.accepted) return this.openPart(payload, keys, outcome, execution);
       return request ? this.remember(request, outcome, execution) : { duplicate: false, outcome };
     });

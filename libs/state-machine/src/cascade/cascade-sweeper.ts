@@ -12,6 +12,7 @@ import {
 import { BATCH_COMMAND_NAME, CHECK_STEP_NAME } from '@metad/kinds/rules';
 import type { PartitionStateMachine } from '../partition-state-machine.js';
 import type { CascadeParent } from '../records/cascade-index.js';
+import { internalMeta } from '../state/origins.js';
 import type { TransactionDriver } from '../transactions/driver/transaction-driver.js';
 import { mayHaveReferrersBelow, referrersBelow } from './referrers-below.js';
 
@@ -192,7 +193,8 @@ export class CascadeSweeper {
       { command: CHECK_STEP_NAME, data: { kind, id }, expect: { deletingAt, finalizers } },
       stepOf(this.declarationOf(record) as KindDeclaration, pass.verb, record.key),
     ];
-    const meta = { reason: `the deletion of a record of the kind ${kind} cascades` };
+    const reason = `the deletion of a record of the kind ${kind} cascades`;
+    const meta = internalMeta('cascade', reason, this.machine.level);
     const request = { commandId: newCommandId(), data: { commands }, meta };
     const driven = { partition: this.partition, namespace, command: BATCH_COMMAND_NAME, request };
     try {

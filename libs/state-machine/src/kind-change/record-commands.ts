@@ -3,6 +3,7 @@ import type { JsonRecordData } from '@metad/eventsourcing';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
 import { toRewriteCommandId } from '@metad/kinds/rules';
 import type { CommandOutcome } from '../outcome.js';
+import { internalMeta } from '../state/origins.js';
 import { reportedRecordsMax } from './blocking-records.js';
 import type { KindChangePorts, KindChangeTarget, RejectedCommands } from './kind-change-ports.js';
 import type { RecordName } from './records-to-rewrite.js';
@@ -105,11 +106,8 @@ export class RecordCommands {
     const { ports, target, verb, reason } = this;
     const id = ports.newCommandId();
     const isMarked = verb === 'patch' && ports.featureLevel() >= LEVEL_OF.markedRewrites;
-    const request = {
-      commandId: isMarked ? toRewriteCommandId(id) : id,
-      ...body,
-      meta: { reason },
-    };
+    const meta = internalMeta('rewrite', reason, ports.featureLevel());
+    const request = { commandId: isMarked ? toRewriteCommandId(id) : id, ...body, meta };
     const driven = { partition: target.partition, namespace, command, request };
     return (await ports.driver.execute(driven)).outcome;
   }

@@ -1,3 +1,4 @@
+import { LEVEL_OF, type ChangeOrigin } from '@metad/contract';
 import type { CumulativeLeaderTimeMs } from '@metad/foundation';
 import type { DecideContext, RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
 import type { ClaimChange } from '../transactions/claim-change.js';
@@ -63,6 +64,19 @@ export class EntryExecution {
     this.recordBytes += bytes;
   }
 
+  /**
+   * Adds `origin` to the changes from the index `first` on. A cause that a change already has is more
+   * specific, and stays. Entries below feature level 10 get no origins, because their rows in the
+   * history must remain what earlier releases wrote.
+   */
+  addOrigin(origin: ChangeOrigin | undefined, first: number): void {
+    if (origin === undefined || this.context.level < LEVEL_OF.changeOrigins) return;
+    // The changes belong to this execution, and no reader has them yet.
+    const changes: { origin?: ChangeOrigin }[] = this.changes;
+    for (const change of changes.slice(first))
+      change.origin = change.origin === undefined ? origin : { ...origin, ...change.origin };
+  }
+
   /** Returns the size of the record after the change at the index `at`. It is not valid after `join`. */
   bytesAfterChange(at: number): number {
     return this.sizes[at] as number;
@@ -106,8 +120,7 @@ export class EntryExecution {
       } else if (earlier === undefined) {
         stated.set(name, { place: kept.push(change) - 1, at });
       } else {
-        const { before } = kept[earlier.place] as RecordChange;
-        kept[earlier.place] = { ...change, before };
+        kept[earlier.place] = merge(kept[earlier.place] as RecordChange, change);
         this.recordBytes -= sizes[earlier.at] as number;
         earlier.at = at;
       }
@@ -117,4 +130,11 @@ export class EntryExecution {
     this.unlisted = changes.length - kept.length;
     changes.splice(0, changes.length, ...kept);
   }
+}
+
+/** An edit outranks a remainder, because readers that skip remainders must not miss the edit. */
+function merge(earlier: RecordChange, later: RecordChange): RecordChange {
+  if (later.origin?.cause !== 'remainder') return { ...later, before: earlier.before };
+  const { type, version, data, after } = later;
+  return { ...earlier, type, version, data, after };
 }

@@ -12,6 +12,7 @@ import type { AcceptedCommandOutcome } from '../outcome.js';
 import type { RecordStore } from '../records/record-store.js';
 import type { RecordWithValue } from '../records/stored-record.js';
 import type { EntryExecution } from '../state/entry-execution.js';
+import { withOriginOf } from '../state/origins.js';
 import type { ClaimChange } from './claims.js';
 import type { OpenPart } from './transactions-view.js';
 
@@ -52,7 +53,7 @@ export const captureEffects = (
 function toPreparedChange(change: RecordChange): PreparedChange {
   const { type, kind, namespace, key, version, data } = change;
   const after = change.after?.value === data ? withValue(change.after, undefined) : change.after;
-  return { type, kind, namespace, key, version, data, after };
+  return withOriginOf(change, { type, kind, namespace, key, version, data, after });
 }
 
 function withValue<Value>(record: RecordMetadata, value: Value): RecordWithValue<Value> {
@@ -119,7 +120,7 @@ export function installEffects(
     const prepared = recordAfter(change);
     const after = prepared && committed(prepared);
     store.replace(before, after);
-    return { type, kind, namespace, key, version, data, before, after };
+    return withOriginOf(change, { type, kind, namespace, key, version, data, before, after });
   });
   const prolonged = effects.renewed.map(committed).map((after): RecordChange => {
     const { kind, namespace, key, version } = after;

@@ -1,5 +1,6 @@
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { KindRegistry } from '@metad/kinds/rules';
+import { withOriginOf } from '../state/origins.js';
 
 /** A record without its address, version and index. `value` is omitted if it is the event's data. */
 type TranscribedRecord = Pick<StoredRecord, 'ownership' | 'lease' | 'createdAt' | 'updatedAt'> &
@@ -46,7 +47,7 @@ export function transcribeChange(change: RecordChange, builtIn: KindRegistry): T
     updatedAt: change.after.updatedAt,
     ...(change.after.value !== data && { value: change.after.value }),
   };
-  const transcribed = { type, kind, namespace, key, version, data, after };
+  const transcribed = withOriginOf(change, { type, kind, namespace, key, version, data, after });
   return hasNoHistory && !builtIn.kindsWithoutHistory.has(kind)
     ? { ...transcribed, hasNoHistory }
     : transcribed;

@@ -23,6 +23,7 @@ import { raisePartitionFeatureLevel } from '../machine-settings.js';
 import { initialRetention, type Horizon } from '../retention/partition-retention.js';
 import { NOTHING_DONE, type EntryEffect } from '../state/entry-effect.js';
 import { applyKindDeclarationsChange, type UserPartitionState } from '../state/machine-state.js';
+import { withOriginOf } from '../state/origins.js';
 import type {
   TranscribedChange,
   TranscribedEntryPayload,
@@ -115,7 +116,16 @@ function applyChange(
   };
   invariant((before ?? after) !== null, 'a transcribed removal must name an existing record');
   records.replace(before, after);
-  const applied = { type, kind, namespace, key, version, data, before, after };
+  const applied = withOriginOf(change, {
+    type,
+    kind,
+    namespace,
+    key,
+    version,
+    data,
+    before,
+    after,
+  });
   if (!hasNoHistory) return applied;
   transcript?.kindsWithoutHistory.add(kind);
   return { ...applied, hasNoHistory };
