@@ -48,7 +48,7 @@ function leader() {
     isOwn: () => true,
     of: () => ({ ...DEFAULT_NAMESPACE_QUOTA, recordBytes: state.recordBytes }),
   };
-  const kinds = { propagate: () => null };
+  const kinds = { propagate: () => null, checkCommandNames: () => undefined };
   const raft = { diskShortage: () => state.space && { space: state.space, nodes: ['n2', 'n3'] } };
   const storageGuard = new StorageGuard(
     directory as never,

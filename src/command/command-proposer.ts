@@ -138,7 +138,9 @@ export class CommandProposer {
   private check(routed: RoutedCommand, bodyBytes = 0): number {
     this.checkDeadline(routed.request.deadline);
     // `PartAdmission` checks each part of a transaction in its own partition.
-    return routed.checked.parts === undefined ? this.storageGuard.check(routed, bodyBytes) : 0;
+    if (routed.checked.parts !== undefined) return 0;
+    this.propagator.checkCommandNames(routed.partition, routed.checked);
+    return this.storageGuard.check(routed, bodyBytes);
   }
 
   /** Runs the checks that directly precede a proposal. Returns the result of `DiskReserveGuard`. */

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
-import type { AppliedEntry } from '@metad/eventsourcing';
+import { inputBytesOf, type AppliedEntry } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   selectNewestMemberList,
@@ -221,9 +221,12 @@ class NotifyingMachine extends PartitionStateMachine {
   ) {
     const hashSeed = randomInt(0x7fff_ffff);
     // An applied entry keeps both its command and the record versions that it replaced in memory.
-    // Estimate its size as the sum of the two.
-    const sink = (entry: AppliedEntry): void =>
-      listener.applied(entry, this.entryBytes + this.records.dropped - this.droppedBefore);
+    // It also keeps the inputs of declared commands, which the entry that commits a part does not contain.
+    const sink = (entry: AppliedEntry): void => {
+      let bytes = this.entryBytes + this.records.dropped - this.droppedBefore;
+      for (const change of entry.changes) bytes += inputBytesOf(change);
+      listener.applied(entry, bytes);
+    };
     super({ partition: id, registry, levels, sink, hashSeed });
   }
 

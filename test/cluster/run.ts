@@ -141,6 +141,7 @@ async function exercise(
         : {
             'transfers across partitions': { count: transfers.acrossPartitions, min: transfersMin },
           }),
+      'transfers by declared commands': { count: bank.transfers.declaredTransfers, min: 1 },
       'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
       ...(movesReplicas && { 'replica moves': { count: moves.completed, min: 1 } }),
     },

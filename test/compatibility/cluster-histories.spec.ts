@@ -5,6 +5,7 @@ import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { PartitionStateMachine, SystemStateMachine } from '@metad/state-machine';
 import { EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
 import { restoreBackup } from './golden-backup.js';
+import { LEVEL_10_SCENARIOS } from './level-10-scenarios.js';
 import { LEVEL_5_SCENARIOS } from './level-5-scenarios.js';
 import { RecordingCluster } from './recording-cluster.js';
 import { readGoldenJson } from './released-files.js';
@@ -22,7 +23,14 @@ const referrersIn = ({ records }) =>
 async function replay(partition: number, entries: string[], snapshot = null) {
   const events = [];
   const sink = ({ changes }) =>
-    events.push(...changes.map(({ type, key, after }) => [type, key, after?.value]));
+    events.push(
+      ...changes.map(({ type, key, after, origin }) => [
+        type,
+        key,
+        after?.value,
+        ...(origin ? [origin] : []),
+      ]),
+    );
   const machine =
     partition === 0
       ? new SystemStateMachine(() => undefined)
@@ -88,27 +96,33 @@ const parse = (lines: string[]) => lines.map((line) => JSON.parse(line));
 
 beforeAll(loadKeyHashFunction);
 
-describe.each(Object.entries(LEVEL_5_SCENARIOS))('%s at feature level 5', (name, scenario) => {
-  let golden: Awaited<ReturnType<typeof record>>;
-  beforeAll(async () => {
-    golden = await readGoldenJson(name, 5, () => record(5, scenario));
-  });
+const atLevel = (level, scenarios) =>
+  Object.entries(scenarios).map(([name, scenario]) => [name, level, scenario]);
 
-  it('replays the logs', async () => {
-    for (const [partition, { entries, effects }] of golden.logs.entries())
-      expect(parse(await replay(partition, entries))).toEqual(parse(effects));
-  });
+describe.each([...atLevel(5, LEVEL_5_SCENARIOS), ...atLevel(10, LEVEL_10_SCENARIOS)])(
+  '%s at feature level %i',
+  (name, level, scenario) => {
+    let golden: Awaited<ReturnType<typeof record>>;
+    beforeAll(async () => {
+      golden = await readGoldenJson(name, level, () => record(level, scenario));
+    });
 
-  it('continues from the snapshots', async () => {
-    for (const [partition, { entries, effects, snapshot }] of golden.logs.entries())
-      expect(parse(await replay(partition, entries, snapshot))).toEqual(
-        parse(effects.slice(snapshot.index)),
-      );
-  });
+    it('replays the logs', async () => {
+      for (const [partition, { entries, effects }] of golden.logs.entries())
+        expect(parse(await replay(partition, entries))).toEqual(parse(effects));
+    });
 
-  it('restores the backups', async () => {
-    expect.hasAssertions();
-    for (const { files, restored } of golden.backups)
-      expect(await restoredState(files)).toEqual(restored);
-  });
-});
+    it('continues from the snapshots', async () => {
+      for (const [partition, { entries, effects, snapshot }] of golden.logs.entries())
+        expect(parse(await replay(partition, entries, snapshot))).toEqual(
+          parse(effects.slice(snapshot.index)),
+        );
+    });
+
+    it('restores the backups', async () => {
+      expect.hasAssertions();
+      for (const { files, restored } of golden.backups)
+        expect(await restoredState(files)).toEqual(restored);
+    });
+  },
+);

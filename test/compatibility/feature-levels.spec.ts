@@ -53,6 +53,8 @@ const GOLDEN_FILE_OF = {
   defaultHistory: 'default-history',
   modelErasures: 'model-erasures',
   restoreBounds: 'restore-bounds',
+  declaredCommands: 'declared-commands',
+  changeOrigins: 'change-origins',
 };
 
 const featuresUpTo = (last: number) =>

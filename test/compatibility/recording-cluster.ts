@@ -71,6 +71,7 @@ export class RecordingCluster extends TransactingCluster {
       known: true,
       cluster: () => ({ featureLevel: this.featureLevel }),
       partitionOf,
+      isGathered: () => false,
     };
     const router = new CommandRouter({ now: this.kinds }, directory);
     const request = { commandId: this.ports.newCommandId(), data, ...envelope };
@@ -130,6 +131,22 @@ export class RecordingCluster extends TransactingCluster {
         length = entries.length;
         for await (const _slice of sweeper.sweep());
       }
+    }
+  }
+
+  /** Lets time pass, and expires the leases that are then due. */
+  expireAfter(ms: number) {
+    this.now += ms;
+    for (const partition of partitions) {
+      const { machine, term } = this.log(partition);
+      const due = machine.takeDueExpiries(term, this.now, 100);
+      const records = due.map(({ kind, namespace, key, version }) => ({
+        kind,
+        namespace,
+        key,
+        version,
+      }));
+      this.append(partition, 'expiry', { term, records });
     }
   }
 

@@ -13,6 +13,8 @@ describe('the simulation of transactions', () => {
     [4, false],
     [5, false],
     [5, true],
+    [10, false],
+    [10, true],
   ])(
     `holds its invariants in ${schedules} schedules at feature level %i (references: %s)`,
     async (level, hasReferences) => {
@@ -44,6 +46,11 @@ describe('the simulation of transactions', () => {
           'rejected by expect-field',
           'settled RemoveKind',
         );
+      }
+      if (level === 10) {
+        const causes = ['a declared command', 'a standard command', 'expiry'];
+        if (!hasReferences) causes.push('remainder');
+        expected.push(...causes.map((cause) => `change by ${cause}`));
       }
       if (level === 5 && !hasReferences) {
         expected.push(

@@ -37,3 +37,4 @@ export { RecordSetDigest, recordHash } from './record-set-digest.js';
 export { canonicalTime, parseIsoTime, parseRfc3339Time, formatIsoTime } from './iso-time.js';
 export { CommittedEvent, createEvent, findEventClass, KindEvent } from './committed-event.js';
 export type { EventClass } from './committed-event.js';
+export { inputBytesOf } from './input-bytes.js';

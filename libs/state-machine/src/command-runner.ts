@@ -265,12 +265,10 @@ export class CommandRunner {
       const command = { namespace, command: name, data, expect, knownFields, ifExists };
       const outcome = this.run(command, execution);
       if (!outcome.accepted) return this.rejectStep(outcome, at, name, execution);
-      if (execution.changes[changePositions.length]?.origin?.intent !== undefined) {
+      if (execution.changes[changePositions.length]?.origin?.intent !== undefined)
         declaredWork ??= new DeclaredStepWork(this.registry);
-        const excess = declaredWork.add(execution, changePositions.length);
-        if (excess !== null)
-          return this.rejectStep(refused(excess, null, execution), at, name, execution);
-      }
+      const excess = declaredWork?.add(execution, changePositions.length);
+      if (excess) return this.rejectStep(refused(excess, null, execution), at, name, execution);
       for (const check of execution.deferredChecks.splice(0)) deferred.push({ check, at, name });
       while (changePositions.length < execution.changes.length) changePositions.push(at);
       if (!isReadOnlyStep(name)) last = { at, outcome };

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
-import { encodeKindsEntries } from '@metad/state-machine';
-import { diffDynamicKinds } from '@metad/kinds/rules';
+import { encodeKindsEntries, kindsBehindError } from '@metad/state-machine';
+import { diffDynamicKinds, type ValidatedCommand } from '@metad/kinds/rules';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
@@ -56,5 +56,24 @@ export class KindsPropagator {
     };
     applied.then(end, end);
     return applied;
+  }
+
+  /**
+   * Throws a retryable error while the partition gives the name of a step to another kind than the one
+   * by which the step was routed. The name of a declared command can pass from one kind to another. If
+   * Raft refused the entry with that change and accepted the command, the former kind would run the
+   * command, in a partition that need not own its key.
+   */
+  checkCommandNames(partition: PartitionId, { steps }: ValidatedCommand): void {
+    if (!this.machines.has(partition)) return;
+    const { generation, registry } = this.machines.user(partition).kinds;
+    if (generation >= this.kinds.now.generation) return;
+    const hasMoved = steps.some(({ registered: { kind, definition } }) => {
+      const former = registry.command(definition.name);
+      return former !== null && former.kind.kind !== kind.kind;
+    });
+    if (!hasMoved) return;
+    void this.propagate(partition)?.catch(() => undefined);
+    throw kindsBehindError(partition);
   }
 }

@@ -14,6 +14,13 @@ export const accountKind = {
   about: 'A balance, and the id of the command that last wrote the record',
   key: ['name'],
   fields: { balance: { type: 'integer' }, writer: { type: 'text' } },
+  commands: {
+    BookAmount: {
+      input: { amount: { type: 'integer' }, writer: { type: 'text' } },
+      set: { balance: 'self.balance + input.amount', writer: 'input.writer' },
+      event: 'AmountBooked',
+    },
+  },
 };
 
 /** Money stays within a branch, so an audit needs only some of the partitions. */
@@ -31,6 +38,10 @@ const patch = (name: string, fields: Json = {}): Step => ({
   command: 'PatchAccount',
   data: { name, ...fields },
 });
+const book = (name: string, amount: number): Step => ({
+  command: 'BookAmount',
+  data: { name, amount },
+});
 const balanceOf = ({ data }: RecordBody): number => Number(data['balance']);
 const add = (account: RecordBody, amount: number): Step => ({
   ...patch(account.id, { balance: balanceOf(account) + amount }),
@@ -43,6 +54,8 @@ export class TransferWorkload {
   readonly violations: string[] = [];
   /** The numbers of acknowledged transfers whose position names one partition, and several. */
   readonly acknowledged = { inOnePartition: 0, acrossPartitions: 0 };
+  /** The number of acknowledged transfers whose balances the replicas have computed. */
+  declaredTransfers = 0;
   private isRunning = true;
   private workers: Promise<void>[] = [];
 
@@ -79,12 +92,13 @@ export class TransferWorkload {
     while (this.isRunning) {
       const branch = shuffled(random, BRANCHES[random.below(BRANCHES.length)] ?? []);
       const [first = '', second = '', third = ''] = branch;
-      const choice = random.below(8);
+      const choice = random.below(10);
       if (choice === 0) await this.audit(branch);
       else if (choice === 1) await this.send('PatchAccount', [patch(first)]);
       // Only a transaction without preconditions would succeed if it were applied twice.
       else if (choice === 2)
         await this.send('blind transaction', [patch(first), patch(second), get(third)]);
+      else if (choice >= 8) await this.transferByCommands(first, second);
       else await this.transfer(branch.slice(0, choice === 3 ? 3 : 2));
       await sleep(random.below(pauseMsMax));
     }
@@ -111,6 +125,14 @@ export class TransferWorkload {
     if (!position) return;
     const isAcrossPartitions = parseLogPosition(position).indexes.size > 1;
     this.acknowledged[isAcrossPartitions ? 'acrossPartitions' : 'inOnePartition'] += 1;
+  }
+
+  /** Needs no precondition, so a lost update or a second application would change the total or the history. */
+  private async transferByCommands(from: string, to: string): Promise<void> {
+    const amount = 1 + this.random.below(20);
+    const steps = [book(from, -amount), book(to, amount)];
+    const { answer } = await this.send('declared transfer', steps);
+    if (answer === 'accepted') this.declaredTransfers += 1;
   }
 
   private async audit(names: readonly string[]): Promise<BankResult['records']> {

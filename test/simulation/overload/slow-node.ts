@@ -79,7 +79,7 @@ export class SlowNode {
       isOwn: () => true,
       of: (namespace) => ({ ...DEFAULT_NAMESPACE_QUOTA, ...this.quotas[namespace] }),
     };
-    const propagator = { propagate: () => null };
+    const propagator = { propagate: () => null, checkCommandNames: () => undefined };
     this.keys = { ...partitions.keys, inUse: new Map() };
 
     const router = new CommandRouter(known, directory);

@@ -1,5 +1,6 @@
 // The kinds of the simulation, and a serial model of them that shares no code with metad.
 import type { StoredRecord } from '@metad/eventsourcing';
+import { toPascalCase } from '@metad/kinds';
 import type { RequestStep } from '@metad/kinds/rules';
 import { machine, reservation } from '@metad/state-machine/testing';
 
@@ -43,6 +44,35 @@ export const KINDS = [
   },
   noteKind(2),
 ];
+
+/** Adds commands that have the effects of a put on an existing record, of a creating put and of a delete. */
+export function withDeclaredCommands(written) {
+  const name = toPascalCase(written.kind);
+  const fields = Object.entries({
+    ...written.fields,
+    ...(written.ttl && { ttlMs: { type: 'integer', optional: true } }),
+  }).filter(([, field]) => !('remainderOf' in field));
+  const input = Object.fromEntries(
+    fields.map(([field, { type, optional }]) => [field, { type, ...(optional && { optional }) }]),
+  );
+  const set = Object.fromEntries(
+    fields.map(([field, { optional }]) => [
+      field,
+      optional ? `has(input.${field}) ? input.${field} : null` : `input.${field}`,
+    ]),
+  );
+  const commands = {
+    [`Replace${name}`]: { input, set, event: `${name}Replaced` },
+    [`Add${name}`]: { effect: 'create', input, set, event: `${name}Added` },
+    [`Retire${name}`]: { effect: 'delete', event: `${name}Retired` },
+  };
+  return { ...written, commands };
+}
+
+/** The kinds that have declared commands at feature level 10. Their declarations never change. */
+export const COMMANDED_KINDS = ['machine', 'reservation', 'account', 'plan', 'order'];
+
+export const isDeclaredStep = ({ command }: Step) => /^(Replace|Add|Retire)/.test(command);
 
 const named = (kind: string, fields = {}) => ({
   kind,
@@ -98,9 +128,10 @@ export function runSerially(before: ModelState, steps: readonly Step[]) {
     const value = state.get(name);
     if (Object.entries(expect).some(([field, wanted]) => value?.[field] !== wanted)) return null;
     if (command === 'get') reads.push(describeValue(value));
-    if (command.startsWith('Put')) state.set(name, { ...data, owner: value?.['owner'] });
+    if (command.startsWith(value === undefined ? 'Replace' : 'Add')) return null;
+    if (/^(Put|Replace|Add)/.test(command)) state.set(name, { ...data, owner: value?.['owner'] });
     if (command.startsWith('Claim')) state.set(name, { ...value, owner: data['owner'] });
-    if (command.startsWith('Delete') && !state.delete(name)) return null;
+    if (/^(Delete|Retire)/.test(command) && !state.delete(name)) return null;
     if (reservedCpu(state, data['machine']) > MACHINE_CPU) return null;
   }
   return hasDuplicates(state, 'email') ? null : { state, reads };

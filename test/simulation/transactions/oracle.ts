@@ -14,6 +14,7 @@ import {
   describeRecord,
   describeValue,
   hasDuplicates,
+  isDeclaredStep,
   nameOf,
   runSerially,
   type ModelState,
@@ -145,9 +146,32 @@ export class Oracle {
       else request.indexes.set(id, entry.index);
     }
     changes.forEach(checkLease);
+    for (const change of changes) this.checkOrigin(change, commandId, request);
     const dangling = danglingRecords(this.state, this.targetKinds());
     check(dangling.length === 0, 'references: a target is missing', dangling);
     if (type === 'kinds' || changes.some(({ kind }) => kind === 'note')) checkNotes(committed);
+  }
+
+  private checkOrigin(change: RecordChange, commandId: string | null, request?: TrackedRequest) {
+    const { intent, cause, correlationId } = change.origin ?? {};
+    if (!this.world.declaresCommands)
+      return check(change.origin === undefined, 'origins: a change below level 10 has one', change);
+    const steps = (request?.steps ?? []).filter(({ name }) => name === nameOf(change));
+    const isExplained = (step: Step) =>
+      intent === undefined
+        ? !isDeclaredStep(step)
+        : step.command === intent.command && step.data['tag'] === intent.input['tag'];
+    const isRight =
+      cause === undefined
+        ? steps.some(isExplained)
+        : cause === 'remainder'
+          ? change.kind === 'machine'
+          : request === undefined && cause === (commandId === null ? 'expiry' : 'rewrite');
+    const hasId = correlationId === (request === undefined ? undefined : commandId);
+    check(isRight && hasId, 'origins: a change has the wrong one', { change, steps });
+    this.world.count(
+      `change by ${cause ?? (intent ? 'a declared command' : 'a standard command')}`,
+    );
   }
 
   private observeResolve(

@@ -99,7 +99,7 @@ export async function runSchedule(seed: number, level: number, hasReferences = f
     await checkNoForeignValues(partition);
     await checkReplicas(world, partition);
   }
-  for (let count = 0; count < (tables ? 0 : restores); count += 1)
+  for (let count = 0; count < (tables && !world.declaresCommands ? 0 : restores); count += 1)
     await new SimulatedRestore(world, partitions).run();
   return world.counts;
 }

@@ -2,6 +2,7 @@ import { MetadError, type CommandRequest } from '@metad/contract';
 import { toPascalCase } from '@metad/kinds';
 import { indexRequiredByList, partsDelayingList, partsDelayingLookup } from '@metad/state-machine';
 import {
+  COMMANDED_KINDS,
   describeRecord,
   KINDS,
   MACHINE_CPU,
@@ -10,6 +11,7 @@ import {
   noteKind,
   REFERENCE_KINDS,
   userKind,
+  withDeclaredCommands,
   type Step,
 } from './model.js';
 import type { Oracle } from './oracle.js';
@@ -40,13 +42,13 @@ export class Workload {
   ) {}
 
   async setUp() {
-    for (const written of KINDS) await this.cluster.changeKind({ type: 'ApplyKind', written });
+    for (const written of KINDS) await this.declare(written);
     // Random keys give each schedule its own placement of records.
     const names = (count: number) =>
       Array.from({ length: count }, (_, at) => `k${at}-${this.world.below(1_000)}`);
     if (this.world.hasReferences) {
       for (const written of REFERENCE_KINDS) {
-        await this.cluster.changeKind({ type: 'ApplyKind', written });
+        await this.declare(written);
         const isTarget = ['plan', 'zone'].includes(written.kind);
         for (const name of names(isTarget ? 2 : 4)) this.addTarget(written.kind, { name });
       }
@@ -146,15 +148,20 @@ export class Workload {
     }
   }
 
-  async send(steps: readonly Step[]) {
+  async send(standardSteps: readonly Step[]) {
     const { world, cluster, oracle } = this;
+    const steps = standardSteps.map((step) => this.maybeDeclared(step));
     const commandId = `00000000-0000-4000-8000-${String(++this.lastNumber).padStart(12, '0')}`;
     const commands = steps.map(({ name: _name, ...step }) => step);
     const isPlain = steps.length === 1 && !['get', 'check'].includes(steps[0]!.command);
     const { command, ...body } = isPlain
       ? commands[0]!
       : { command: 'Transaction', data: { commands } };
-    const request: CommandRequest = { commandId, ...body };
+    const request: CommandRequest = {
+      commandId,
+      ...body,
+      ...(world.declaresCommands && { meta: { correlationId: commandId } }),
+    };
     const tracked = oracle.track(commandId, steps);
     if (world.chance(0.05)) world.spawn(cluster.send(command, { ...request, dryRun: true }));
     let mayTakeEffect = false;
@@ -171,6 +178,24 @@ export class Workload {
     // An impatient client repeats a request that may still be running.
     await Promise.all([attempt(2), world.chance(0.15) && world.pause(80).then(() => attempt(0))]);
     if (!mayTakeEffect) oracle.checkFailure(tracked);
+  }
+
+  private hasCommands(kind: string) {
+    return this.world.declaresCommands && COMMANDED_KINDS.includes(kind);
+  }
+
+  private declare(written) {
+    return this.cluster.changeKind({
+      type: 'ApplyKind',
+      written: this.hasCommands(written.kind) ? withDeclaredCommands(written) : written,
+    });
+  }
+
+  /** Replaces half of the puts and deletes with the declared command that fits the record now. */
+  private maybeDeclared(step: Step): Step {
+    if (!this.hasCommands(step.name.split('/')[0]!) || this.world.chance(0.5)) return step;
+    const write = this.oracle.state.has(step.name) ? 'Replace' : 'Add';
+    return { ...step, command: step.command.replace(/^Put/, write).replace(/^Delete/, 'Retire') };
   }
 
   private randomStep(): Step {

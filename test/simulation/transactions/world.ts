@@ -39,6 +39,10 @@ export class World {
     return this.level >= LEVEL_OF.claimHolders && !this.hasReferences;
   }
 
+  get declaresCommands() {
+    return this.level >= LEVEL_OF.declaredCommands;
+  }
+
   below = (bound: number) => this.random.below(bound);
   chance = (probability: number) => this.random.fraction() < probability;
   pick = <Item>(items: readonly Item[]) => items[this.below(items.length)]!;

@@ -1,4 +1,4 @@
-import { rejection, type Rejection } from '@metad/eventsourcing';
+import { inputBytesOf, rejection, type Rejection } from '@metad/eventsourcing';
 import {
   MAX_PATTERN_WORK,
   patternWork,
@@ -11,29 +11,33 @@ import { maxRecordBytesPerCommand, MERGED_CHANGE_COST } from './work.js';
 /**
  * Counts the work of the declared commands in one batch or part. The leader estimates the work of a
  * batch from its request, but the values that a declared command writes, and the records whose
- * remainders it changes, are known only when the entry is applied. This limit is a replicated rule.
+ * remainders it changes, are known only when the entry is applied. The steps after it may write the
+ * records that it has enlarged, so they count too. This limit is a replicated rule.
  */
 export class DeclaredStepWork {
   private bytes = 0;
   private patternWork = 0;
-  /** The records whose remainders have changed. Their further changes are merged. */
-  private readonly targets = new Set<string>();
+  /** The records that have changed without an intent. Their further changes are merged. */
+  private readonly mergeable = new Set<string>();
 
   constructor(private readonly registry: KindRegistry) {}
 
   /** Adds the step whose changes begin at the index `first`. Returns a rejection above a limit. */
   add(execution: EntryExecution, first: number): Rejection | null {
-    for (const [offset, { kind, key, after, origin }] of execution.changes.slice(first).entries()) {
+    for (const [offset, change] of execution.changes.slice(first).entries()) {
+      const { kind, key, after, origin } = change;
       const bytes = execution.bytesAfterChange(first + offset);
+      const name = `${kind}/${key}`;
       if (origin?.intent === undefined) {
-        const name = `${kind}/${key}`;
-        this.bytes += this.targets.has(name) ? bytes * MERGED_CHANGE_COST : bytes;
-        this.targets.add(name);
+        this.bytes += this.mergeable.has(name) ? bytes * MERGED_CHANGE_COST : bytes;
+        this.mergeable.add(name);
       } else {
-        const fields = this.registry.kind(kind)?.declaration.fields ?? {};
-        this.bytes += bytes;
-        this.patternWork += patternWork(fields, after?.value);
+        this.bytes += bytes + inputBytesOf(change);
+        this.mergeable.delete(name);
       }
+      if (origin?.cause === 'remainder') continue;
+      const fields = this.registry.kind(kind)?.declaration.fields ?? {};
+      this.patternWork += patternWork(fields, after?.value);
     }
     return this.check();
   }
@@ -41,7 +45,7 @@ export class DeclaredStepWork {
   private check(): Rejection | null {
     if (this.bytes > maxRecordBytesPerCommand) {
       const max = maxRecordBytesPerCommand;
-      const message = `the declared commands up to this one would process more than ${max} bytes of records; split the batch`;
+      const message = `the commands up to this one would process more than ${max} bytes of records; split the batch`;
       return rejection('TOO_LARGE', 'declared-work', message, { limit: 'work', max });
     }
     if (this.patternWork <= MAX_PATTERN_WORK) return null;

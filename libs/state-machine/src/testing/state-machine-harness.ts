@@ -63,6 +63,7 @@ export class StateMachineHarness {
   constructor(
     private readonly registry: KindRegistry,
     private readonly levels = FEATURE_LEVELS,
+    private readonly partition = asPartitionId(1),
   ) {
     this.machine = this.newMachine((entry) => this.applied.push(entry));
   }
@@ -202,8 +203,8 @@ export class StateMachineHarness {
   }
 
   newMachine(sink: (entry: AppliedEntry) => void): PartitionStateMachine {
-    const { registry, levels } = this;
-    return new PartitionStateMachine({ partition: asPartitionId(1), registry, levels, sink });
+    const { partition, registry, levels } = this;
+    return new PartitionStateMachine({ partition, registry, levels, sink });
   }
 
   private append(what: Pick<Entry, 'kind' | 'data'>): unknown {
