@@ -240,7 +240,7 @@ export type { UnparsedRecord } from './records/stored-record.js';
 export type { TranscriptBase } from './transcript/transcript.js';
 export {
   transcribeChange,
-  type ChangeCause,
+  type TranscribedCommand,
   type TranscribedChange,
   type TranscribedEntryPayload,
   type TranscriptEnd,

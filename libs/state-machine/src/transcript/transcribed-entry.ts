@@ -10,7 +10,7 @@ export interface TranscribedChange extends Omit<RecordChange, 'before' | 'after'
   readonly after: TranscribedRecord | null;
 }
 
-export type ChangeCause = Pick<
+export type TranscribedCommand = Pick<
   AppliedEntry,
   'commandId' | 'command' | 'actor' | 'provedBy' | 'reason'
 >;
@@ -20,7 +20,7 @@ export type TranscribedEntryPayload =
   /** Changes that one former entry made. The entry's header has their original time. */
   | {
       readonly step: 'changes';
-      readonly cause: ChangeCause;
+      readonly cause: TranscribedCommand;
       readonly changes: readonly TranscribedChange[];
     }
   /** The final state of what changes without an event: claims, and records that have a lease. */

@@ -16,7 +16,7 @@ import { replayLog, type LogEntryArchive } from '@metad/raft';
 import {
   PartitionStateMachine,
   transcribeChange,
-  type ChangeCause,
+  type TranscribedCommand,
   type PartitionProgress,
   type TranscribedChange,
 } from '@metad/state-machine';
@@ -49,7 +49,7 @@ export interface FormerEntry {
   readonly generation: number;
   /** True if the restore has written the entry. */
   readonly isOfRestore: boolean;
-  readonly cause: ChangeCause;
+  readonly cause: TranscribedCommand;
   readonly changes: readonly FormerChange[];
 }
 
