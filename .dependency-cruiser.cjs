@@ -7,7 +7,7 @@ const LIBRARY_ENTRY =
 
 /** The folders of rules that serve every kind. Each other folder holds one built-in kind. */
 const SHARED_RULES =
-  '^libs/kinds/src/rules/(checks|computed|expressions|options|references|dynamic)/';
+  '^libs/kinds/src/rules/(checks|computed|declared-commands|expressions|options|references|dynamic)/';
 
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [

@@ -41,15 +41,37 @@ const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
   'libs/kinds/src/rules/checks/run-checks.ts': 'the keys of a map are sorted',
   'libs/kinds/src/rules/expressions/value-types.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/rules/expressions/values.ts': 'the names are sorted',
+  'libs/kinds/src/declared-commands.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/field-paths.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/commands.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/declared-commands/command-definitions.ts':
+    'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/declared-commands/commands-only.ts':
+    'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/declared-commands/compile-command.ts':
+    'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/declared-commands/evaluate-command.ts':
+    'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/default-size.ts': 'sizes are summed',
+  'libs/kinds/src/rules/patterns.ts': 'work is summed',
+  'libs/kinds/src/rules/plain-data.ts': 'each property is tested on its own',
+  'libs/kinds/src/rules/fields.ts':
+    'the order selects only which error is reported, and every replica parses the same text',
+  'libs/kinds/src/rules/value-validator.ts': 'the names of a value are sorted',
 };
-/** Constructs that the evaluation of expressions needs, and why each one is safe. */
-const IN_EXPRESSIONS = {
-  'expression-checker.ts uses Map': 'the text of the expression determines the order',
-  'value-types.ts uses Map': 'the declaration determines the order',
-  'values.ts uses Map': 'the keys are inserted in sorted order',
-  'values.ts divides': 'IEEE 754 defines the quotient, which is rounded to an integer',
-  'metering.ts divides': 'IEEE 754 defines the quotient, which is rounded to an integer',
-  'metering.ts uses WeakMap': 'an entry lives as long as the value that it describes',
+/** Constructs that expressions and the validation of their values need, and why each one is safe. */
+const EXCEPTIONS = {
+  'expressions/expression-checker.ts uses Map': 'the text of the expression determines the order',
+  'expressions/value-types.ts uses Map': 'the declaration determines the order',
+  'expressions/values.ts uses Map': 'the keys are inserted in sorted order',
+  'expressions/values.ts divides': 'IEEE 754 defines the quotient, which is rounded to an integer',
+  'expressions/metering.ts divides':
+    'IEEE 754 defines the quotient, which is rounded to an integer',
+  'expressions/metering.ts uses WeakMap': 'an entry lives as long as the value that it describes',
+  'declared-commands/compile-command.ts uses Map': 'the two variables are only looked up',
+  'plain-data.ts uses Map': 'the validators are only looked up',
+  'patterns.ts uses Map': 'it caches programs that their source determines',
+  '../declared-commands.ts uses WeakMap': 'it caches what a declaration determines',
 };
 
 function faultsOf(path: string, text = readFileSync(path, 'utf8')): string[] {
@@ -58,8 +80,8 @@ function faultsOf(path: string, text = readFileSync(path, 'utf8')): string[] {
   const faults: string[] = [];
   const visit = (node: ts.Node): void => {
     const fault = faultAt(node, name);
-    const exception = `${relative(join(KINDS, 'expressions'), path)} ${fault}`;
-    if (fault !== null && !(exception in IN_EXPRESSIONS)) {
+    const exception = `${relative(KINDS, path)} ${fault}`;
+    if (fault !== null && !(exception in EXCEPTIONS)) {
       const { line } = source.getLineAndCharacterOfPosition(node.getStart());
       faults.push(`${name}:${line + 1} ${fault}`);
     }
@@ -96,7 +118,8 @@ function faultAt(node: ts.Node, name: string): string | null {
 
 const isMember = ({ parent, text }: ts.Identifier): boolean =>
   (ts.isPropertyAccessExpression(parent) && parent.name.text === text) ||
-  (ts.isPropertyAssignment(parent) && parent.name.getText() === text);
+  ((ts.isPropertyAssignment(parent) || ts.isPropertySignature(parent)) &&
+    parent.name.getText() === text);
 
 /** Returns a decider's file and all files from which it imports values by relative path. */
 function reachedFrom(path: string, seen = new Set<string>()): Set<string> {

@@ -94,11 +94,11 @@ export class CommandCompiler {
   }
 
   compile(): CompiledCommand {
-    const { require = {}, set } = this.command;
-    const requirements = Object.entries(require).map(([name, check]) =>
+    const { command } = this;
+    const requirements = Object.entries(command.require ?? {}).map(([name, check]) =>
       this.compileRequirement(name, check),
     );
-    const assignments = Object.entries(set).map(([path, value]) =>
+    const assignments = Object.entries(command.set).map(([path, value]) =>
       this.compileAssignment(path, value),
     );
     const expressions: Reads[] = [

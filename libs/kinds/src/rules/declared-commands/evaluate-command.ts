@@ -89,13 +89,16 @@ class CommandEvaluation {
   data: JsonRecordData;
   private readonly compiled: CompiledCommand;
   private readonly budget: WorkBudget;
+  private readonly entryTime: DecideContext['now'];
   private bindings: Bindings | null = null;
 
   constructor(
     private readonly call: CommandCall,
     private readonly input: JsonRecordData,
-    private readonly context: DecideContext,
+    context: DecideContext,
   ) {
+    const { now } = context;
+    this.entryTime = now;
     this.data = call.self;
     this.compiled = compiledCommandOf(call.kind, call.command);
     this.budget = WorkBudget.within(context, COMMAND_LIMITS);
@@ -144,7 +147,7 @@ class CommandEvaluation {
       case 'input':
         return this.input[source.name];
       case 'now':
-        return formatIsoTime(this.context.now);
+        return formatIsoTime(this.entryTime);
       case 'expression':
         return toJsonValue(source.run(this.bind(), this.budget), type);
     }
@@ -157,9 +160,7 @@ class CommandEvaluation {
       self: meteredInput(this.call.self, compiled.selfType, budget),
       oldSelf: null,
       input: compiled.inputType && meteredInput(this.input, compiled.inputType, budget),
-      now: compiled.readsNow
-        ? meteredInput(formatIsoTime(this.context.now), NOW_TYPE, budget)
-        : null,
+      now: compiled.readsNow ? meteredInput(formatIsoTime(this.entryTime), NOW_TYPE, budget) : null,
     });
   }
 
