@@ -1,5 +1,6 @@
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { KindRegistry } from '@metad/kinds/rules';
+import { withOriginOf } from '../state/origins.js';
 
 /** A record without its address, version and index. `value` is omitted if it is the event's data. */
 type TranscribedRecord = Pick<StoredRecord, 'ownership' | 'lease' | 'createdAt' | 'updatedAt'> &
@@ -9,7 +10,7 @@ export interface TranscribedChange extends Omit<RecordChange, 'before' | 'after'
   readonly after: TranscribedRecord | null;
 }
 
-export type ChangeCause = Pick<
+export type TranscribedCommand = Pick<
   AppliedEntry,
   'commandId' | 'command' | 'actor' | 'provedBy' | 'reason'
 >;
@@ -19,7 +20,7 @@ export type TranscribedEntryPayload =
   /** Changes that one former entry made. The entry's header has their original time. */
   | {
       readonly step: 'changes';
-      readonly cause: ChangeCause;
+      readonly cause: TranscribedCommand;
       readonly changes: readonly TranscribedChange[];
     }
   /** The final state of what changes without an event: claims, and records that have a lease. */
@@ -46,7 +47,7 @@ export function transcribeChange(change: RecordChange, builtIn: KindRegistry): T
     updatedAt: change.after.updatedAt,
     ...(change.after.value !== data && { value: change.after.value }),
   };
-  const transcribed = { type, kind, namespace, key, version, data, after };
+  const transcribed = withOriginOf(change, { type, kind, namespace, key, version, data, after });
   return hasNoHistory && !builtIn.kindsWithoutHistory.has(kind)
     ? { ...transcribed, hasNoHistory }
     : transcribed;
