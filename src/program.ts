@@ -7,6 +7,7 @@ import { createLogger } from './common/logger.js';
 import { withFlatViews } from './compat/sql/flat-tables.js';
 import { KnownKinds } from './consensus/known-kinds.js';
 import { listProjectionDefinitions } from './projection/projection-definition-provider.js';
+import { followFeatureLevel } from './projection/history/stored-origin.js';
 import { parseSchemaFlags, generateSchemaSetupScript } from './projection/schema/schema-script.js';
 import { readPackageVersion } from './cli/version.js';
 import { runNode } from './run-node.js';
@@ -30,6 +31,7 @@ const USAGE = `metad — run one node of a metad cluster
   metad migrate <old directory>… <target>
   metad config print [--output table|json] [flags of serve]
   metad schema print [--schema metad] [--role metad_node] [--upgrade]
+                     [--level <feature level>]
   metad token create --role reader|writer|operator [--namespace prod] …
   metad --version
 
@@ -185,9 +187,9 @@ async function printSchema(
   const { registry, projections } = program;
   const definitions = listProjectionDefinitions(new KnownKinds(registry), projections);
   const isFlat = process.env['METAD_FORM'] === 'flat';
-  return printResult(
-    await generateSchemaSetupScript(isFlat ? withFlatViews(definitions) : definitions, wanted),
-  );
+  const inForm = isFlat ? withFlatViews(definitions) : definitions;
+  const atLevel = followFeatureLevel(inForm, () => wanted.featureLevel);
+  return printResult(await generateSchemaSetupScript(atLevel, wanted));
 }
 
 /**

@@ -4,10 +4,14 @@ import type { JoinHandshake } from '@metad/raft';
 import type { ClusterClock } from '../common/cluster-clock.js';
 import { LocalNodeInfo } from '../common/local-node-info.js';
 import { CLOCK } from '../common/tokens.js';
-import { FeatureLevelRaiser } from '../consensus/membership/feature-level-raiser.js';
+import {
+  FeatureLevelRaiser,
+  type LevelObstacleReport,
+} from '../consensus/membership/feature-level-raiser.js';
 import { RulesAgreement } from '../consensus/membership/rules-agreement.js';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
 import { PeerHandshake } from '../consensus/membership/peer-handshake.js';
+import { ProjectionService } from '../projection/projection.service.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
@@ -22,6 +26,7 @@ const helloBody = z.looseObject({
   incarnation: z.string().max(64).nullable().default(null),
   former: z.array(z.string()).max(64).default([]),
 });
+const obstacleBody = z.strictObject({ featureLevel: z.int().min(1) });
 const rulesBody = z.strictObject({
   node: name,
   zone: name.nullable(),
@@ -41,6 +46,7 @@ export class NodeOperations {
     private readonly membership: MembershipReconciler,
     private readonly rulesAgreement: RulesAgreement,
     @Inject(CLOCK) private readonly clock: ClusterClock,
+    @Inject(ProjectionService) private readonly projections: ProjectionService | null,
   ) {}
 
   /**
@@ -56,6 +62,12 @@ export class NodeOperations {
   @ReadOnlyAdminOperation('node.describe', EMPTY_BODY_SCHEMA)
   describe(): object {
     return { ...this.nodeInfo, ...this.levels.own() };
+  }
+
+  /** Tells the leader of the system partition whether this node could work at a feature level. */
+  @ReadOnlyAdminOperation('node.obstacle', obstacleBody)
+  async obstacle({ featureLevel }: z.infer<typeof obstacleBody>): Promise<LevelObstacleReport> {
+    return { obstacle: (await this.projections?.findLevelObstacle(featureLevel)) ?? null };
   }
 
   /** Returns the wall-clock time of this node. */

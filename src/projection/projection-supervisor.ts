@@ -5,6 +5,7 @@ import {
   describeFailure,
   areProjectionTablesWritable,
   sqlStateOf,
+  widenViews,
   type ProjectionStopReason,
   type ProjectionProcessor,
   type ProjectionDefinition,
@@ -103,6 +104,11 @@ export class ProjectionSupervisor {
     ProjectionStopReason,
     { readonly at: number; readonly intervalMs: number }
   >();
+  /** The last failed attempt to widen the views of a version, with its monotonic time. */
+  private readonly wideningFailures = new WeakMap<
+    ProjectionVersion,
+    { readonly at: number; readonly reason: string }
+  >();
   private isStopped = false;
   private supervise: () => Promise<void> = async () => undefined;
   private looking: Promise<void> = Promise.resolve();
@@ -142,6 +148,11 @@ export class ProjectionSupervisor {
   buildFailure(projection: string): string | null {
     const { job, before = null } = this.building.get(projection) ?? {};
     return this.refusals.get(projection) ?? (job?.state === 'failed' ? job.reason : before);
+  }
+
+  /** Returns why a version's views could not be widened, or null. */
+  wideningFailure(version: ProjectionVersion): string | null {
+    return version.hasWideViews ? null : (this.wideningFailures.get(version)?.reason ?? null);
   }
 
   /**
@@ -192,7 +203,7 @@ export class ProjectionSupervisor {
     this.trials = new PeriodicTask(
       ports.clock,
       periodMs,
-      () => this.retryRejected(processor),
+      () => this.retryRejected(processor).then(() => this.widenViews(processor)),
       (error) => this.failed(error),
     );
     this.trials.start();
@@ -327,6 +338,30 @@ export class ProjectionSupervisor {
       await processor.exclusive(async () => {
         if (version.fault === fault) version.fault = null;
       });
+    }
+  }
+
+  /**
+   * Widens the views that are due for it, so that users need not wait for a row that requires it. A
+   * failure stops nothing. Attempts are rare, because each one can delay the readers of the views.
+   */
+  private async widenViews(processor: ProjectionProcessor): Promise<void> {
+    const { clock } = this.ports;
+    for (const version of processor.state === 'running' ? processor.versions : []) {
+      const isUsable = version.fault === null || version.fault.kind === 'paused';
+      if (!isUsable || !version.needsWideViews || version.hasWideViews) continue;
+      const last = this.wideningFailures.get(version);
+      if (last && clock.monotonic() - last.at < trialIntervalMaxMs) continue;
+      try {
+        await widenViews(this.database, version);
+        this.wideningFailures.delete(version);
+      } catch (error) {
+        if (sqlStateOf(error) === null || this.isStopped) return;
+        const { message: reason } = error as Error;
+        this.wideningFailures.set(version, { at: clock.monotonic(), reason });
+        if (reason !== last?.reason)
+          this.ports.onTrouble(`projection ${version.name}: ${reason}`, null);
+      }
     }
   }
 

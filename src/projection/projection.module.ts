@@ -9,6 +9,7 @@ import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { DatabaseLinkMonitor } from './database-link-monitor.js';
+import { followFeatureLevel } from './history/stored-origin.js';
 import { NodeProjectionPorts } from './node-projection-ports.js';
 import { NodeReplicaPlacement } from './node-replica-placement.js';
 import {
@@ -33,12 +34,13 @@ function createProjectionService(
   if (database === null) return null;
   const { url, schema } = database;
   const settings = { ...defaultProjectionSettings, url, schema, adapter };
-  let hasLocks = false;
+  let level = 0;
   const listCompiledIn = () => {
     const compiledIn = [...registry.definitions(), ...program.projections];
-    return adapter?.definitions(compiledIn) ?? compiledIn;
+    return followFeatureLevel(adapter?.definitions(compiledIn) ?? compiledIn, () => level);
   };
-  const kinds = new ProjectionDefinitionProvider(listCompiledIn, known, () => hasLocks);
+  const hasLocks = (): boolean => level >= LEVEL_OF.locks;
+  const kinds = new ProjectionDefinitionProvider(listCompiledIn, known, hasLocks);
   const publicName = (name: string): string => {
     const alias = adapter?.publicNames.get(name);
     // A declared kind can have a projection with the same name as the alias.
@@ -50,9 +52,9 @@ function createProjectionService(
   const service = new ProjectionService(() => kinds.now(), dependencies, settings);
   known.onChange(() => service.follow());
   directory.onChange(({ featureLevel }) => {
-    if (hasLocks || featureLevel < LEVEL_OF.locks) return;
-    hasLocks = true;
-    service.follow();
+    const hadLocks = hasLocks();
+    level = Math.max(level, featureLevel);
+    if (hasLocks() && !hadLocks) service.follow();
   });
   return service;
 }

@@ -5,11 +5,13 @@ import {
   sleepBeforeRetry,
   type DeadLetterManager,
   describeFailure,
+  findWideningObstacle,
   type PgDatabase,
   type ProjectionVersion,
   type SqlDatabase,
 } from '@metad/projection';
 import { DatabaseLinkMonitor, type DatabaseLinkPeers } from './database-link-monitor.js';
+import { ORIGIN_LEVEL } from './history/stored-origin.js';
 import { readTrimmedThrough } from './history/trimmed-through.js';
 import { ErasureCleaner } from './erasure/erasure-cleaner.js';
 import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
@@ -261,7 +263,17 @@ export class ProjectionService {
 
   /** Says why a projection's view cannot be replaced, or returns null. */
   viewWaitOf(projection: string): string | null {
-    return this.running?.kinds.viewWaits.warningOf(projection) ?? null;
+    return this.running?.viewWaitOf(projection) ?? null;
+  }
+
+  /**
+   * Returns why the history could not show the origins of changes at a feature level, or null. Also
+   * returns null while the database is not open, because an outage must not prevent a raise.
+   */
+  async findLevelObstacle(featureLevel: number): Promise<string | null> {
+    const history = this.projected().definitions.find(({ name }) => name === 'history');
+    if (featureLevel < ORIGIN_LEVEL || this.session === null || !history) return null;
+    return findWideningObstacle(this.session.database, history).catch(() => null);
   }
 
   /** Returns the name under which admin replies and metrics show a projection. */

@@ -12,6 +12,13 @@ import {
 } from '@metad/projection';
 import { LEASE_EXPIRY_COLUMN, OWNER_COLUMNS } from '@metad/kinds';
 import { HISTORY_START_EVENT_TYPE, toRecordMetadataColumn } from '@metad/kinds/queries';
+import {
+  DATA_WITHOUT_ORIGIN_SQL,
+  encodeDataCell,
+  isCellWithOrigin,
+  ORIGIN_COLUMNS,
+  ORIGIN_LEVEL,
+} from './stored-origin.js';
 
 /**
  * The SQL expression that converts the time of a change to a timestamp. It has an expression index,
@@ -19,34 +26,52 @@ import { HISTORY_START_EVENT_TYPE, toRecordMetadataColumn } from '@metad/kinds/q
  */
 export const CHANGED_AT = 'to_timestamp(valid_from / 1000.0::float8)';
 
+/** The parts in which the views below `ORIGIN_LEVEL` and the wide views differ. */
+interface ViewForm {
+  /** The SQL expression for the stored data of the event. */
+  readonly data: string;
+  readonly lastColumns: typeof ORIGIN_COLUMNS;
+}
+
+const NARROW: ViewForm = { data: 'data', lastColumns: [] };
+const WIDE: ViewForm = { data: DATA_WITHOUT_ORIGIN_SQL, lastColumns: ORIGIN_COLUMNS };
+
+const selectLastColumns = ({ lastColumns }: ViewForm): string =>
+  lastColumns.map(({ name, sql }) => `, ${sql} AS ${name}`).join('');
+
+const describeLastColumns = ({ lastColumns }: ViewForm): Record<string, string> =>
+  Object.fromEntries(lastColumns.map(({ name, about }) => [name, about]));
+
 /**
- * The part of the SELECT list that the SQL views `history` and `change` have in common. It converts
+ * Returns the part of the SELECT list that the SQL views `history` and `change` have in common. It converts
  * stored milliseconds to timestamps. To save space, the `data` column is stored as null when it
  * equals `record`, so the views fall back to `record`.
  */
-const SHARED_VIEW_COLUMNS = `type, version, owner, fence, to_timestamp(owned_until / 1000.0) AS owned_until,
+const sharedViewColumns = ({
+  data,
+}: ViewForm): string => `type, version, owner, fence, to_timestamp(owned_until / 1000.0) AS owned_until,
     to_timestamp(expires_at / 1000.0) AS expires_at,
-    to_timestamp(created_at / 1000.0) AS created_at, coalesce(data, record) AS data, record,
+    to_timestamp(created_at / 1000.0) AS created_at, coalesce(${data}, record) AS data, record,
     command, command_id, actor, proved_by, reason, partition`;
 
 /**
  * Returns the SELECT of the `history` view. A record's changes are ordered by log index rather than
  * by time, because the timestamps of log entries can go backward.
  */
-const historyView = (table: string): string => `
-  SELECT kind, namespace, record_id, valid_from_index, step, ${CHANGED_AT} AS valid_from, ${SHARED_VIEW_COLUMNS},
+const historyView = (table: string, form: ViewForm): string => `
+  SELECT kind, namespace, record_id, valid_from_index, step, ${CHANGED_AT} AS valid_from, ${sharedViewColumns(form)},
     lead(valid_from_index) OVER record AS valid_to_index,
-    to_timestamp(lead(valid_from) OVER record / 1000.0) AS valid_to
+    to_timestamp(lead(valid_from) OVER record / 1000.0) AS valid_to${selectLastColumns(form)}
   FROM ${table}
   WINDOW record AS (PARTITION BY kind, namespace, record_id ORDER BY valid_from_index, step)`;
 
-/** Returns the SELECT of the `change` view. Editing it, even its spaces, forces a rebuild. */
-const selectChanges = (table: string): string =>
-  `SELECT ${CHANGED_AT} AS changed_at, kind, namespace, record_id, ${SHARED_VIEW_COLUMNS},
+/** Returns the SELECT of the `change` view. Editing its narrow form, even its spaces, forces a rebuild. */
+const selectChanges = (table: string, form: ViewForm): string =>
+  `SELECT ${CHANGED_AT} AS changed_at, kind, namespace, record_id, ${sharedViewColumns(form)},
       valid_from_index AS index, step,
       format('m1.%s.%s.%s',
         (SELECT min(incarnation) FROM checkpoint WHERE projection = 'history'),
-        partition, valid_from_index) AS position
+        partition, valid_from_index) AS position${selectLastColumns(form)}
     FROM ${table}, ${SQL_JOIN_TO_MAKE_VIEW_READ_ONLY}`;
 
 /**
@@ -55,10 +80,10 @@ const selectChanges = (table: string): string =>
  * indexes for any filter. The function returns each record's last change up to a given time; the
  * `_as_of` functions of the other tables call it.
  */
-const changeView = (table: string, schema: string): readonly string[] => [
+const changeView = (table: string, schema: string, form: ViewForm): readonly string[] => [
   `CREATE OR REPLACE VIEW change AS
-    ${selectChanges(table)}`,
-  ...Object.entries(CHANGE_ABOUT).map(
+    ${selectChanges(table, form)}`,
+  ...Object.entries({ ...CHANGE_ABOUT, ...describeLastColumns(form) }).map(
     ([column, about]) => `COMMENT ON COLUMN change.${column} IS '${about}'`,
   ),
   `COMMENT ON VIEW change IS 'Every change as it was appended: who, when, what'`,
@@ -95,6 +120,30 @@ const CHANGE_ABOUT = {
   index: 'Log index of the change, which orders those of a partition',
   position: 'Of the write, as in replies',
 };
+
+const viewsOf = (
+  form: ViewForm,
+): Pick<ProjectionTableDefinition, 'view' | 'further' | 'furtherViews'> => ({
+  view: {
+    select: (table) => historyView(table, form),
+    about: {
+      valid_from: 'Time of the change, as recorded in the Raft log',
+      created_at: 'Creation time of the record, as recorded in the Raft log',
+      data: 'Data of the event',
+      valid_to_index: 'Log index of the next change to the record; null if there is none yet',
+      valid_to: 'Time of the next change to the record; null if there is none yet',
+      ...describeLastColumns(form),
+    },
+  },
+  further: (table, schema) => changeView(table, schema, form),
+  furtherViews: [
+    {
+      name: 'change',
+      select: (table) => selectChanges(table, form),
+      function: 'record_as_of(text, timestamptz)',
+    },
+  ],
+});
 
 const optional = true;
 
@@ -163,22 +212,17 @@ const HISTORY_TABLE: ProjectionTableDefinition = {
     { name: 'proved_by', type: 'text', optional, about: 'Authenticated identity of the caller' },
     { name: 'reason', type: 'text', optional, about: 'Reason given for the change' },
   ],
-  view: {
-    select: historyView,
-    about: {
-      valid_from: 'Time of the change, as recorded in the Raft log',
-      created_at: 'Creation time of the record, as recorded in the Raft log',
-      data: 'Data of the event',
-      valid_to_index: 'Log index of the next change to the record; null if there is none yet',
-      valid_to: 'Time of the next change to the record; null if there is none yet',
-    },
-  },
-  further: changeView,
-  furtherViews: [
-    { name: 'change', select: selectChanges, function: 'record_as_of(text, timestamptz)' },
-  ],
+  ...viewsOf(NARROW),
   functions: checkedFunctions,
+  wideViews: {
+    replaces: viewsOf(WIDE),
+    column: 'intent',
+    isNeededFor: (row) => isCellWithOrigin(row[DATA_POSITION]),
+    privilegeHint: `run the output of \`metad schema print --upgrade --level ${ORIGIN_LEVEL}\` as the schema's owner`,
+  },
 };
+
+const DATA_POSITION: number = HISTORY_TABLE.columns.findIndex(({ name }) => name === 'data');
 
 /**
  * The projection that stores every change of every record, with the command and actor that caused
@@ -224,7 +268,10 @@ function rowOf(event: Omit<CommittedEvent, 'before' | 'partition'>): Row {
     version,
     ...OWNERSHIP_COLUMNS.map((column) => (after ? column.cell(after) : null)),
     after ? after.createdAt : null,
-    after && isJsonEqual(data, after.value) ? null : canonicalJson(data),
+    encodeDataCell(
+      after && isJsonEqual(data, after.value) ? null : canonicalJson(data),
+      event.origin,
+    ),
     after ? canonicalJson(after.value) : null,
     event.command,
     event.commandId,

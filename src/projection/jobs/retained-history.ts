@@ -15,6 +15,11 @@ import {
   type Lineage,
 } from '../history/former-layouts.js';
 import { CHANGED_AT } from '../history/history.projection.js';
+import {
+  DATA_WITHOUT_ORIGIN_SQL,
+  HAS_ORIGIN_SQL,
+  ORIGIN_COLUMNS,
+} from '../history/stored-origin.js';
 
 /**
  * The table that receives the history rows which would otherwise be dropped with a replaced table.
@@ -118,9 +123,17 @@ export async function retainHistoryRows(
     const copy = async (session: SqlSession): Promise<number> => {
       if ((await session.run({ text: `${lacking} LIMIT 1`, values })).rows.length === 0) return 0;
       if (!(await exists(session, RETAINED_HISTORY_TABLE))) await createTable(session, live);
-      const columns = await sharedColumns(session, replaced, RETAINED_HISTORY_TABLE);
+      const from = `FROM ${replaced} WHERE ctid = ANY(ARRAY(${lacking}))`;
+      const cells = await listSharedCells(session, replaced);
+      const withOrigin = `SELECT ${from} AND ${HAS_ORIGIN_SQL} LIMIT 1`;
+      if ((await session.run({ text: withOrigin, values })).rows.length > 0) {
+        await addOriginColumns(session);
+        cells.set('data', DATA_WITHOUT_ORIGIN_SQL);
+        for (const { name, sql } of ORIGIN_COLUMNS) cells.set(name, sql);
+      }
+      const columns = [...cells.keys()].map(quoteIdentifier).join(', ');
       const text = `INSERT INTO ${RETAINED_HISTORY_TABLE} (incarnation, ${columns})
-        SELECT $6, ${columns} FROM ${replaced} WHERE ctid = ANY(ARRAY(${lacking})) ON CONFLICT DO NOTHING`;
+        SELECT $6, ${[...cells.values()].join(', ')} ${from} ON CONFLICT DO NOTHING`;
       return (await session.run({ text, values: [...values, incarnation] })).count;
     };
     count += await database.transaction(copy, { durable: true });
@@ -222,13 +235,28 @@ async function createTable(session: SqlSession, like: string): Promise<void> {
   });
 }
 
-/** Returns the list of the columns that both tables have. Another release may have built one. */
-async function sharedColumns(session: SqlSession, one: string, other: string): Promise<string> {
+/** Users read the table itself, so it has the origin in columns, as the views do. */
+async function addOriginColumns(session: SqlSession): Promise<void> {
+  const { rows } = await session.run({
+    text: 'SELECT FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname = ANY($2)',
+    values: [RETAINED_HISTORY_TABLE, ORIGIN_COLUMNS.map(({ name }) => name)],
+  });
+  // Even an ALTER TABLE that changes nothing waits for the table's readers.
+  if (rows.length === ORIGIN_COLUMNS.length) return;
+  const additions = ORIGIN_COLUMNS.map(({ name, type }) => `ADD IF NOT EXISTS ${name} ${type}`);
+  await session.run({ text: `ALTER TABLE ${RETAINED_HISTORY_TABLE} ${additions.join(', ')}` });
+}
+
+/**
+ * Returns the SQL expression for each column that `RETAINED_HISTORY_TABLE` shares with a history table,
+ * by its name. Another release may have built either table.
+ */
+async function listSharedCells(session: SqlSession, table: string): Promise<Map<string, string>> {
   const { rows } = await session.run<{ readonly name: string }>({
     text: `SELECT attname AS name FROM pg_attribute
       WHERE attrelid IN (to_regclass($1), to_regclass($2)) AND attnum > 0 AND NOT attisdropped
       GROUP BY attname HAVING count(*) = 2`,
-    values: [one, other],
+    values: [table, RETAINED_HISTORY_TABLE],
   });
-  return rows.map(({ name }) => quoteIdentifier(name)).join(', ');
+  return new Map(rows.map(({ name }) => [name, quoteIdentifier(name)]));
 }

@@ -1,5 +1,9 @@
 import { parseArgs } from 'node:util';
 import {
+  createOrReplaceView,
+  LOCK_VERSION_CATALOG,
+  serializeTableDefinitions,
+  withWideViews,
   openLiveProjectionVersions,
   quoteIdentifier,
   SCHEMA_LOCK_TIMEOUT,
@@ -9,6 +13,7 @@ import {
   type SqlSession,
   type SqlStatement,
 } from '@metad/projection';
+import { FEATURE_LEVELS } from '@metad/state-machine';
 import type { QueryRunner } from 'typeorm';
 import { UnknownFlagError } from '../../config/command-line.js';
 import { MIGRATIONS } from '../../../migrations/index.js';
@@ -24,29 +29,35 @@ interface SchemaScriptOptions {
 }
 
 /**
- * Parses the `--schema`, `--role` and `--upgrade` flags. Throws UnknownFlagError if the arguments
- * are invalid.
+ * Parses the `--schema`, `--role`, `--upgrade` and `--level` flags. Throws UnknownFlagError if the
+ * arguments are invalid. A new schema is by default for a new cluster, which has the highest feature
+ * level. An upgrade by default keeps a downgrade possible.
  */
 export function parseSchemaFlags(
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
-): SchemaScriptOptions {
+): SchemaScriptOptions & { readonly featureLevel: number } {
   const options = {
     schema: { type: 'string' },
     role: { type: 'string' },
     upgrade: { type: 'boolean' },
+    level: { type: 'string' },
   } as const;
   try {
     const {
       schema = environment['DATABASE_SCHEMA'],
       role = null,
       upgrade,
+      level = upgrade === true ? '1' : String(FEATURE_LEVELS.length),
     } = parseArgs({
       args: [...args],
       options,
     }).values;
     if (schema === undefined) throw new Error('--schema or DATABASE_SCHEMA is needed');
-    return { schema, role, ...(upgrade === true && { upgrade }) };
+    const featureLevel = Number(level);
+    if (!/^[1-9]\d*$/.test(level) || featureLevel > FEATURE_LEVELS.length)
+      throw new Error(`--level must be a feature level from 1 to ${FEATURE_LEVELS.length}`);
+    return { schema, role, featureLevel, ...(upgrade === true && { upgrade }) };
   } catch (error) {
     throw new UnknownFlagError((error as Error).message);
   }
@@ -109,6 +120,10 @@ async function upgradeStatements(
 ${steps.join('\n')}
 END IF;`);
   }
+  for (const definition of definitions) {
+    if (definition.needsWideViews?.() === true)
+      migrations.push(await wideningBlock(definition, schema));
+  }
   const tables = definitions.flatMap((definition) => definition.tables);
   return [
     `DO $migration$ BEGIN
@@ -128,6 +143,31 @@ END LOOP;
 END $migration$`,
     ...tables.flatMap((one) => one.functions?.(quoteIdentifier(schema)) ?? []),
   ];
+}
+
+/**
+ * Returns a PL/pgSQL block that gives a projection's live tables their wide views. Its statements are
+ * recorded for version 0, which no table has, and the block substitutes the live version.
+ */
+async function wideningBlock(definition: ProjectionDefinition, schema: string): Promise<string> {
+  const steps: string[] = [];
+  for (const table of definition.tables) {
+    const recorder = new EmptySchema(schema);
+    await createOrReplaceView(recorder, withWideViews(table), 0);
+    const names = `'"${table.name}_v0"', quote_ident('${table.name}_v' || live)`;
+    steps.push(
+      ...recorder.statements.map((one) => `EXECUTE replace($step$${one}$step$, ${names});`),
+    );
+  }
+  return `DECLARE live integer; BEGIN
+${LOCK_VERSION_CATALOG};
+SELECT version INTO live FROM projection_version WHERE projection = '${definition.name}' AND state = 'live'
+AND shape = $shape$${serializeTableDefinitions(definition)}$shape$;
+IF live IS NULL THEN
+RAISE 'the table of ${definition.name} has another declaration than this script expects; print the script with the METAD_FORM of the nodes, after they have been upgraded';
+END IF;
+${steps.join('\n')}
+END;`;
 }
 
 /**

@@ -102,4 +102,6 @@ export interface ProjectionDefinition {
    * the tables then replaces the `_as_of` function, which a node that knew less may have created.
    */
   readonly hasCompleteFieldHistory?: boolean;
+  /** Returns true once the tables should have their `wideViews`, even if no row needs them yet. */
+  readonly needsWideViews?: () => boolean;
 }

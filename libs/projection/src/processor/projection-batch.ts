@@ -340,6 +340,7 @@ class BatchSink implements RowSink {
   append(shape: ProjectionTableDefinition, row: Row): void {
     if (this.batch.omitsRow?.(row) === true) return;
     const [table, cursor] = this.target(shape);
+    if (this.version && shape.wideViews?.isNeededFor(row) === true) this.version.hasWideRows = true;
     const text = encodeCopyRow(row);
     cursor.digest.addText(table.seed, text);
     this.batch.bufferOf(table).append(cursor, text);

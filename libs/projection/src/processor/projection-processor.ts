@@ -23,7 +23,8 @@ import {
 } from './processor-options.js';
 import type { ProjectionVersion } from './projection-version.js';
 import { RejectedRows } from './rejected-rows.js';
-import { classifySqlError } from '../postgres/sql-database.js';
+import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
+import { widenViews } from '../rebuild/widen-views.js';
 import { SharedCursors } from '../shared/shared-cursors.js';
 import { InterruptibleSleep } from './interruptible-sleep.js';
 import type { Watermark } from './watermark.js';
@@ -324,7 +325,11 @@ export class ProjectionProcessor {
     const incarnations = await loadProjectionCursors(database, this.live, partitions, incarnation);
     await loadDeadLetterBlockedRecords(database, this.live);
     for (const [version, found] of incarnations) await this.ports.inspect?.(version, found);
-    for (const version of this.live) this.checkpointCache.loaded(version);
+    for (const version of this.live) {
+      // A database that has lost commits may have the narrow views again.
+      version.hasWideViews = false;
+      this.checkpointCache.loaded(version);
+    }
     this.collector.reset();
     this.shared.loaded();
     this.reload = false;
@@ -419,6 +424,9 @@ export class ProjectionProcessor {
   private async write(batch: ProjectionBatch): Promise<void> {
     if (batch.isEmpty) return;
     const sealed = prepareRowBatchForWrite(batch);
+    for (const version of this.live) {
+      if (version.hasWideRows && !version.hasWideViews) await this.widenViewsFor(batch, version);
+    }
     const isHandedOver = (): boolean =>
       sealed.moves.some(({ cursor }) => this.ports.writes?.(cursor.partition) === false);
     await writeBatchWithRetry(
@@ -446,6 +454,20 @@ export class ProjectionProcessor {
       this.checkpointCache.moved(cursor.projection, cursor.partition, to);
     this.shared.wrote(new Set(sealed.moves.map(({ cursor }) => cursor.partition)));
     if (batch.collected.length > 0) this.ports.onWritten?.(batch.collected);
+  }
+
+  /** Widens a projection's views before a batch writes to it. A failure stops only that projection. */
+  private async widenViewsFor(batch: ProjectionBatch, version: ProjectionVersion): Promise<void> {
+    if (!batch.tables().some(({ table }) => version.tables.includes(table))) return;
+    const widen = (): Promise<void> => widenViews(this.ports.database, version);
+    const persists = (): Promise<boolean> =>
+      widen().then(
+        () => false,
+        () => true,
+      );
+    await widen().catch((error: Error) => {
+      throw sqlStateOf(error) === null ? error : new RejectedRows(version, null, error, persists);
+    });
   }
 
   /**

@@ -104,6 +104,10 @@ export class ProjectionVersion {
   successor: PendingTableChange | null = null;
   /** True if the tables showed only whole transactions when this node last read or wrote `is_whole`. */
   isWhole = false;
+  /** True once this node has produced a row that only the `wideViews` of its table show correctly. */
+  hasWideRows = false;
+  /** True if this node has found that the database has the `wideViews` of these live tables. */
+  hasWideViews = false;
 
   constructor(
     readonly definition: ProjectionDefinition,
@@ -131,6 +135,11 @@ export class ProjectionVersion {
   /** True if the tables match the projection's current declaration. */
   get matchesDeclaration(): boolean {
     return this.successor === null && !this.isFrozen;
+  }
+
+  /** The rows count too, because a node can apply an entry before it learns of the feature level. */
+  get needsWideViews(): boolean {
+    return this.hasWideRows || this.definition.needsWideViews?.() === true;
   }
 
   tableOf(shape: ProjectionTableDefinition): VersionedTable {

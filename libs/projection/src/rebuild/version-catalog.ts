@@ -24,6 +24,7 @@ import {
   withSavepoint,
 } from '../table/table-view.js';
 import { tableName, type Column, type ProjectionTableDefinition } from '../table/table-shape.js';
+import { listTablesAsShown } from '../table/wide-views.js';
 import { ProjectionJobEntity } from './projection-job.entity.js';
 import {
   ProjectionVersionEntity,
@@ -81,6 +82,7 @@ const UNSERIALIZED = new Set([
   'missing',
   'functions',
   'furtherViews',
+  'wideViews',
   'isPending',
   'keepsRemovedColumns',
 ]);
@@ -161,7 +163,8 @@ async function openVersion(
   if (!mayCreate) return null;
   const version = await createProjectionVersion(session, definition, 'log');
   await markLive(session, definition, version);
-  for (const table of definition.tables) await createOrReplaceView(session, table, version);
+  for (const table of await listTablesAsShown(session, definition, definition.needsWideViews?.()))
+    await createOrReplaceView(session, table, version);
   return new ProjectionVersion(definition, version);
 }
 
@@ -509,7 +512,8 @@ export async function activateProjectionVersion(
     // The catalog comes first, because its lock keeps other nodes from extending the views meanwhile.
     await markLive(session, definition, version.version);
     await copyWholeMarks(session);
-    for (const table of definition.tables) await redirect(session, table, version.version);
+    for (const table of await listTablesAsShown(session, definition, version.needsWideViews))
+      await redirect(session, table, version.version);
   };
   await database.transaction(work, { durable: true, lockMs: writersLockMs });
 }

@@ -19,6 +19,7 @@ import {
 import { isRemovedColumn, readViewColumns } from '../table/view-columns.js';
 import { hasViewFeed } from '../table/view-feed.js';
 import { pointInTimeSignature, replaceFurtherView, viewSelectSql } from '../table/table-view.js';
+import { listTablesAsShown } from '../table/wide-views.js';
 import { hasOtherDeclaration, ignoreAccessRuleViolation } from './version-catalog.js';
 
 /** How long a check or a repair waits for a table or a view that another session has locked. */
@@ -77,7 +78,7 @@ export async function findViewDefects(
     const { version, signature } = state;
     if (await hasOtherDeclaration(database, definition, version)) break;
     const defects: string[] = [];
-    for (const table of definition.tables)
+    for (const table of await listTablesAsShown(database, definition))
       defects.push(...(await checkViewsOfTable(database, definition, table, version)));
     if (defects.length === 0) break;
     // A switch during the check makes correct views differ from the version that was read before.
@@ -95,11 +96,10 @@ export async function repairFurtherViews(
   database: SqlDatabase,
   definition: ProjectionDefinition,
 ): Promise<void> {
-  const tables = definition.tables.filter(({ furtherViews }) => furtherViews !== undefined);
-  if (tables.length === 0) return;
+  if (definition.tables.every(({ furtherViews }) => furtherViews === undefined)) return;
   const version = (await readViewStates(database, [definition])).get(definition.name)?.version;
   if (version === undefined) return;
-  for (const table of tables) {
+  for (const table of await listTablesAsShown(database, definition)) {
     const source = quoteIdentifier(tableName(table, version));
     for (const view of await listFurtherViews(database, table)) {
       if (!(await viewExists(database, view.name))) continue;

@@ -78,6 +78,18 @@ export interface FurtherView {
   readonly function?: string;
 }
 
+/** Views with further columns, which replace a table's released views; see `wide-views.ts`. */
+export interface WideViews {
+  /** The properties of the table that change. Every view keeps its columns, in their order. */
+  readonly replaces: Pick<ProjectionTableDefinition, 'view' | 'further' | 'furtherViews'>;
+  /** A column that only the wide views have. */
+  readonly column: string;
+  /** Returns true if the narrow views would show an appended row wrongly. */
+  isNeededFor(row: Row): boolean;
+  /** Tells an operator what to do if the node's role may not replace the views. */
+  readonly privilegeHint: string;
+}
+
 /**
  * Declares a projection's table independently of its version. Version 2 of `resource` is stored in
  * `resource_v2`, and the view `resource` shows the live version. The writer adds a `partition`
@@ -129,6 +141,8 @@ export interface ProjectionTableDefinition {
   readonly further?: (table: string, schema: string) => readonly string[];
   /** Describes the views of `further`, so that they are verified and repaired. Causes no rebuild. */
   readonly furtherViews?: readonly FurtherView[];
+  /** Only for an append-only table. Causes no rebuild. */
+  readonly wideViews?: WideViews;
   /**
    * Returns statements that replace functions after `further` has run. Unlike `further`, these
    * statements can change without a rebuild, because they also run whenever the table is opened.

@@ -14,11 +14,12 @@ import {
   type ChangedParams,
 } from './changed-since.js';
 import { historyScopeOf } from './history-queries.js';
+import { CHANGES_WITH_ORIGINS, ORIGIN_COLUMN_NAMES, withOrigin } from './origin-columns.js';
 
 /**
  * Builds the `BatchesSince` query, which finds the batches and transactions that changed several
  * records, including one that `ChangedSince` selects with the same parameters. Each item lists all
- * those records. A change of only managed fields or a reconciled status does not count.
+ * those records, each with its last change by the batch. A change of only managed fields or a reconciled status does not count.
  */
 export const buildBatchesQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   defineListQuery<ChangedParams>({
@@ -36,10 +37,10 @@ export const buildBatchesQuery = (kinds: readonly KindDeclaration[]): QueryDefin
       namespace,
       commandId,
       command,
-      changes: (changes as SqlRow[]).map((one) => ({
-        ...one,
-        at: databaseTimeToIsoString(one['at']),
-      })),
+      changes: (changes as SqlRow[]).map((one) => {
+        const { kind, id, version, at } = one;
+        return withOrigin({ kind, id, version, at: databaseTimeToIsoString(at) }, one);
+      }),
     }),
   });
 
@@ -58,10 +59,11 @@ function batches(
     FROM (SELECT DISTINCT c.namespace, c.command_id, c.command FROM change c
       WHERE ${conditions.join(' AND ')}) b
     CROSS JOIN LATERAL (SELECT json_agg(one ORDER BY one.kind, one.id) AS changes FROM (
-        SELECT c.kind, c.record_id AS id, max(c.version) AS version, max(c.changed_at) AS at
-        FROM change c WHERE c.command_id = b.command_id AND c.namespace = b.namespace
+        SELECT DISTINCT ON (c.kind, c.record_id) c.kind, c.record_id AS id, c.version,
+          c.changed_at AS at, ${ORIGIN_COLUMN_NAMES.join(', ')}
+        FROM ${CHANGES_WITH_ORIGINS} c WHERE c.command_id = b.command_id AND c.namespace = b.namespace
           AND ${hasHistorySql(kinds, bind)} AND ${desiredChangeSql(kinds, bind)}
-        GROUP BY c.kind, c.record_id
+        ORDER BY c.kind, c.record_id, c.index DESC, c.step DESC
       ) one HAVING count(*) > 1) r
   ) batches`;
 }

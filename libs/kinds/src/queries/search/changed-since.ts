@@ -26,6 +26,7 @@ import {
   historyRowToRecord,
   historyScopeOf,
 } from './history-queries.js';
+import { CHANGES_WITH_ORIGINS, ORIGIN_COLUMN_NAMES, withOrigin } from './origin-columns.js';
 import { IS_REWRITE_SQL } from '../../rules/dynamic/rewrites.js';
 import { IS_RESEALING_SQL } from '../../rules/secrets/resealing.js';
 
@@ -92,6 +93,7 @@ export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): Que
 const CHANGE = `c.kind, c.namespace, c.record_id, c.index, c.step, c.type, c.version, c.owner,
   c.fence, c.owned_until, c.expires_at, c.created_at, c.changed_at AS valid_from, c.record,
   c.actor, c.proved_by`;
+const CHANGE_AND_ORIGIN = [CHANGE, ...ORIGIN_COLUMN_NAMES].join(', c.');
 const SAME = 'c.kind = r.kind AND c.namespace = r.namespace AND c.record_id = r.record_id';
 const FIRST = '(first.index, first.step)';
 
@@ -189,10 +191,10 @@ function changedRecords(
     AND (${stateOf('c')} IS DISTINCT FROM c.previous OR ${secretsOf('c')} IS DISTINCT FROM c.previous_secrets)
     AND (${differsFromBefore(stateOf)} OR c.has_new_secrets AND ${differsFromBefore(secretsOf)})`;
   const revivesOrDeletes = `(${stateOf('before')} IS NULL) <> (${stateOf('now')} IS NULL)`;
-  const withPrevious = `SELECT ${CHANGE}, ${IS_REWRITE_SQL} OR ${IS_RESEALING_SQL} AS keeps_values,
+  const withPrevious = `SELECT ${CHANGE_AND_ORIGIN}, ${IS_REWRITE_SQL} OR ${IS_RESEALING_SQL} AS keeps_values,
       lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous,
       lag(${secretsOf('c')}, 1, ${secretsOf('before')}) OVER (ORDER BY c.index, c.step) AS previous_secrets
-    FROM change c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}`;
+    FROM ${CHANGES_WITH_ORIGINS} c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}`;
   // Sealed texts also differ after a resealing, so they count only once another write has changed them.
   const others = `SELECT * FROM (
       SELECT *, bool_or(NOT c.keeps_values AND ${secretsOf('c')} IS DISTINCT FROM c.previous_secrets)
@@ -209,7 +211,8 @@ function changedRecords(
       ORDER BY c.index, c.step LIMIT 1) first
     LEFT JOIN LATERAL (SELECT ${CHANGE} FROM change c
       WHERE ${SAME} AND (c.index, c.step) < ${FIRST} ${newest}) before ON true
-    CROSS JOIN LATERAL (SELECT ${CHANGE} FROM change c WHERE ${SAME} ${newest}) now
+    CROSS JOIN LATERAL (SELECT ${CHANGE_AND_ORIGIN} FROM ${CHANGES_WITH_ORIGINS} c
+      WHERE ${SAME} ${newest}) now
     LEFT JOIN LATERAL (${by ? others : 'SELECT'}) other ON ${by ? 'true' : 'false'}
   ) changed`;
 }
@@ -235,14 +238,13 @@ function changedItem(kinds: readonly KindDeclaration[], row: SqlRow): QueryResul
   };
 }
 
-const changeSummary = ({
-  type,
-  actor,
-  proved_by: provedBy,
-  valid_from: at,
-}: SqlRow): QueryResultItem => ({
-  type,
-  at: databaseTimeToIsoString(at),
-  ...(actor !== null && { actor }),
-  ...(provedBy !== null && { provedBy }),
-});
+function changeSummary(row: SqlRow): QueryResultItem {
+  const { type, actor, proved_by: provedBy, valid_from: at } = row;
+  const summary = {
+    type,
+    at: databaseTimeToIsoString(at),
+    ...(actor !== null && { actor }),
+    ...(provedBy !== null && { provedBy }),
+  };
+  return withOrigin(summary, row);
+}

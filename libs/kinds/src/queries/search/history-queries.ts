@@ -19,6 +19,7 @@ import {
 } from '../query-definition.js';
 import { databaseTimeToIsoString, rowToRecordItem, copyNonNullColumns } from '../record-columns.js';
 import { equalsFilter } from './filters.js';
+import { CHANGES_WITH_ORIGINS, ORIGIN_COLUMN_NAMES, ORIGIN_FIELDS } from './origin-columns.js';
 import { partitionKeysMatchingFilter, requireMatchingKinds } from './record-search.js';
 
 type Kinds = readonly KindDeclaration[];
@@ -133,7 +134,7 @@ export const recordKindSqlCondition = (kind: string, bind: BindSqlParameter): st
  */
 const HISTORY_ROWS = `(SELECT *, index AS valid_from_index, changed_at AS valid_from,
     lead(index) OVER changes AS valid_to_index, lead(changed_at) OVER changes AS valid_to
-  FROM change
+  FROM ${CHANGES_WITH_ORIGINS} change
   WINDOW changes AS (PARTITION BY kind, namespace, record_id ORDER BY index, step)) history`;
 
 /** Replaces a column of a history row by `value` if the row is at or before the horizon. */
@@ -150,7 +151,7 @@ const TRIMMED_HISTORY_ROWS = `(SELECT kind, namespace, record_id, partition, val
     created_at, record, ${beforeHorizon('step', '0')},
     ${beforeHorizon('type', `'${HISTORY_START_EVENT_TYPE}'`)},
     ${beforeHorizon('data', `CASE type WHEN '${HISTORY_START_EVENT_TYPE}' THEN data ELSE '{}' END`)},
-    ${['command', 'command_id', 'actor', 'proved_by', 'reason'].map((name) => beforeHorizon(name)).join(', ')}
+    ${['command', 'command_id', 'actor', 'proved_by', 'reason', ...ORIGIN_COLUMN_NAMES].map((name) => beforeHorizon(name)).join(', ')}
   FROM ${HISTORY_ROWS}
     LEFT JOIN (SELECT partition, index AS horizon FROM history__horizon) h USING (partition)
   WHERE horizon IS NULL OR valid_from_index > horizon
@@ -194,6 +195,7 @@ function historyItem(kinds: Kinds, row: SqlRow): QueryResultItem {
     ['actor', 'actor'],
     ['provedBy', 'proved_by'],
     ['reason', 'reason'],
+    ...ORIGIN_FIELDS,
   ]);
 }
 
@@ -222,7 +224,7 @@ export const buildRecordHistoryQuery = (kinds: Kinds): QueryDefinition => {
       projection: 'history',
       dependsOn: ({ kind, id }) => ({ kind, id }),
       from: TRIMMED_HISTORY_ROWS,
-      columns: historyColumns,
+      columns: `${historyColumns}, ${ORIGIN_COLUMN_NAMES.join(', ')}`,
       order: ['namespace', 'record_id', 'partition', 'valid_from_index', 'step'],
       isReversed: newestFirst,
       integers: {
