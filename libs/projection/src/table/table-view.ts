@@ -105,18 +105,20 @@ async function defineView(
 ): Promise<void> {
   const view = quoteIdentifier(shape.name);
   const names = shown.map(({ name }) => name);
-  const found = await readSurroundings(session, shape);
+  const table = quoteIdentifier(tableName(shape, version));
+  const found = await readSurroundings(session, shape, table);
   const schema = quoteIdentifier(found.schema);
   const returned = shown
     .filter((one) => isRemovedColumn(one) && shape.columns.some(({ name }) => name === one.name))
     .map(({ name }) => `COMMENT ON COLUMN ${view}.${quoteIdentifier(name)} IS NULL`);
   await runTogether(session, [
     `CREATE OR REPLACE VIEW ${view} AS ${selectOf(shape, version, names, held)}`,
+    ...(found.excludedOwner ? [`GRANT SELECT ON ${table} TO ${found.excludedOwner}`] : []),
     ...(found.hasFeed ? [dropViewFeedSql(shape)] : []),
     ...returned,
     ...commentsOf(shape),
     SKIP_FUNCTION_CHECKS,
-    ...(shape.further?.(quoteIdentifier(tableName(shape, version)), schema) ?? []),
+    ...(shape.further?.(table, schema) ?? []),
     ...(shape.functions?.(schema) ?? []),
     ...pointInTimeFunctionStatements(shape, columnsOf(shape, names), found),
     'SELECT share_views()',
@@ -132,17 +134,25 @@ interface Surroundings {
    * built-in type as the return type if the view had the name of that type.
    */
   readonly hasWrongReturnType?: boolean;
+  /**
+   * The view's owner, if it may not read the table. A view reads with its owner's privileges, but a
+   * rebuilt table belongs to the node's role, which may be only a member of that owner.
+   */
+  readonly excludedOwner?: string | null;
 }
 
 async function readSurroundings(
   session: SqlSession,
   shape: ProjectionTableDefinition,
+  table: string | null = null,
 ): Promise<Surroundings> {
   const { rows } = await session.run<Surroundings>({
     text: `SELECT current_schema() AS schema, to_regprocedure($1) IS NOT NULL AS "hasFeed",
       EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure($2) AND prorettype IS DISTINCT FROM
-        (SELECT reltype FROM pg_class WHERE oid = to_regclass($3))) AS "hasWrongReturnType"`,
-    values: [feedSignature(shape), pointInTimeSignature(shape), quoteIdentifier(shape.name)],
+        (SELECT reltype FROM pg_class WHERE oid = to_regclass($3))) AS "hasWrongReturnType",
+      (SELECT relowner::regrole::text FROM pg_class WHERE oid = to_regclass($3)
+        AND NOT has_table_privilege(relowner, to_regclass($4), 'SELECT')) AS "excludedOwner"`,
+    values: [feedSignature(shape), pointInTimeSignature(shape), quoteIdentifier(shape.name), table],
   });
   return rows[0] as Surroundings;
 }
