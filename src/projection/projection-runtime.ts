@@ -63,8 +63,7 @@ export class ProjectionRuntime {
   /** Says why a projection's view cannot be replaced, or returns null. */
   viewWaitOf(projection: string): string | null {
     const version = this.processor.versions.find(({ name }) => name === projection);
-    const widening = version && this.monitors.supervisor.wideningFailure(version);
-    return widening ?? this.kinds.viewWaits.warningOf(projection);
+    return version?.wideningFailure ?? this.kinds.viewWaits.warningOf(projection);
   }
 
   /** Returns the lowest checkpoint of a partition. Paused and halted projections do not count. */

@@ -104,11 +104,8 @@ export class ProjectionSupervisor {
     ProjectionStopReason,
     { readonly at: number; readonly intervalMs: number }
   >();
-  /** The last failed attempt to widen the views of a version, with its monotonic time. */
-  private readonly wideningFailures = new WeakMap<
-    ProjectionVersion,
-    { readonly at: number; readonly reason: string }
-  >();
+  /** The monotonic time of the last failed attempt to widen the views of a version. */
+  private readonly wideningFailedAt = new WeakMap<ProjectionVersion, number>();
   private isStopped = false;
   private supervise: () => Promise<void> = async () => undefined;
   private looking: Promise<void> = Promise.resolve();
@@ -148,11 +145,6 @@ export class ProjectionSupervisor {
   buildFailure(projection: string): string | null {
     const { job, before = null } = this.building.get(projection) ?? {};
     return this.refusals.get(projection) ?? (job?.state === 'failed' ? job.reason : before);
-  }
-
-  /** Returns why a version's views could not be widened, or null. */
-  wideningFailure(version: ProjectionVersion): string | null {
-    return version.hasWideViews ? null : (this.wideningFailures.get(version)?.reason ?? null);
   }
 
   /**
@@ -350,18 +342,14 @@ export class ProjectionSupervisor {
     for (const version of processor.state === 'running' ? processor.versions : []) {
       const isUsable = version.fault === null || version.fault.kind === 'paused';
       if (!isUsable || !version.needsWideViews || version.hasWideViews) continue;
-      const last = this.wideningFailures.get(version);
-      if (last && clock.monotonic() - last.at < trialIntervalMaxMs) continue;
-      try {
-        await widenViews(this.database, version);
-        this.wideningFailures.delete(version);
-      } catch (error) {
-        if (sqlStateOf(error) === null || this.isStopped) return;
-        const { message: reason } = error as Error;
-        this.wideningFailures.set(version, { at: clock.monotonic(), reason });
-        if (reason !== last?.reason)
-          this.ports.onTrouble(`projection ${version.name}: ${reason}`, null);
-      }
+      const failedAt = this.wideningFailedAt.get(version) ?? -Infinity;
+      if (clock.monotonic() - failedAt < trialIntervalMaxMs) continue;
+      const reported = version.wideningFailure;
+      await widenViews(this.database, version).catch(() => {
+        this.wideningFailedAt.set(version, clock.monotonic());
+        if (version.wideningFailure !== reported && !this.isStopped)
+          this.ports.onTrouble(`projection ${version.name}: ${version.wideningFailure}`, null);
+      });
     }
   }
 

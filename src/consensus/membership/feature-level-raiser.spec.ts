@@ -13,6 +13,8 @@ const hour = 3_600_000;
 let raises: FeatureLevelRaiser;
 /** By node, the highest feature level that its binary supports, or null while it does not reply. */
 let known: Record<string, number | null>;
+/** By node, what prevents it from working at the next level. */
+let obstacles: Record<string, string>;
 let featureLevel: number;
 let isLeader: boolean;
 let time: number;
@@ -21,6 +23,7 @@ let next: () => void;
 
 beforeEach(() => {
   known = { n1: 2, n2: 2, n3: 2 };
+  obstacles = {};
   [featureLevel, isLeader, time, proposed] = [1, true, 0, []];
   const members = Object.keys(known).map((node) => ({ node }));
   const levels = ['what there always was', 'colours'];
@@ -34,7 +37,8 @@ beforeEach(() => {
     },
   };
   const peers = {
-    askOrNull: async (node: string) => {
+    askOrNull: async (node: string, _noun: string, action: string) => {
+      if (action === 'obstacle') return { obstacle: obstacles[node] ?? null };
       const knownLevel = known[node] ?? null;
       if (knownLevel === null) return null;
       return { version: `0.${knownLevel}.0`, knownLevel, featureLevel };
@@ -74,6 +78,14 @@ describe('the feature level', () => {
       details: { rule: 'members-know-level', featureLevel: 2, unaware: ['n2'], silent: ['n3'] },
     });
   });
+
+  it('is not raised while a member reports an obstacle', async () => {
+    obstacles = { n2: 'the role owns no views' };
+    await expect(raises.raise(true)).rejects.toMatchObject({
+      message: expect.stringContaining('on n2, the role owns no views'),
+      details: { rule: 'schema-supports-level', nodes: ['n2'] },
+    });
+  });
 });
 
 describe('a cluster that raises its feature level automatically', () => {
@@ -97,6 +109,13 @@ describe('a cluster that raises its feature level automatically', () => {
     raises.noteBackup(time - 25 * hour);
     expect(await pass(0)).toBe(1);
     raises.noteBackup(time - 23 * hour);
+    expect(await pass(0)).toBe(2);
+  });
+
+  it('waits until no member reports an obstacle', async () => {
+    obstacles = { n3: 'the role owns no views' };
+    expect([await pass(1), await pass(30)]).toEqual([1, 1]);
+    obstacles = {};
     expect(await pass(0)).toBe(2);
   });
 

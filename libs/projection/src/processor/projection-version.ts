@@ -108,6 +108,8 @@ export class ProjectionVersion {
   hasWideRows = false;
   /** True if this node has found that the database has the `wideViews` of these live tables. */
   hasWideViews = false;
+  /** Why the last attempt to create the `wideViews` failed, or null. */
+  wideningFailure: string | null = null;
 
   constructor(
     readonly definition: ProjectionDefinition,

@@ -51,17 +51,17 @@ export async function widenViews(database: SqlDatabase, version: ProjectionVersi
   try {
     version.hasWideViews =
       narrow.length === 0 || (await database.transaction(replace, { durable: true }));
+    version.wideningFailure = null;
   } catch (error) {
     if (sqlStateOf(error) === null) throw error;
     const cause = isLockTimeout(error)
       ? 'an open transaction has read them'
       : `PostgreSQL rejects that: ${(error as Error).message}`;
-    throw Object.assign(error as Error, {
-      message:
-        sqlStateOf(error) === INSUFFICIENT_PRIVILEGE
-          ? describeMissingPrivilege(narrow)
-          : `${describeNeed(narrow)}, but ${cause}`,
-    });
+    version.wideningFailure =
+      sqlStateOf(error) === INSUFFICIENT_PRIVILEGE
+        ? describeMissingPrivilege(narrow)
+        : `${describeNeed(narrow)}, but ${cause}`;
+    throw Object.assign(error as Error, { message: version.wideningFailure });
   }
 }
 

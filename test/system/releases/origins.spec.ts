@@ -1,0 +1,215 @@
+// Three nodes of release 0.9 are upgraded, downgraded, upgraded and raised to level 10, while a client
+// and a read model of 0.9 run, and a user's view reads `change`. The tests run in order.
+// @covers src/projection/history libs/projection/src/rebuild
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { eventually, pause } from '../../fixtures/eventually.js';
+import { LoadPace } from '../../fixtures/load-pace.js';
+import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
+import { OwnPostgres } from '../../fixtures/own-postgres.js';
+import { MOVE_TENANT, placementKind } from '../../fixtures/placement-kind.js';
+import {
+  buildRelease,
+  buildTimeoutMs,
+  currentBuild,
+  missingHistory,
+  releaseNamed,
+} from '../../fixtures/releases.js';
+import { execute } from '../../fixtures/test-database.js';
+import { Cluster, members } from './cluster.js';
+
+const { commit } = releaseNamed('0.9');
+const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const VERSIONS = `SELECT projection, version FROM projection_version WHERE state = 'live' ORDER BY 1`;
+const RAISE = 'cluster level --raise --backup backup';
+const pauseMs = 50;
+const pace = new LoadPace();
+
+let postgres, cluster, release, env, client, application, model, load, versions;
+let isWriting = true;
+/** The number of acknowledged changes of each placement. */
+const counts = new Map();
+
+const sql = (text) => execute<any>(postgres.url, text, '-c search_path=metad');
+
+/** Starts a read model with the packages of release 0.9. It counts the changes of each placement. */
+async function startReadModel() {
+  const importFile = (path) => import(pathToFileURL(path).href);
+  const { resolve } = createRequire(join(release.root, 'package.json'));
+  const importPackage = (specifier) => importFile(resolve(specifier));
+  const importClient = (entry) => importFile(join(release.client, '..', entry, 'index.js'));
+  const { NestFactory } = await importPackage('@nestjs/core');
+  const { CqrsModule, EventsHandler } = await importPackage('@nestjs/cqrs');
+  const { TypeOrmModule } = await importPackage('@nestjs/typeorm');
+  const { Column, Entity, PrimaryColumn } = await importPackage('typeorm');
+  const { MetadataClientModule } = await importClient('nest');
+  const { eventsOf } = await importClient('cqrs');
+  const { getReadModelToken, MetadataReadModelModule, ReadModel } =
+    await importClient('read-model');
+  const { PlacementChanged } = eventsOf({
+    ...placementKind(),
+    events: { PlacementChanged: 'put' },
+  });
+  class Changes {}
+  PrimaryColumn('text')(Changes.prototype, 'tenant');
+  Column('integer')(Changes.prototype, 'count');
+  Entity('changes')(Changes);
+  class CountChanges {
+    async handle({ data: { tenant } }, tables) {
+      const row = await tables.get(Changes, { tenant });
+      tables.put(Changes, { tenant, count: (row?.count ?? 0) + 1 });
+    }
+
+    onErased({ id }, tables) {
+      tables.delete(Changes, { tenant: id });
+    }
+  }
+  EventsHandler(PlacementChanged)(CountChanges);
+  ReadModel({ name: 'counts', version: 1, entities: [Changes], needs: 'history' })(CountChanges);
+  const imports = [
+    CqrsModule.forRoot(),
+    TypeOrmModule.forRoot({ type: 'postgres', url: postgres.url }),
+    MetadataClientModule.forRoot({ servers: cluster.nodes.broker.url, namespace: 'prod' }),
+    MetadataReadModelModule.forRoot(),
+    MetadataReadModelModule.forFeature([CountChanges]),
+  ];
+  const module = { module: class Application {}, imports, providers: [CountChanges] };
+  const options = { logger: false, abortOnError: false };
+  application = await NestFactory.createApplicationContext(module, options);
+  model = application.get(getReadModelToken(CountChanges));
+}
+
+async function apply(commands?) {
+  const written = placementKind(commands);
+  expect(await cluster.nodes.admin('_any', 'kind.apply', { written })).not.toHaveProperty('error');
+  await eventually('the kind is ready', async () => {
+    const { state, refused } = await cluster.nodes.admin('_any', 'kind.show', {
+      kind: 'placement',
+    });
+    return state === 'ready' && refused === undefined;
+  });
+}
+
+/** Every command has a correlation id, so each change from level 10 on has an origin. */
+async function change(sender, command, tenant, field) {
+  const count = (counts.get(tenant) ?? 0) + 1;
+  const meta = { correlationId: `${tenant}-${count}` };
+  await sender.command(command, { tenant, [field]: `cell-${count}` }, { meta });
+  counts.set(tenant, count);
+}
+
+async function write() {
+  for (let round = 0; isWriting; round += 1) {
+    await change(client, 'PutPlacement', `t${round % 8}`, 'cell');
+    await pause(pauseMs);
+    await pace.next();
+  }
+}
+
+async function roll(build) {
+  for (const node of members) {
+    await cluster.nodes.stop(node);
+    await pace.slowlyDuring(cluster.nodes.launch(node, { program: build.node, env }).ready());
+  }
+}
+
+async function expectVerifiedWithoutRebuild(build) {
+  await cluster.nodes.settled();
+  expect(await cluster.tryMetactl(build, 'projection verify --all')).toMatchObject({ code: 0 });
+  expect(await sql(VERSIONS)).toEqual(versions);
+  const { items } = await client.query('GetHistory', { kind: 'placement', id: 't0' });
+  expect(items[0].data).toEqual({ tenant: 't0', cell: 'cell-1' });
+}
+
+async function rebuildHistory(build) {
+  expect(await cluster.tryMetactl(build, 'projection rebuild history')).toMatchObject({ code: 0 });
+  await cluster.nodes.jobsEnded();
+  versions.find(({ projection }) => projection === 'history').version += 1;
+}
+
+describeWith(missing, 'the history of release 0.9', () => {
+  beforeAll(async () => void (release = await buildRelease(commit)), buildTimeoutMs);
+
+  beforeAll(async () => {
+    postgres = await OwnPostgres.start();
+    await sql(`CREATE ROLE metad_node LOGIN PASSWORD 'secret';
+      GRANT CREATE ON DATABASE ${new URL(postgres.url).pathname.slice(1)} TO metad_node`);
+    const url = Object.assign(new URL(postgres.url), {
+      username: 'metad_node',
+      password: 'secret',
+    });
+    env = { DATABASE_URL: url.href };
+    cluster = await Cluster.open();
+    await cluster.start(release, env);
+    await apply();
+    client = await cluster.connect(release);
+    await startReadModel();
+    await change(client, 'PutPlacement', 't0', 'cell');
+    await client.query('ListPlacements', {});
+    await sql(`CREATE VIEW public.report AS SELECT * FROM change WHERE kind = 'placement'`);
+    await cluster.nodes.jobsEnded();
+    versions = await sql(VERSIONS);
+    load = write();
+  });
+
+  afterAll(async () => {
+    isWriting = false;
+    await load?.catch(() => undefined);
+    await application?.close();
+    await cluster?.close();
+    await postgres?.close();
+  });
+
+  it('is verified and rebuilt by the upgraded nodes', async () => {
+    await roll(currentBuild);
+    await expectVerifiedWithoutRebuild(currentBuild);
+    await rebuildHistory(currentBuild);
+  });
+
+  it('is verified and rebuilt after a downgrade', async () => {
+    await roll(release);
+    await expectVerifiedWithoutRebuild(release);
+    await rebuildHistory(release);
+  });
+
+  it('prevents a raise while the role of the nodes does not own its views', async () => {
+    await roll(currentBuild);
+    await expectVerifiedWithoutRebuild(currentBuild);
+    await sql('ALTER FUNCTION record_as_of OWNER TO CURRENT_USER');
+    expect(await cluster.tryMetactl(currentBuild, RAISE)).toMatchObject({
+      code: 4,
+      err: expect.stringMatching(/on n1, n2, n3, .*metad schema print --upgrade --level 10/),
+    });
+    await sql('ALTER FUNCTION record_as_of OWNER TO metad_node');
+  });
+
+  it('gains the origins at level 10, and its released readers see the changes as before', async () => {
+    expect(await cluster.tryMetactl(currentBuild, RAISE)).toMatchObject({ code: 0 });
+    await apply({ MoveTenant: MOVE_TENANT });
+    await change(client, 'PutPlacement', 'acme', 'cell');
+    for (const sender of [client, await cluster.connect(currentBuild)])
+      await change(sender, 'MoveTenant', 'acme', 'to');
+    await expectVerifiedWithoutRebuild(currentBuild);
+    isWriting = false;
+    await load;
+
+    const { items } = await client.query('GetHistory', { kind: 'placement', id: 'acme' });
+    expect(items.map(({ data, intent }) => [data.cell, intent?.input.to])).toEqual([
+      ['cell-1', undefined],
+      ['cell-2', 'cell-2'],
+      ['cell-3', 'cell-3'],
+    ]);
+    const expected = [...counts].sort().map(([tenant, count]) => ({ tenant, count }));
+    await eventually("the user's view and the read model have every change", async () => {
+      expect(
+        await sql(`SELECT data ->> 'tenant' AS tenant, count(DISTINCT data ->> 'cell')::integer
+          FROM public.report GROUP BY 1 ORDER BY 1`),
+      ).toEqual(expected);
+      expect(await sql('SELECT tenant, count FROM counts_v1.changes ORDER BY 1')).toEqual(expected);
+      return model.isReady();
+    });
+    await eventually('the replicas are equal', () => cluster.metactl(currentBuild, 'check digest'));
+  });
+});
