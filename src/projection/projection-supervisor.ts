@@ -5,6 +5,7 @@ import {
   describeFailure,
   areProjectionTablesWritable,
   sqlStateOf,
+  widenViews,
   type ProjectionStopReason,
   type ProjectionProcessor,
   type ProjectionDefinition,
@@ -103,6 +104,8 @@ export class ProjectionSupervisor {
     ProjectionStopReason,
     { readonly at: number; readonly intervalMs: number }
   >();
+  /** The monotonic time of the last failed attempt to widen the views of a version. */
+  private readonly wideningFailedAt = new WeakMap<ProjectionVersion, number>();
   private isStopped = false;
   private supervise: () => Promise<void> = async () => undefined;
   private looking: Promise<void> = Promise.resolve();
@@ -192,7 +195,7 @@ export class ProjectionSupervisor {
     this.trials = new PeriodicTask(
       ports.clock,
       periodMs,
-      () => this.retryRejected(processor),
+      () => this.retryRejected(processor).then(() => this.widenViews(processor)),
       (error) => this.failed(error),
     );
     this.trials.start();
@@ -326,6 +329,26 @@ export class ProjectionSupervisor {
       if (await fault.persists()) continue;
       await processor.exclusive(async () => {
         if (version.fault === fault) version.fault = null;
+      });
+    }
+  }
+
+  /**
+   * Widens the views that are due for it, so that users need not wait for a row that requires it. A
+   * failure stops nothing. Attempts are rare, because each one can delay the readers of the views.
+   */
+  private async widenViews(processor: ProjectionProcessor): Promise<void> {
+    const { clock } = this.ports;
+    for (const version of processor.state === 'running' ? processor.versions : []) {
+      const isUsable = version.fault === null || version.fault.kind === 'paused';
+      if (!isUsable || !version.needsWideViews || version.hasWideViews) continue;
+      const failedAt = this.wideningFailedAt.get(version) ?? -Infinity;
+      if (clock.monotonic() - failedAt < trialIntervalMaxMs) continue;
+      const reported = version.wideningFailure;
+      await widenViews(this.database, version).catch(() => {
+        this.wideningFailedAt.set(version, clock.monotonic());
+        if (version.wideningFailure !== reported && !this.isStopped)
+          this.ports.onTrouble(`projection ${version.name}: ${version.wideningFailure}`, null);
       });
     }
   }
