@@ -15,7 +15,8 @@ interface Values {
 
 /**
  * Where a value appears. A `record` has all its defaults filled in. A `put` may omit a field that
- * has a default. A `patch` may omit any member of an object, and removes a member with null.
+ * has a default or `commandsOnly`. A `patch` may omit any member of an object, and removes a member
+ * with null.
  */
 type Usage = 'record' | 'put' | 'patch';
 
@@ -68,7 +69,8 @@ type Defaulted<Fields> = NamesOf<
 type Managed<Fields> = NamesOf<Fields, { readonly managed: true }>;
 type Omissible<Fields, U extends Usage> =
   | Optional<Fields>
-  | (U extends 'record' ? never : Defaulted<Fields> | Managed<Fields>);
+  | (U extends 'record' ? never : Defaulted<Fields> | Managed<Fields>)
+  | (U extends 'put' ? NamesOf<Fields, { readonly commandsOnly: true }> : never);
 
 /** The type of a managed field in a patch. No value has this type. */
 export interface ManagedByMetad {
@@ -175,11 +177,27 @@ interface Verbs<K extends KindDeclaration> {
 /** Type of the data of a kind's command with the verb `V`. */
 export type VerbDataOf<K extends KindDeclaration, V extends CommandVerb> = Flat<Verbs<K>[V]>;
 
-/** Maps the name of each declared command of a kind to the type of its data. */
+/** The declared commands of a kind, by name. */
+export type DeclaredCommandsOf<K> = K extends { readonly declaredCommands: infer Commands }
+  ? Commands
+  : Record<never, never>;
+
+/** Type of the inputs of a declared command. By default, they have the form in which readers get them. */
+export type CommandInputOf<Command, U extends Usage = 'record'> = Command extends {
+  readonly input: infer Fields;
+}
+  ? Flat<MembersOf<Fields, U>>
+  : never;
+
+/** Maps the name of each standard or declared command of a kind to the type of its data. */
 export type CommandDataByName<K extends KindDeclaration> = {
-  [C in keyof K['commands'] as K['commands'][C] extends 'rule' ? never : C]: Flat<
-    Verbs<K>[K['commands'][C] & CommandVerb]
-  >;
+  [
+    C in keyof K['commands'] as K['commands'][C] extends 'rule'
+      ? C & keyof DeclaredCommandsOf<K>
+      : C
+  ]: C extends keyof DeclaredCommandsOf<K>
+    ? Flat<RecordKeyFieldsOf<K> & CommandInputOf<DeclaredCommandsOf<K>[C], 'put'>>
+    : Flat<Verbs<K>[K['commands'][C] & CommandVerb]>;
 };
 
 interface Owned {
@@ -202,7 +220,7 @@ interface Effects<K extends KindDeclaration> {
   rule: never;
 }
 
-/** Maps the name of each declared event of a kind to the type of its data. */
+/** Maps the name of each standard event of a kind to the type of its data. */
 export type EventDataByName<K extends KindDeclaration> = {
   [E in keyof K['events'] as K['events'][E] extends 'rule' ? never : E]: Flat<
     Effects<K>[K['events'][E] & EventEffectOnRecord]

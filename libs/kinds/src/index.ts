@@ -88,6 +88,8 @@ export { MAX_TTL_MS, MIN_TTL_MS } from './ttl-limits.js';
 export { fieldAtPath, fieldPaths, valueAtPath } from './field-paths.js';
 export type {
   CommandDataByName,
+  CommandInputOf,
+  DeclaredCommandsOf,
   EventDataByName,
   ComparisonOf,
   ListQueryFiltersOf,

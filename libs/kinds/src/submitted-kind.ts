@@ -90,6 +90,19 @@ type IntegerKeyFields<F, Key> = {
   };
 };
 
+type WrittenCommands<K> = K extends { readonly commands: infer Commands }
+  ? Commands
+  : Record<never, never>;
+
+type ParsedCommand<C> = {
+  readonly effect: C extends { readonly effect: infer Effect } ? Effect : 'update';
+  readonly input: C extends { readonly input: infer F }
+    ? ParsedFields<F, never>
+    : Record<never, never>;
+  readonly set: Record<never, never>;
+  readonly event: C extends { readonly event: infer Event } ? Event : string;
+};
+
 type Completed<K extends AnyKindDeclaration, F = K['fields']> = As<
   {
     readonly kind: K['kind'];
@@ -103,7 +116,12 @@ type Completed<K extends AnyKindDeclaration, F = K['fields']> = As<
       If<K, Finalized | Cascading, ParsedFields<typeof DELETION_FIELDS, IndexOf<K>>> &
       If<K, StoresErrors, ParsedFields<typeof ERROR_FIELDS, IndexOf<K>>>;
     readonly numbered: IntegerKeyFields<K['fields'], K['key'][number]>;
-    readonly commands: { readonly [V in Verbs<K> as `${Capitalize<V>}${Pascal<K['kind']>}`]: V };
+    readonly commands: {
+      readonly [V in Verbs<K> as `${Capitalize<V>}${Pascal<K['kind']>}`]: V;
+    } & { readonly [C in keyof WrittenCommands<K>]: 'rule' };
+    readonly declaredCommands: {
+      readonly [C in keyof WrittenCommands<K>]: ParsedCommand<WrittenCommands<K>[C]>;
+    };
     readonly events: {
       readonly [E in keyof Effects<K> & string as `${Pascal<K['kind']>}${E}`]: Effects<K>[E];
     };

@@ -12,13 +12,18 @@ import type {
   QueryReplyOf,
   Commands,
   CommandDataOf,
-  EventDataOf,
   Events,
   QueryParamsOf,
   Queries,
 } from '../kinds/catalog.js';
 import type { DynamicKindQueryName } from '../kinds/dynamic-kinds.js';
-import type { ChangeMessage } from '../watch/watch-types.js';
+import { defineEventClass, defineEventClasses } from './event-classes.js';
+import type {
+  DeclaredEventClass,
+  DeclaredEventName,
+  EventClass,
+  StandardEventClass,
+} from './event-types.js';
 
 export interface NamespaceOverride {
   /** Overrides the client's namespace. */
@@ -57,22 +62,6 @@ export type QueryClass<
   ResultCarrier<'Query', QueryReplyOf<Name, K>>
 >;
 
-export interface EventClass<Name extends string, K extends KindDeclaration = KindDeclaration> {
-  /** The event name, used to find the handlers of a committed event. */
-  readonly happens: string;
-  new (
-    data: EventDataOf<Name, K>,
-    change: ChangeMessage,
-    isReplay?: boolean,
-  ): {
-    readonly data: EventDataOf<Name, K>;
-    /** The full change message, including the record, the log position and the actor. */
-    readonly change: ChangeMessage;
-    /** True if the subscription has passed this event before, or was created after it. */
-    readonly isReplay?: boolean;
-  };
-}
-
 /** Creates a command or query class with the given name. */
 function defineRequestClass(name: string): unknown {
   const named = {
@@ -86,31 +75,12 @@ function defineRequestClass(name: string): unknown {
   return named[name];
 }
 
-/** The event classes that were created so far, by event name. */
-export const declaredEventClasses = new Map<string, unknown>();
-
-function defineEventClass(name: string, declaration?: KindDeclaration): unknown {
-  const named = {
-    [name]: class {
-      static readonly happens = name;
-      static readonly declaration = declaration;
-      constructor(
-        readonly data: object,
-        readonly change: ChangeMessage,
-        readonly isReplay = false,
-      ) {}
-    },
-  };
-  declaredEventClasses.set(name, named[name]);
-  return named[name];
-}
-
 export const createCommandClass = <Name extends keyof Commands>(name: Name) =>
   defineRequestClass(name) as CommandClass<Name>;
 export const createQueryClass = <Name extends keyof Queries>(name: Name) =>
   defineRequestClass(name) as QueryClass<Name>;
 export const createEventClass = <Name extends keyof Events>(name: Name) =>
-  defineEventClass(name) as EventClass<Name>;
+  defineEventClass(name) as unknown as EventClass<Name>;
 
 const classes = (names: readonly string[], make: (name: string) => unknown): object =>
   Object.fromEntries(names.map((name) => [name, make(name)]));
@@ -129,9 +99,29 @@ export const queriesOf = memoizeByObject((kind: KindDeclaration) =>
   kind: K,
 ) => { readonly [Name in DynamicKindQueryName<K>]: QueryClass<Name, K> };
 
-/** Returns a class for each event of a kind. Repeated calls return the same classes. */
-export const eventsOf = memoizeByObject((kind: KindDeclaration) =>
-  classes(Object.keys(kind.events), (name) => defineEventClass(name, kind)),
-) as <const K extends KindDeclaration>(
+/**
+ * Returns a class for each standard event of a kind, and for each event of its declared commands.
+ * Repeated calls return the same classes.
+ */
+export const eventsOf = memoizeByObject(defineEventClasses) as <const K extends KindDeclaration>(
   kind: K,
-) => { readonly [Name in keyof EventDataByName<K> & string]: EventClass<Name, K> };
+) => {
+  readonly [Name in keyof EventDataByName<K> & string]: EventClass<Name, K>;
+} & DeclaredEventClasses<K>;
+
+type DeclaredEventClasses<K extends KindDeclaration> = {
+  readonly [Name in DeclaredEventName<K>]: DeclaredEventClass<Name, K>;
+};
+
+type KindClasses<K extends KindDeclaration> = {
+  readonly [Name in keyof CommandDataByName<K> & string]: CommandClass<Name, K>;
+} & { readonly [Name in DynamicKindQueryName<K>]: QueryClass<Name, K> } & {
+  readonly [Name in keyof EventDataByName<K> & string]: StandardEventClass<Name, K>;
+} & DeclaredEventClasses<K>;
+
+/**
+ * Returns the classes of `commandsOf`, `queriesOf` and `eventsOf`, for the module that
+ * `metactl kind types --cqrs` generates. The types of its standard events have exact records.
+ */
+export const classesOf = <const K extends KindDeclaration>(kind: K): KindClasses<K> =>
+  ({ ...commandsOf(kind), ...queriesOf(kind), ...eventsOf(kind) }) as unknown as KindClasses<K>;

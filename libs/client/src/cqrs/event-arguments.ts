@@ -15,6 +15,8 @@ export type SubscribedWatchMessage = ChangeMessage | SnapshotMessage | RestartMe
 export interface EventConstructor {
   readonly happens?: string;
   readonly declaration?: GeneratedDeclaration;
+  /** Only for the event of a declared command: the standard events that can carry it, by name. */
+  readonly carriers?: ReadonlyMap<string, EventConstructor>;
   new (...parts: unknown[]): object;
 }
 

@@ -9,6 +9,7 @@ import {
   type EventConstructor,
   type SubscribedWatchMessage,
 } from './event-arguments.js';
+import { selectorsOf } from './event-classes.js';
 
 /** The metadata key of `@ReadModel`. Subscriptions ignore the classes that have it. */
 export const READ_MODEL_METADATA = Symbol('metad:read-model');
@@ -97,16 +98,15 @@ export function discoverEventConsumers(
           'which records are new',
       );
     }
-    const listeners = events.flatMap((event) => {
-      // Skip event classes that do not represent a metad event.
-      if (typeof event.happens !== 'string') return [];
+    const listeners = selectorsOf(events).map(([name, select]) => {
       const take: EventListener['take'] = async (occurrence, isReplay) => {
-        if (isReplay && skipsReplays) return;
+        const event = select(occurrence);
+        if (event === undefined || (isReplay && skipsReplays)) return;
         await (
           await handler()
         )?.handle(new event(...eventArgumentsOf(occurrence, isReplay, event)));
       };
-      return [[event.happens, { handler: type.name, take }] as const];
+      return [name, { handler: type.name, take }] as const;
     });
     // Nest reads sagas from the provider's class, so it starts none that a factory has created.
     const startsSagas = hasEventBus && isStatic && provider.metatype === type;

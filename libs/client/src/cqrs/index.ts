@@ -63,14 +63,9 @@ export {
   RoutePut,
   RouteRemoved,
 } from './events.js';
-export { commandsOf, eventsOf, queriesOf } from './classes.js';
-export type {
-  CommandClass,
-  EventClass,
-  QueryClass,
-  BusCommandOptions,
-  BusQueryOptions,
-} from './classes.js';
+export { classesOf, commandsOf, eventsOf, queriesOf } from './classes.js';
+export type { CommandClass, QueryClass, BusCommandOptions, BusQueryOptions } from './classes.js';
+export type { DeclaredEventClass, EventClass, StandardEventClass } from './event-types.js';
 export { HistoryLost, RecordFound, SkipReplays } from './event-listeners.js';
 export { MetadataCqrsModule } from './metadata-cqrs.module.js';
 export type { MetadataCqrsOptions } from './metadata-cqrs.module.js';

@@ -1,14 +1,14 @@
 import { merge, Subject, type Observable } from 'rxjs';
 import type { ChangeMessage } from '../watch/watch-types.js';
-import { declaredEventClasses } from './classes.js';
 import { eventArgumentsOf, type EventConstructor } from './event-arguments.js';
+import { standardEventClasses } from './event-classes.js';
 import * as builtInEvents from './events.js';
 
 type Saga = (events: Observable<unknown>) => unknown;
 
 const builtInEventClasses = new Map<string, unknown>(Object.entries(builtInEvents));
 
-export const hasEventClass = ({ type }: ChangeMessage): boolean => declaredEventClasses.has(type);
+export const hasEventClass = ({ type }: ChangeMessage): boolean => standardEventClasses.has(type);
 
 /**
  * Adds metad's events to the stream that Nest passes to one `@Saga`. Publishing them on the
@@ -33,7 +33,7 @@ export class SagaInput {
   }
 
   publish(change: ChangeMessage): void {
-    const type = builtInEventClasses.get(change.type) ?? declaredEventClasses.get(change.type);
+    const type = builtInEventClasses.get(change.type) ?? standardEventClasses.get(change.type);
     if (type === undefined) return;
     const event = type as EventConstructor;
     this.events.next(new event(...eventArgumentsOf(change, false, event)));

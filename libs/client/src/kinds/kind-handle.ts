@@ -168,7 +168,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
     return this.send(this.steps.finalize(key, finalizer, options), options);
   }
 
-  /** Sends any command of the kind, such as a claim or a command of its TypeScript rules. */
+  /** Sends any command of the kind, such as a declared command, a claim or a command of its TypeScript rules. */
   async command<Name extends KindCommandName<K>>(
     name: Name,
     data: KindCommandData<K, Name>,

@@ -57,13 +57,17 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
   const { kind, plural, key, fields = {} } = declaration;
   const verbs: CommandVerb[] = ['put', 'patch', 'delete'];
   if (defersDeletion(given)) verbs.push('finalize');
+  const declared = isObject(given['commands']) ? Object.keys(given['commands']) : [];
   const integers = key.filter((name) => fields[name]?.type === 'integer');
   return {
     kind,
     ...(plural !== undefined && { plural }),
     key: copyData(key) as KindNames['key'],
     numbered: Object.fromEntries(integers.map((name) => [name, { type: 'integer', min: 0 }])),
-    commands: Object.fromEntries(verbs.map((verb) => [toPascalCase(`${verb}-${kind}`), verb])),
+    commands: Object.fromEntries([
+      ...verbs.map((verb) => [toPascalCase(`${verb}-${kind}`), verb] as const),
+      ...declared.map((name) => [name, 'rule'] as const),
+    ]),
     ...fieldNamesOf(declaration),
   };
 }

@@ -48,7 +48,7 @@ export class ModelCaller {
   }
 
   private handle(change: ChangeMessage, tables: Tables, isReplay: boolean): Promise<void> | void {
-    const type = this.model.events.get(change.type);
+    const type = this.model.events.get(change.type)?.(change);
     if (type === undefined) return;
     return this.handler.handle(new type(...eventArgumentsOf(change, isReplay, type)), tables);
   }

@@ -3,6 +3,7 @@ import { READ_MODEL_LIMITS } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { checkOptions, integer, type Check } from '../coordination/check-options.js';
 import type { EventConstructor } from '../cqrs/event-arguments.js';
+import { selectorsOf, type EventSelector } from '../cqrs/event-classes.js';
 import { eventClassesOf, hasSkipReplays, READ_MODEL_METADATA } from '../cqrs/event-listeners.js';
 import type { GeneratedDeclaration } from '../watch/watch-types.js';
 import type { ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
@@ -12,8 +13,8 @@ export interface ModelDefinition extends ReadModelOptions {
   readonly className: string;
   /** Names the model in messages. */
   readonly title: string;
-  /** The classes of the handled events, by the events' names. */
-  readonly events: ReadonlyMap<string, EventConstructor>;
+  /** Selects the class as which the model receives a change, for each type of change that it may handle. */
+  readonly events: ReadonlyMap<string, EventSelector>;
   /** The declarations of the events' kinds, by the kinds' names. */
   readonly kinds: ReadonlyMap<string, GeneratedDeclaration>;
   /** The event as which a `records` model receives a record of a snapshot, for each kind that has one. */
@@ -49,7 +50,8 @@ export function defineModel(type: Type): ModelDefinition {
     throw new Error(`${className} cannot use @SkipReplays, because a replay builds its tables`);
   }
   const declarations = new Set(classes.map((event) => declarationOf(event, className)));
-  const events = new Map(classes.map((event) => [event.happens ?? '', event]));
+  if (options.needs === 'records') refuseDeclaredEvents(classes, className);
+  const events = new Map(selectorsOf(classes));
   const putEvents = [...declarations].flatMap(({ kind, events: effects = {} }) => {
     // The standard event of a put is the last one.
     const put = Object.keys(effects).findLast(
@@ -65,6 +67,15 @@ export function defineModel(type: Type): ModelDefinition {
     kinds: new Map([...declarations].map((declaration) => [declaration.kind, declaration])),
     putEvents: new Map(putEvents),
   };
+}
+
+function refuseDeclaredEvents(classes: readonly EventConstructor[], className: string): void {
+  const event = classes.find(({ carriers }) => carriers !== undefined);
+  if (event?.carriers === undefined) return;
+  throw new Error(
+    `${className} cannot handle ${event.name} with needs: 'records', because a snapshot does not show ` +
+      `which commands changed a record. Use needs: 'history', or handle ${[...event.carriers.keys()].join(' and ')}`,
+  );
 }
 
 function declarationOf(event: EventConstructor, className: string): GeneratedDeclaration {

@@ -5,9 +5,10 @@ import {
   subcommandWithRequestTimeout,
   type SubcommandAction,
 } from '../action.js';
-import { booleanFlag, enumFlag, stringListFlag, type FlagValues } from '../flags.js';
+import { booleanFlag, enumFlag, stringFlag, stringListFlag, type FlagValues } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
+import { describeHiddenGlobals, typeNameOf } from './generated-names.js';
 
 const LANGUAGES = ['typescript', 'json-schema'] as const;
 const FLAGS = {
@@ -18,6 +19,11 @@ const FLAGS = {
   recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
   language: enumFlag('<name>', 'output language: typescript (default) or json-schema', LANGUAGES),
   omitComputed: booleanFlag('make puts leave out computed values, so that they are safe to repeat'),
+  cqrs: booleanFlag('generate the classes for @nestjs/cqrs, which import the generated types'),
+  typesModule: stringFlag(
+    '<path>',
+    'with --cqrs, the module that has the generated types (default ./metad-kinds.js)',
+  ),
 };
 
 const fromCluster = subcommandWithRequestTimeout(
@@ -49,22 +55,36 @@ const fromFiles = offlineSubcommand(
 export const generateKindTypes: SubcommandAction = {
   flags: fromCluster.flags,
   run(args, values: FlagValues<typeof FLAGS>) {
+    checkCqrsFlags(values);
     if (values.file !== undefined) return fromFiles.run(args, values);
     if (values.recursive === true) throw new UsageError('--recursive needs --file');
     return fromCluster.run(args, values);
   },
 };
 
+function checkCqrsFlags(flags: FlagValues<typeof FLAGS>): void {
+  if (flags.cqrs !== true) {
+    if (flags.typesModule !== undefined) throw new UsageError('--types-module needs --cqrs');
+  } else if (flags.language === 'json-schema') {
+    throw new UsageError('--cqrs generates TypeScript, so it excludes --language json-schema');
+  }
+}
+
 async function printTypes(
   printer: Printer,
-  { language, omitComputed }: Pick<FlagValues<typeof FLAGS>, 'language' | 'omitComputed'>,
+  { language, omitComputed, cqrs, typesModule }: FlagValues<typeof FLAGS>,
   kinds: readonly KindDeclaration[],
 ): Promise<void> {
   if (language === 'json-schema') {
     printer.value((await import('./json-schema.js')).generateJsonSchema(kinds));
+  } else if (cqrs === true) {
+    const { classNamesOf, generateCqrsClasses } = await import('./cqrs-classes.js');
+    printer.text(generateCqrsClasses(kinds, typesModule).trimEnd());
+    describeHiddenGlobals(kinds.flatMap(classNamesOf)).forEach((text) => printer.note(text));
   } else {
     const { describeComputedFields, generateTypeScript } = await import('./typescript.js');
     printer.text(generateTypeScript(kinds, { omitComputed }).trimEnd());
+    describeHiddenGlobals(kinds.map(typeNameOf)).forEach((text) => printer.note(text));
     if (omitComputed !== true) describeComputedFields(kinds).forEach((text) => printer.note(text));
   }
 }

@@ -1,0 +1,150 @@
+// The types of the classes in `event-classes.ts`.
+import type { ChangeIntent, RecordBody } from '@metad/contract';
+import type {
+  CommandInputOf,
+  DeclaredCommandsOf,
+  EventDataByName,
+  KindDeclaration,
+  RecordDataOf,
+  RecordKeyFieldsOf,
+  RoutingTableEvents,
+  ShardMapEvents,
+} from '@metad/kinds';
+import type { EventDataOf, KindRecords } from '../kinds/catalog.js';
+import type { BuiltInKindEvents, RecordOf } from '../kinds/declared.js';
+import type { ChangeMessage } from '../watch/watch-types.js';
+
+type BuiltInKindOf<Name> = Name extends keyof ShardMapEvents
+  ? 'shard-map'
+  : Name extends keyof RoutingTableEvents
+    ? 'routing-table'
+    : Name extends keyof BuiltInKindEvents
+      ? Name extends `Tenant${string}`
+        ? 'tenant'
+        : Name extends `Instance${string}`
+          ? 'instance'
+          : 'resource'
+      : never;
+
+type EventRecordOf<Name, K extends KindDeclaration> = [BuiltInKindOf<Name>] extends [never]
+  ? string extends K['kind']
+    ? RecordBody
+    : RecordOf<K>
+  : KindRecords[BuiltInKindOf<Name>];
+
+/** The class of a standard event. `before` and `record` are optional, because tests write such events as literals. */
+export interface EventClass<Name extends string, K extends KindDeclaration = KindDeclaration> {
+  /** The event name, used to find the handlers of a committed event. */
+  readonly happens: string;
+  new (
+    data: EventDataOf<Name, K>,
+    change: ChangeMessage,
+    isReplay?: boolean,
+  ): {
+    readonly data: EventDataOf<Name, K>;
+    /** The full change message, including the record, the log position and the actor. */
+    readonly change: ChangeMessage;
+    /** True if the subscription has passed this event before, or was created after it. */
+    readonly isReplay?: boolean;
+    /** The record before the change, if it existed. */
+    readonly before?: EventRecordOf<Name, K> | undefined;
+    /** The record after the change, or null if it was deleted. */
+    readonly record?: EventRecordOf<Name, K> | null;
+  };
+}
+
+/** The index signature keeps a typed change assignable to `ChangeMessage`. */
+type InChange<R> = R extends object ? R & Readonly<Record<string, unknown>> : R;
+
+interface TypedEvent<Type, Data, Before, After, Origin = unknown> {
+  readonly data: Data;
+  /** The record before the change. */
+  readonly before: Before;
+  /** The record after the change, or null if it was deleted. */
+  readonly record: After;
+  /** The full change message, including the log position, the actor and the origin. */
+  readonly change: Omit<ChangeMessage, 'type' | 'before' | 'record' | keyof Origin> & {
+    readonly type: Type;
+    readonly record: InChange<After>;
+  } & (undefined extends Before
+      ? { readonly before?: InChange<Exclude<Before, undefined>> }
+      : { readonly before: InChange<Before> }) &
+    Origin;
+  /** True if the subscription has passed this event before, or was created after it. */
+  readonly isReplay?: boolean;
+}
+
+type StandardEvent<Name extends string, K extends KindDeclaration> = TypedEvent<
+  Name,
+  EventDataByName<K>[Name & keyof EventDataByName<K>],
+  RecordOf<K> | (K['events'][Name] extends 'put' ? undefined : never),
+  K['events'][Name] extends 'delete' | 'expire' ? null : RecordOf<K>
+>;
+
+/** The class of a standard event, with the records that the event's effect implies. */
+export interface StandardEventClass<Name extends string, K extends KindDeclaration> {
+  readonly happens: string;
+  new (
+    data: StandardEvent<Name, K>['data'],
+    change: ChangeMessage,
+    isReplay?: boolean,
+  ): StandardEvent<Name, K>;
+}
+
+type StandardEventName<K extends KindDeclaration, Effect> = {
+  [Name in keyof K['events']]: K['events'][Name] extends Effect ? Name : never;
+}[keyof K['events']];
+
+type DefersDeletion = { readonly finalizers: readonly string[] } | { readonly cascade: true };
+
+/** The effects of the standard events that can carry a command. A deferred deletion begins with a put. */
+type CarrierEffect<K, Command> = Command extends { readonly effect: 'delete' }
+  ? 'delete' | (K extends DefersDeletion ? 'put' : never)
+  : 'put';
+
+type CommandEvent<
+  K extends KindDeclaration,
+  Name extends string,
+  Command,
+  Event extends string,
+  Effect = CarrierEffect<K, Command>,
+> = TypedEvent<
+  StandardEventName<K, Effect>,
+  'delete' extends Effect ? RecordKeyFieldsOf<K> : RecordDataOf<K>,
+  Command extends { readonly effect: 'create' } ? undefined : RecordOf<K>,
+  Effect extends 'put' ? RecordOf<K> : null,
+  { readonly intent: ChangeIntent<Name, Event, CommandInputOf<Command>> }
+> & {
+  /** The name of the command, which tells the commands of a shared event apart. */
+  readonly command: Name;
+  /** The command's data without the key fields, with its defaults. */
+  readonly input: CommandInputOf<Command>;
+};
+
+/** Has one member for each command with this event. */
+type DeclaredEvent<Event extends string, K extends KindDeclaration, All = DeclaredCommandsOf<K>> = {
+  [Name in keyof All & string]: All[Name] extends { readonly event: Event }
+    ? CommandEvent<K, Name, All[Name], Event>
+    : never;
+}[keyof All & string];
+
+export type DeclaredEventName<K, All = DeclaredCommandsOf<K>> = {
+  [Name in keyof All]: All[Name] extends { readonly event: infer Event extends string }
+    ? Event
+    : never;
+}[keyof All] &
+  string;
+
+type IntentOf<Event> = Event extends { readonly change: { readonly intent: infer Intent } }
+  ? Intent
+  : never;
+
+/** The class of a declared command's event. With `instanceof`, it matches the standard event of such a command. */
+export interface DeclaredEventClass<Name extends string, K extends KindDeclaration> {
+  readonly happens: string;
+  /** Returns true if a change of a watch or of the event feed is this event. */
+  matches<Change extends Pick<ChangeMessage, 'kind' | 'intent'>>(
+    change: Change,
+  ): change is Change & { readonly intent: IntentOf<DeclaredEvent<Name, K>> };
+  new (data: object, change: ChangeMessage, isReplay?: boolean): DeclaredEvent<Name, K>;
+}
