@@ -1,6 +1,9 @@
 export { MetadClient } from './metad-client.js';
 export type {
   AdminOperations,
+  ChangeCause,
+  ChangeIntent,
+  ChangeOrigin,
   EraseReply,
   JobReply,
   ProjectionStatusReply,

@@ -105,7 +105,12 @@ export type {
   WatchFilterOf,
   WithOptionalManagedFields,
 } from './data-types.js';
-export type { AnyKindDeclaration, CustomCommandDataOf, DeclarationOf } from './submitted-kind.js';
+export type {
+  AnyKindDeclaration,
+  CustomCommandDataOf,
+  DeclarationOf,
+  PascalCase,
+} from './submitted-kind.js';
 export {
   filterableFields,
   filterNameOf,

@@ -28,8 +28,9 @@ export type CustomCommandDataOf<K extends AnyKindDeclaration, F> = PutCommandDat
   Completed<Pick<K, 'kind' | 'key' | 'fields'>, F>
 >;
 
-type Pascal<S extends string> = S extends `${infer First}-${infer Rest}`
-  ? `${Capitalize<First>}${Pascal<Rest>}`
+/** The result of `toPascalCase`, which keeps a dash that precedes a digit. */
+export type PascalCase<S extends string> = S extends `${infer First}-${infer Rest}`
+  ? `${Capitalize<First>}${Rest extends Capitalize<Rest> ? '-' : ''}${PascalCase<Rest>}`
   : Capitalize<S>;
 type As<T, U> = T extends U ? T : never;
 /** Adds `T` to an intersection if `K` has the given shape. */
@@ -117,13 +118,13 @@ type Completed<K extends AnyKindDeclaration, F = K['fields']> = As<
       If<K, StoresErrors, ParsedFields<typeof ERROR_FIELDS, IndexOf<K>>>;
     readonly numbered: IntegerKeyFields<K['fields'], K['key'][number]>;
     readonly commands: {
-      readonly [V in Verbs<K> as `${Capitalize<V>}${Pascal<K['kind']>}`]: V;
+      readonly [V in Verbs<K> as `${Capitalize<V>}${PascalCase<K['kind']>}`]: V;
     } & { readonly [C in keyof WrittenCommands<K>]: 'rule' };
     readonly declaredCommands: {
       readonly [C in keyof WrittenCommands<K>]: ParsedCommand<WrittenCommands<K>[C]>;
     };
     readonly events: {
-      readonly [E in keyof Effects<K> & string as `${Pascal<K['kind']>}${E}`]: Effects<K>[E];
+      readonly [E in keyof Effects<K> & string as `${PascalCase<K['kind']>}${E}`]: Effects<K>[E];
     };
   } & If<K, Owned> &
     If<K, Reconciled> &

@@ -1,5 +1,5 @@
 import { invalidFieldError, type CommandWarning } from '@metad/contract';
-import type { KindDeclaration } from '@metad/kinds';
+import { findDeclaredCommand, type KindDeclaration } from '@metad/kinds';
 import { parseJson } from '@metad/foundation';
 import { isPlainObject } from '../copy.js';
 import { checkJsonValues, type FieldPath, type UnsupportedValue } from './json-value.js';
@@ -83,8 +83,9 @@ export class RequestSerializer {
     // An undefined item becomes null, which keeps its place in a list but is no value to filter by.
     if (value === undefined) return isContent || section === 'expect';
     if (typeof value !== 'function' || Array.isArray(parent) || path.length === 1) return false;
-    // A method may be omitted, but not a function in the place of a declared field or a condition.
-    const fields = this.kindOfCommand(name)?.fields ?? {};
+    // A method may be omitted, but not a function in the place of a field, an input or a condition.
+    const kind = this.kindOfCommand(name);
+    const fields = (kind && findDeclaredCommand(kind, name)?.input) ?? kind?.fields ?? {};
     if (isField && (field === 'ttlMs' || Object.hasOwn(fields, field))) return false;
     return isContent || !isPlainObject(parent);
   }

@@ -114,9 +114,11 @@ type DeclaredEventClasses<K extends KindDeclaration> = {
 };
 
 type KindClasses<K extends KindDeclaration> = {
-  readonly [Name in keyof CommandDataByName<K> & string]: CommandClass<Name, K>;
+  readonly [Name in keyof K['commands'] & string]: CommandClass<Name, K>;
 } & { readonly [Name in DynamicKindQueryName<K>]: QueryClass<Name, K> } & {
-  readonly [Name in keyof EventDataByName<K> & string]: StandardEventClass<Name, K>;
+  readonly [Name in keyof K['events'] & string]: K['events'][Name] extends 'rule'
+    ? EventClass<Name, K>
+    : StandardEventClass<Name, K>;
 } & DeclaredEventClasses<K>;
 
 /**

@@ -56,7 +56,8 @@ export interface EventClass<Name extends string, K extends KindDeclaration = Kin
 /** The index signature keeps a typed change assignable to `ChangeMessage`. */
 type InChange<R> = R extends object ? R & Readonly<Record<string, unknown>> : R;
 
-interface TypedEvent<Type, Data, Before, After, Origin = unknown> {
+/** This is no interface, so that the declaration files of an application can spell it out. */
+type TypedEvent<Type, Data, Before, After, Origin = unknown> = {
   readonly data: Data;
   /** The record before the change. */
   readonly before: Before;
@@ -72,7 +73,7 @@ interface TypedEvent<Type, Data, Before, After, Origin = unknown> {
     Origin;
   /** True if the subscription has passed this event before, or was created after it. */
   readonly isReplay?: boolean;
-}
+};
 
 type StandardEvent<Name extends string, K extends KindDeclaration> = TypedEvent<
   Name,

@@ -1,4 +1,4 @@
-import type { CommandPrecondition } from '@metad/contract';
+import type { ChangeOrigin, CommandPrecondition } from '@metad/contract';
 import type { KindRecords } from './catalog.js';
 
 export type KindName = keyof KindRecords;
@@ -40,7 +40,7 @@ export interface QueriesForAllRecordKinds {
       readonly to?: string;
       readonly newestFirst?: boolean;
     };
-    items: Plain;
+    items: Plain & ChangeOrigin;
   };
   GetAsOf: {
     params: { readonly kind: KindName; readonly id: string; readonly at: string };

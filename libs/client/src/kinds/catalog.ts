@@ -66,7 +66,26 @@ export interface Queries
 /** Maps the name of each known event to the type of its `data`. */
 export interface Events extends BuiltInKindEvents, ShardMapEvents, RoutingTableEvents, LockEvents {}
 
+/**
+ * Has the commands of the kinds that `metactl kind types --check-names` generated. While it is empty,
+ * a command may have any name.
+ */
+export interface CheckedCommands extends Record<never, never> {}
+
 type Plain = Readonly<Record<string, unknown>>;
+
+/** The data of a command whose name is misspelt. No value has this type. */
+interface NoCommandIsNamed<Name> {
+  readonly noCommandIsNamed: [Name, never];
+}
+
+type UntypedCommandData<Name extends string> = [keyof CheckedCommands] extends [never]
+  ? Plain
+  : string extends Name
+    ? Plain
+    : Name extends keyof CheckedCommands
+      ? Plain
+      : NoCommandIsNamed<Name> & Plain;
 
 /**
  * The type of a command's `data`, or a plain object if the command name is unknown. `K` is the
@@ -75,7 +94,9 @@ type Plain = Readonly<Record<string, unknown>>;
 export type CommandDataOf<
   Name extends string,
   K extends KindDeclaration = KindDeclaration,
-> = Name extends keyof Commands ? Commands[Name] : OrPlain<DynamicKindCommandData<Name, K>>;
+> = Name extends keyof Commands
+  ? Commands[Name]
+  : OrPlain<DynamicKindCommandData<Name, K>, UntypedCommandData<Name>>;
 
 /** The type of an event's `data`, or a plain object if the event name is unknown. */
 export type EventDataOf<
@@ -83,7 +104,7 @@ export type EventDataOf<
   K extends KindDeclaration = KindDeclaration,
 > = Name extends keyof Events ? Events[Name] : OrPlain<DynamicKindEventData<Name, K>>;
 
-type OrPlain<T> = [T] extends [never] ? Plain : T;
+type OrPlain<T, Untyped = Plain> = [T] extends [never] ? Untyped : T;
 
 /**
  * The parameter and result types of the query called `Name`. Resolves to `never` unless a built-in

@@ -1,12 +1,8 @@
-import type { CommandDataByName, EventDataByName, KindDeclaration } from '@metad/kinds';
+import type { CommandDataByName, EventDataByName, KindDeclaration, PascalCase } from '@metad/kinds';
 import type { GetRecordQueryTypes, ListRecordsQueryTypes } from './declared.js';
 
 /** Converts a kind name to PascalCase (`gpu-pool` → `GpuPool`). `never` for a non-literal name. */
-type Pascal<Kind extends string> = string extends Kind
-  ? never
-  : Kind extends `${infer First}-${infer Rest}`
-    ? `${Capitalize<First>}${Pascal<Rest>}`
-    : Capitalize<Kind>;
+type Pascal<Kind extends string> = string extends Kind ? never : PascalCase<Kind>;
 
 /**
  * The type of the property `Name` in `All`. Resolves to `never` if the property does not exist, or

@@ -19,6 +19,7 @@ const FLAGS = {
   recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
   language: enumFlag('<name>', 'output language: typescript (default) or json-schema', LANGUAGES),
   omitComputed: booleanFlag('make puts leave out computed values, so that they are safe to repeat'),
+  checkNames: booleanFlag('make the compiler reject command names that no generated kind has'),
   cqrs: booleanFlag('generate the classes for @nestjs/cqrs, which import the generated types'),
   typesModule: stringFlag(
     '<path>',
@@ -67,12 +68,14 @@ function checkCqrsFlags(flags: FlagValues<typeof FLAGS>): void {
     if (flags.typesModule !== undefined) throw new UsageError('--types-module needs --cqrs');
   } else if (flags.language === 'json-schema') {
     throw new UsageError('--cqrs generates TypeScript, so it excludes --language json-schema');
+  } else if (flags.checkNames === true) {
+    throw new UsageError('--check-names belongs to the types; pass it without --cqrs');
   }
 }
 
 async function printTypes(
   printer: Printer,
-  { language, omitComputed, cqrs, typesModule }: FlagValues<typeof FLAGS>,
+  { language, omitComputed, checkNames, cqrs, typesModule }: FlagValues<typeof FLAGS>,
   kinds: readonly KindDeclaration[],
 ): Promise<void> {
   if (language === 'json-schema') {
@@ -83,7 +86,7 @@ async function printTypes(
     describeHiddenGlobals(kinds.flatMap(classNamesOf)).forEach((text) => printer.note(text));
   } else {
     const { describeComputedFields, generateTypeScript } = await import('./typescript.js');
-    printer.text(generateTypeScript(kinds, { omitComputed }).trimEnd());
+    printer.text(generateTypeScript(kinds, { omitComputed, checkNames }).trimEnd());
     describeHiddenGlobals(kinds.map(typeNameOf)).forEach((text) => printer.note(text));
     if (omitComputed !== true) describeComputedFields(kinds).forEach((text) => printer.note(text));
   }

@@ -19,6 +19,8 @@ const HELPERS = ['CommandsOf', 'Get', 'List', 'RecordDataOf', 'RecordOf'];
 export interface TypeOptions {
   /** Makes a put leave out its computed values. It then cannot override them, so this is opt-in. */
   readonly omitComputed?: boolean | undefined;
+  /** Makes an unknown command name a compiler error. A program may send commands without types, so this is opt-in. */
+  readonly checkNames?: boolean | undefined;
 }
 
 /**
@@ -54,9 +56,15 @@ ${joined((kind, of) => {
   const { get, list } = queryNames(kind);
   return `    ${property(get)}: ${local('Get')}<${of}>;\n    ${property(list)}: ${local('List')}<${of}>;\n`;
 })}  }
-}
+${options.checkNames === true ? checkedCommands(kinds) : ''}}
 `;
 }
+
+const checkedCommands = (kinds: readonly KindDeclaration[]): string => {
+  const names = kinds.flatMap(({ commands }) => Object.keys(commands));
+  const members = names.map((name) => `    ${property(name)}: true;\n`);
+  return `  interface CheckedCommands {\n${members.join('')}  }\n`;
+};
 
 const property = (name: string): string => (name.includes('-') ? `'${name}'` : name);
 

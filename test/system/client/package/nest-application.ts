@@ -1,4 +1,7 @@
-import { build, filesOf } from './guide-snippets.js';
+import { parse } from 'yaml';
+import { parseKindDeclaration } from '@metad/kinds/rules';
+import { generateCqrsClasses } from '../../../../src/cli/metactl/kinds/cqrs-classes.js';
+import { build, filesOf, gpuPoolYaml } from './guide-snippets.js';
 import type { PackedClient } from './packed-client.js';
 
 /**
@@ -123,6 +126,7 @@ export function buildGuideApplication(packed: PackedClient): string {
   const code = MAIN + Object.values(files).join('');
   const unused = Object.keys(files).filter((name) => !code.includes(`./${name.slice(0, -3)}.js`));
   if (unused.length > 0) throw new Error(`the application does not import ${unused.join(', ')}`);
-  build(folder, 'commonjs', { ...files, 'main.ts': MAIN });
+  const classes = generateCqrsClasses([parseKindDeclaration(parse(gpuPoolYaml()), [])]);
+  build(folder, 'commonjs', { ...files, 'main.ts': MAIN, 'metad-cqrs.ts': classes });
   return folder;
 }

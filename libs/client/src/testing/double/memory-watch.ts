@@ -169,6 +169,7 @@ export class MemoryWatch {
         actor,
         ...(provedBy !== null && { provedBy }),
         ...(reason !== null && { reason }),
+        ...change.origin,
         previous: formatLogPosition(incarnation, partition, previous),
         ...(at > 0 && { ordinal: at }),
         ...(at < passing.length - 1 && { more: true }),

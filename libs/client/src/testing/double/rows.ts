@@ -176,6 +176,7 @@ const history =
             index,
             ...span,
             ...Object.fromEntries(known),
+            ...change.origin,
           },
         };
       });
