@@ -104,9 +104,11 @@ export class Extended extends Released {}
 export const dockOf = ({ record }: Released): string | undefined => record?.data.dock;
 export const cellOf = ({ before }: TenantPlaced): string | undefined => before?.data.cell;
 
-export async function causes(metad: MetadClient): Promise<(ChangeCause | string | undefined)[]> {
+export async function causes(
+  metad: MetadClient,
+): Promise<[ChangeCause | undefined, string | undefined][]> {
   const { items } = await metad.query('GetHistory', { kind: 'berth', id: 'ada' });
-  return items.flatMap((item) => [item.cause, item.intent?.event, item.correlationId]);
+  return items.map((item) => [item.cause, item.intent?.event ?? item.correlationId]);
 }
 
 const CounterKind = {

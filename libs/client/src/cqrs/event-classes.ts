@@ -108,9 +108,9 @@ export type EventSelector = (message: SubscribedWatchMessage) => EventConstructo
 export function selectorsOf(
   classes: readonly EventConstructor[],
 ): (readonly [type: string, select: EventSelector])[] {
-  const selectors = classes.flatMap((event) =>
+  const selectors = classes.flatMap((event): [string, EventSelector][] =>
     typeof event.happens === 'string' && event.carriers === undefined
-      ? [[event.happens, (() => event) as EventSelector] as const]
+      ? [[event.happens, () => event]]
       : [],
   );
   const declared = classes.filter(({ carriers }) => carriers !== undefined);

@@ -67,10 +67,12 @@ export interface Queries
 export interface Events extends BuiltInKindEvents, ShardMapEvents, RoutingTableEvents, LockEvents {}
 
 /**
- * Has the commands of the kinds that `metactl kind types --check-names` generated. While it is empty,
- * a command may have any name.
+ * Has the commands of the kinds that `metactl kind types --check-names` generated. While it has only
+ * `Batch`, a command may have any name.
  */
-export interface CheckedCommands extends Record<never, never> {}
+export interface CheckedCommands {
+  Batch: true;
+}
 
 type Plain = Readonly<Record<string, unknown>>;
 
@@ -79,7 +81,7 @@ interface NoCommandIsNamed<Name> {
   readonly noCommandIsNamed: [Name, never];
 }
 
-type UntypedCommandData<Name extends string> = [keyof CheckedCommands] extends [never]
+type UntypedCommandData<Name extends string> = keyof CheckedCommands extends 'Batch'
   ? Plain
   : string extends Name
     ? Plain
