@@ -88,6 +88,8 @@ export { MAX_TTL_MS, MIN_TTL_MS } from './ttl-limits.js';
 export { fieldAtPath, fieldPaths, valueAtPath } from './field-paths.js';
 export type {
   CommandDataByName,
+  CommandInputOf,
+  DeclaredCommandsOf,
   EventDataByName,
   ComparisonOf,
   ListQueryFiltersOf,
@@ -103,7 +105,12 @@ export type {
   WatchFilterOf,
   WithOptionalManagedFields,
 } from './data-types.js';
-export type { AnyKindDeclaration, CustomCommandDataOf, DeclarationOf } from './submitted-kind.js';
+export type {
+  AnyKindDeclaration,
+  CustomCommandDataOf,
+  DeclarationOf,
+  PascalCase,
+} from './submitted-kind.js';
 export {
   filterableFields,
   filterNameOf,
