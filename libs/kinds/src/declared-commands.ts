@@ -1,5 +1,4 @@
 // Reads the commands that a kind declares. `rules/declared-commands` validates and runs them.
-import { memoizeByObject } from '@metad/foundation';
 import type { DeclaredCommand, KindDeclaration } from './declaration.js';
 
 type WithCommands = Pick<KindDeclaration, 'declaredCommands'>;
@@ -27,26 +26,31 @@ export const commandsThatSet = ({ declaredCommands = {} }: WithCommands, field: 
     effect === 'update' && Object.keys(set).map(topLevelNameOf).includes(field) ? [name] : [],
   );
 
-const inputKindsOf = memoizeByObject((kind: KindDeclaration) =>
-  memoizeByObject(({ input }: DeclaredCommand): KindDeclaration => {
-    const { about, key, numbered, keyPatterns, partitionKey } = kind;
-    return {
-      kind: kind.kind,
-      about,
-      key,
-      ...(numbered && { numbered }),
-      ...(keyPatterns && { keyPatterns }),
-      partitionKey,
-      fields: input,
-      commands: {},
-      events: {},
-    };
-  }),
-);
+function buildInputKind(kind: KindDeclaration, { input }: DeclaredCommand): KindDeclaration {
+  const { about, key, numbered, keyPatterns, partitionKey } = kind;
+  return {
+    kind: kind.kind,
+    about,
+    key,
+    ...(numbered && { numbered }),
+    ...(keyPatterns && { keyPatterns }),
+    partitionKey,
+    fields: input,
+    commands: {},
+    events: {},
+  };
+}
+
+// The dashboard loads this file in the browser, where it cannot import `memoizeByObject`.
+const inputKinds = new WeakMap<KindDeclaration, WeakMap<DeclaredCommand, KindDeclaration>>();
 
 /**
  * Describes the data of a declared command as a kind that has the command's inputs as its fields. A
  * put of that kind takes the same data, so validators, schemas and forms need no second implementation.
  */
-export const inputKindOf = (kind: KindDeclaration, command: DeclaredCommand): KindDeclaration =>
-  inputKindsOf(kind)(command);
+export function inputKindOf(kind: KindDeclaration, command: DeclaredCommand): KindDeclaration {
+  const ofKind = inputKinds.get(kind) ?? new WeakMap<DeclaredCommand, KindDeclaration>();
+  if (!ofKind.has(command))
+    inputKinds.set(kind, ofKind.set(command, buildInputKind(kind, command)));
+  return ofKind.get(command) as KindDeclaration;
+}
