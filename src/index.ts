@@ -29,9 +29,11 @@ export {
 } from '@metad/eventsourcing';
 export type { DecideContext, Decision, RecordState, Rejection } from '@metad/eventsourcing';
 export { MetadError } from '@metad/contract';
+export type { ChangeCause, ChangeIntent, ChangeOrigin } from '@metad/contract';
 export { parseJson } from '@metad/foundation';
 export type { IncomingRequest } from './transport/incoming-request.js';
-export { CommittedEvent, KindEvent } from '@metad/eventsourcing';
+export { CommittedEvent } from '@metad/eventsourcing';
+export { KindEvent } from './events/declared-events.js';
 export {
   InstanceDeregistered,
   InstanceExpired,

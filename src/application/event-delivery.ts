@@ -14,7 +14,7 @@
  */
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
-import { createEvent, type AppliedEntry, type StoredRecord } from '@metad/eventsourcing';
+import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import {
   asLogIndex,
   asPartitionId,
@@ -32,6 +32,7 @@ import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { RaftNodeResources } from '../consensus/raft-node-resources.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { createApplicationEvent } from '../events/declared-events.js';
 import { ApplicationHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
@@ -234,7 +235,8 @@ export class EventDelivery implements OnApplicationBootstrap {
       after: present(change.after),
     }));
     const entry = structuredClone({ ...shared, changes });
-    for (const change of entry.changes) await this.eventBus.publish(createEvent(change, entry));
+    for (const change of entry.changes)
+      await this.eventBus.publish(createApplicationEvent(change, entry));
   }
 
   /**

@@ -5,22 +5,29 @@ import { Global, Inject, Injectable, Module, Scope, type Provider } from '@nestj
 import { EventBus, EventsHandler, ofType, Saga, UnhandledExceptionBus } from '@nestjs/cqrs';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { ManualClock } from '@metad/client/testing';
-import { CommittedEvent, createEvent, KindEvent } from '@metad/eventsourcing';
+import { CommittedEvent } from '@metad/eventsourcing';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { Projection, ProjectionEventDelivery } from '@metad/projection';
 import { ignoreElements, tap, type Observable } from 'rxjs';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import * as server from '../index.js';
 import { ApplicationHandlers, eventHandlerTimeoutMs } from './application-handlers.js';
+import { createApplicationEvent, KindEvent } from './declared-events.js';
 import { EventBusModule } from './event-bus.module.js';
 import { LostEventCounter } from './lost-event-counter.js';
 
 @KindEvent('door')
 class Opened extends CommittedEvent {}
 
-function eventOf(type: string, kind = 'door') {
-  const change = { type, kind, key: 'front' };
-  return createEvent(change as never, { changes: [change], partition: 1, index: 7 } as never);
+@KindEvent('door')
+class Unlocked extends CommittedEvent {}
+
+function eventOf(type: string, kind = 'door', origin = undefined) {
+  const change = { type, kind, key: 'front', origin };
+  return createApplicationEvent(
+    change as never,
+    { changes: [change], partition: 1, index: 7 } as never,
+  );
 }
 
 let module: TestingModule;
@@ -50,7 +57,7 @@ async function start(...providers: Provider[]) {
 /** Returns an `@EventsHandler` class that calls `handle`. */
 function handlerOf(type: object, handle: (event: CommittedEvent) => unknown, scope?: Scope) {
   @Injectable(scope === undefined ? {} : { scope })
-  @EventsHandler(type)
+  @EventsHandler(...[type].flat())
   class Handler {
     handle(event: CommittedEvent) {
       return handle(event);
@@ -115,6 +122,28 @@ describe('an event that is published to the application', () => {
     await bus.publish(eventOf('Opened'));
     await bus.publish(eventOf('Opened', 'window'));
     expect(seen).toEqual(['one door Opened', 'all door Opened', 'all window Opened']);
+  });
+
+  it('matches the class of its declared event, and reaches each handler and saga once', async () => {
+    const seen: string[] = [];
+    const note = (name) => (event) => seen.push(`${name} ${event.input?.by}`);
+    class Subclass extends Unlocked {}
+    const { bus } = await start(
+      handlerOf(Unlocked, note('declared')),
+      handlerOf([Unlocked, Opened], note('both')),
+      handlerOf(Subclass, note('subclass')),
+    );
+    bus.pipe(ofType(Unlocked, Opened)).subscribe(note('saga'));
+    const by = (name, event = 'Unlocked') => ({ intent: { event, input: { by: name } } });
+    await bus.publish(eventOf('Opened', 'door', by('ann')));
+    await bus.publish(eventOf('Closed', 'door', by('bob')));
+    await bus.publish(eventOf('Opened', 'door', by('cy', 'Forced')));
+    await bus.publish(eventOf('Opened', 'window', by('dee')));
+    expect(seen).toEqual([
+      ...['saga ann', 'declared ann', 'both ann'],
+      ...['saga bob', 'declared bob', 'both bob'],
+      ...['saga cy', 'both cy'],
+    ]);
   });
 
   it('reaches sagas', async () => {

@@ -46,6 +46,8 @@ import { parseTransientFields } from './transient-fields.js';
  */
 export type CommandLogicErrorHandler = (kind: string, command: string, error: unknown) => void;
 
+const NEEDS_APPLIED_KIND = 'is possible only in a kind that is applied with metactl kind apply';
+
 /**
  * Builds a runnable kind (record type) from an application's declaration and command logic.
  * `others` are the kinds that already exist. Throws INVALID_ARGUMENT, listing every error in the
@@ -56,15 +58,13 @@ export function buildCustomKind(
   others: readonly KindDeclaration[],
   onFailure: CommandLogicErrorHandler = () => undefined,
 ): KindDefinition {
+  if (written.commands !== undefined)
+    throw invalidFieldError('commands', `${NEEDS_APPLIED_KIND}; use rules.commands in TypeScript`);
   const declared = parseNewKindDeclaration(written, others);
   const { level, path } = declarationLevel({ ...written, apiGroup: undefined });
   // The other options from this level on describe changes, and only the log can say when those took place.
   // A secret field needs the active key, which is chosen when its kind is applied.
-  if (level >= LEVEL_OF.computedFields)
-    throw invalidFieldError(
-      path,
-      'is possible only in a kind that is applied with metactl kind apply',
-    );
+  if (level >= LEVEL_OF.computedFields) throw invalidFieldError(path, NEEDS_APPLIED_KIND);
   const plain = buildKindDefinition(declared);
   if (rules === undefined) return withMergeValidation(plain);
   const { commands = {}, events = [] } = rules;
