@@ -52,6 +52,7 @@ export {
   declaredEventNames,
   findDeclaredCommand,
   inputKindOf,
+  topLevelNameOf,
 } from './declared-commands.js';
 export type {
   AssignedValue,
@@ -131,6 +132,7 @@ export {
 export type { RecordFieldViewColumn, ViewColumn } from './presentation/columns.js';
 export {
   commandDataJsonSchema,
+  declaredCommandJsonSchema,
   isSealedTextSchema,
   recordSchema,
   revealedRecordSchema,

@@ -10,6 +10,15 @@ const WHOLE = { type: 'integer', format: 'int64' };
 
 const reference = (schema: string) => ({ $ref: `#/components/schemas/${schema}` });
 
+export const CHANGE_ORIGIN_NOTE =
+  'A change may have intent, cause, correlationId and causationId, as in the schema Change_Origin';
+
+/**
+ * An item of a history query. With declared properties, code generators would turn it from a map
+ * into a class, and the programs that index it would fail.
+ */
+export const CHANGE_ITEM = { ...ANY_OBJECT, description: CHANGE_ORIGIN_NOTE };
+
 /** The property that only the reply to a batch has. */
 export const BATCH_REPLY_PROPERTIES = {
   warnings: {
@@ -121,6 +130,32 @@ export const SHARED_OPENAPI_SCHEMAS = {
       key: TEXT,
       before: { ...ANY_OBJECT, nullable: true },
       after: { ...ANY_OBJECT, nullable: true },
+    },
+  },
+  // Watches and the items of queries are untyped, so their descriptions name this schema.
+  Change_Origin: {
+    type: 'object',
+    description:
+      'The properties that say where a change came from. A change below feature level 10 has none',
+    properties: {
+      intent: reference('Change_Intent'),
+      cause: {
+        ...TEXT,
+        description:
+          "Absent if a client's command made the change; otherwise remainder, cascade, rewrite, expiry or set",
+      },
+      correlationId: { ...TEXT, description: 'From the meta of the command' },
+      causationId: { ...TEXT, description: 'From the meta of the command' },
+    },
+  },
+  Change_Intent: {
+    type: 'object',
+    description: 'The declared command that made a change',
+    required: ['command', 'event', 'input'],
+    properties: {
+      command: TEXT,
+      event: TEXT,
+      input: { ...ANY_OBJECT, description: "The command's data without the key fields" },
     },
   },
   Removed_Secrets: {

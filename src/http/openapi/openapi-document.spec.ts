@@ -7,6 +7,7 @@ import {
   type OpenApiDescription,
 } from '../../dashboard/page/docs/openapi/openapi-reader.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
+import { PLACEMENT_TEST_KIND } from '../../application/testing/placement-kind.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../../consensus/kinds/testing/applied.js';
 import { openApiDocument } from './openapi-document.js';
@@ -19,6 +20,7 @@ interface Document {
 
 const known = new KnownKinds();
 applyTestKind(known, GPU_POOL_TEST_KIND);
+applyTestKind(known, PLACEMENT_TEST_KIND);
 const document = openApiDocument(known.now, '0') as unknown as Document;
 const text = JSON.stringify(document, withoutUnions);
 const { schemas } = JSON.parse(text).components;
@@ -47,6 +49,33 @@ describe('the OpenAPI document', () => {
     );
     const having = Object.keys(schemas).filter((name) => fieldsOf(name)?.knownFields);
     expect(having.sort()).toEqual(['Batched', ...puts].map((name) => `${name}Command`).sort());
+  });
+
+  it('describes a declared command', () => {
+    expect(document.paths['/api/v1/commands/{namespace}/MoveTenant'].post.description).toMatch(
+      /^Moves a tenant to another cell.*the event TenantMoved/s,
+    );
+    expect(schemas.MoveTenantData).toMatchObject({
+      required: ['tenant', 'to'],
+      properties: { to: { description: 'The new cell' }, urgent: { type: 'boolean' } },
+    });
+    expect(fieldsOf('RetireTenantCommand')).toHaveProperty('ifExists');
+  });
+
+  it('lets a put omit a field with commandsOnly, which a record always has', () => {
+    expect(schemas.PutPlacementData.required).toEqual(['tenant']);
+    expect(schemas.PlacementRecordData.required).toEqual(['tenant', 'cell']);
+  });
+
+  it('does not let a declared command replace another schema', () => {
+    const { MoveTenant } = PLACEMENT_TEST_KIND.commands;
+    const kinds = new KnownKinds();
+    const commands = { PlacementRecord: MoveTenant, Batched: MoveTenant };
+    applyTestKind(kinds, { ...PLACEMENT_TEST_KIND, commands });
+    const others = openApiDocument(kinds.now, '0').components.schemas;
+    for (const name of ['PlacementRecordData', 'BatchedCommand'])
+      expect(others[name]).toEqual(schemas[name]);
+    expect(others.Declared_PlacementRecordData).toEqual(schemas.MoveTenantData);
   });
 
   it('describes the reads of a transaction', () => {

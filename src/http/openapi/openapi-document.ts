@@ -1,11 +1,14 @@
 import {
   isLockKind,
   commandDataJsonSchema,
+  declaredCommandJsonSchema,
+  findDeclaredCommand,
   toPascalCase,
   queryNames,
   recordSchema,
   revealedRecordSchema,
   secretFieldNames,
+  type DeclaredCommand,
   type JsonSchema,
   type KindDeclaration,
 } from '@metad/kinds';
@@ -20,6 +23,7 @@ import {
 } from '@metad/kinds/rules';
 import {
   BATCH_REPLY_PROPERTIES,
+  CHANGE_ITEM,
   commandReplySchema,
   queryReplySchema,
   SHARED_OPENAPI_SCHEMAS,
@@ -62,6 +66,14 @@ const RESULT_PROPERTIES: Readonly<Record<QueryDefinition['mode'], 'item' | 'item
   chosen: 'items',
   events: 'items',
 };
+
+/** The queries whose items have the origin of a change. */
+const QUERIES_OF_CHANGES: ReadonlySet<string> = new Set([
+  'GetHistory',
+  'ChangedSince',
+  'BatchesSince',
+  'Catchup',
+]);
 
 /** Builds the OpenAPI 3.0 document of the HTTP API from the schemas that validate requests. */
 export function openApiDocument(
@@ -125,8 +137,12 @@ class DescribedKinds {
     }),
   );
   private readonly query = this.schemas.of(queryOptionsSchema);
+  /** The names that give the name of another schema when `Data` or `Command` is appended. */
+  private readonly takenPrefixes: ReadonlySet<string>;
 
   constructor(kinds: ActiveKinds) {
+    const records = kinds.declarations.map(({ kind }) => `${typeNameOf(kind)}Record`);
+    this.takenPrefixes = new Set(['Batched', ...records]);
     for (const kind of kinds.registry.kindsWithLocks) this.addKind(kind);
     this.addCommandWithSteps(BATCH_COMMAND_NAME, BATCH_REPLY_PROPERTIES);
     if (isTransaction(kinds.registry, TRANSACTION_COMMAND_NAME)) {
@@ -135,7 +151,8 @@ class DescribedKinds {
     const queries = queryCatalogOf(kinds);
     for (const name of queries.names()) {
       if (this.paths[queryPath(name)] !== undefined) continue;
-      this.addQuery(queries.find(name) as QueryDefinition, ALL_KINDS, ANY_OBJECT);
+      const item = QUERIES_OF_CHANGES.has(name) ? CHANGE_ITEM : ANY_OBJECT;
+      this.addQuery(queries.find(name) as QueryDefinition, ALL_KINDS, item);
     }
   }
 
@@ -156,8 +173,10 @@ class DescribedKinds {
     const reply = schemas.add(`${name}CommandReply`, commandReplySchema({ allOf: [record] }));
     for (const command of commands) {
       const verb = declaration.commands[command.name] ?? 'rule';
-      const data =
-        verb === 'rule'
+      const declared = findDeclaredCommand(declaration, command.name);
+      const data = declared
+        ? schemas.portable(declaredCommandJsonSchema(declaration, declared))
+        : verb === 'rule'
           ? schemas.of(command.schema)
           : schemas.portable(commandDataJsonSchema(declaration, verb));
       const own = command.name === '_AcquireLock' && { wait: schemas.of(lockWaitSchema) };
@@ -168,7 +187,7 @@ class DescribedKinds {
         ...known,
         ...(isDelete && { ifExists: schemas.of(ifExistsSchema) }),
       };
-      this.addCommand(command.name, tagOf(kind.kind), data, { reply, expect, ...fields });
+      this.addCommand(command.name, tagOf(kind.kind), data, { reply, expect, ...fields }, declared);
     }
     const { get, list } = queryNames(declaration);
     for (const query of queriesForKind(declaration).queries) {
@@ -206,11 +225,23 @@ class DescribedKinds {
     tag: string,
     said: JsonSchema,
     { reply, ...own }: Schemas & { readonly reply: JsonSchema },
+    declared?: DeclaredCommand,
   ): void {
     const name = operationIdOf(command);
-    const data = this.schemas.add(`${name}Data`, said);
-    const body = this.schemas.add(`${name}Command`, withProperties(this.command, { data, ...own }));
-    this.paths[`/api/v1/commands/{namespace}/${command}`] = createPathItem(name, tag, body, reply);
+    const prefix = declared && this.takenPrefixes.has(name) ? `Declared_${name}` : name;
+    const data = this.schemas.add(`${prefix}Data`, said);
+    const body = this.schemas.add(
+      `${prefix}Command`,
+      withProperties(this.command, { data, ...own }),
+    );
+    const description = declared && describeDeclaredCommand(declared);
+    this.paths[`/api/v1/commands/{namespace}/${command}`] = createPathItem(
+      name,
+      tag,
+      body,
+      reply,
+      description,
+    );
   }
 
   private addQuery(query: QueryDefinition, tag: string, item: JsonSchema): void {
@@ -238,6 +269,17 @@ const operationIdOf = (name: string): string => name.replace(/^_/, LOCK_PREFIX);
 const typeNameOf = (kind: string): string =>
   `${isLockKind(kind) ? LOCK_PREFIX : ''}${toPascalCase(kind)}`;
 const tagOf = (kind: string): string => (isLockKind(kind) ? 'built-in locks' : kind);
+
+const EFFECTS: Readonly<Record<DeclaredCommand['effect'], string>> = {
+  create: 'Creates the record',
+  update: 'Changes an existing record',
+  delete: 'Deletes the record',
+};
+
+function describeDeclaredCommand({ about, effect, event }: DeclaredCommand): string {
+  const summary = `${EFFECTS[effect]}. Readers get the event ${event}.`;
+  return about === undefined ? summary : `${about}\n\n${summary}`;
+}
 
 const queryPath = (name: string): string => `/api/v1/queries/{namespace}/${name}`;
 

@@ -1,5 +1,6 @@
 import { ERROR_CODES } from '@metad/contract';
 import type { JsonSchema } from '@metad/kinds';
+import { CHANGE_ORIGIN_NOTE } from './envelope-schemas.js';
 import { ANY_OBJECT, schemaReference } from './openapi-schema-registry.js';
 
 const TEXT = { type: 'string' };
@@ -37,9 +38,16 @@ function errorResponses(): Readonly<Record<string, JsonSchema>> {
 }
 
 /** Returns the OpenAPI path item for a command or query. */
-export const createPathItem = (name: string, tag: string, body: JsonSchema, reply: JsonSchema) => ({
+export const createPathItem = (
+  name: string,
+  tag: string,
+  body: JsonSchema,
+  reply: JsonSchema,
+  description?: string,
+) => ({
   post: {
     operationId: name,
+    ...(description !== undefined && { description }),
     tags: [tag],
     parameters: [NAMESPACE],
     requestBody: { required: true, content: { 'application/json': { schema: body } } },
@@ -82,7 +90,7 @@ export const WATCH_AND_ADMIN_OPENAPI_PATHS = {
       ],
       responses: {
         200: {
-          description: 'Server-sent events',
+          description: `Server-sent events. ${CHANGE_ORIGIN_NOTE}`,
           content: { 'text/event-stream': { schema: TEXT } },
         },
         ...ERRORS,

@@ -4,10 +4,12 @@ import {
   itemDeclaration,
   keyFieldDeclaration,
   type CommandVerb,
+  type DeclaredCommand,
   type FieldDeclaration,
   type KindDeclaration,
   type TextField,
 } from '../declaration.js';
+import { inputKindOf } from '../declared-commands.js';
 import { finalizersOf } from '../managed-fields.js';
 import { isSecretField, SEALED_TEXT_PATTERN } from '../secret-fields.js';
 
@@ -98,6 +100,15 @@ export function commandDataJsonSchema(
   };
 }
 
+/** Returns the JSON Schema of a declared command's data, which has the key fields and the inputs. */
+export const declaredCommandJsonSchema = (
+  kind: KindDeclaration,
+  command: DeclaredCommand,
+): JsonSchema => ({
+  ...commandDataJsonSchema(inputKindOf(kind, command), 'put'),
+  ...(command.about !== undefined && { description: command.about }),
+});
+
 function takenBy(
   kind: KindDeclaration,
   verb: Exclude<CommandVerb, 'rule'>,
@@ -135,6 +146,10 @@ function fieldsTakenBy({ fields, ttl }: KindDeclaration, verb: 'put' | 'merge' |
 
 const orNone = (schema: JsonSchema): JsonSchema => ({ anyOf: [schema, { type: 'null' }] });
 
+/** A put that omits a field with `commandsOnly` keeps its value. Only a put that creates the record needs it. */
+const isKeptOrSetByServer = ({ managed, from, commandsOnly }: FieldDeclaration): boolean =>
+  managed === true || from !== undefined || commandsOnly === true;
+
 /** Returns the schemas of an object's members, and the names of those that a whole object has. */
 function membersOf(fields: KindDeclaration['fields'], usage: Usage) {
   const isLastError = (name: string): boolean =>
@@ -150,7 +165,7 @@ function membersOf(fields: KindDeclaration['fields'], usage: Usage) {
   const isRequired = (field: FieldDeclaration): boolean =>
     usage === 'record'
       ? field.optional !== true || fieldDefaultValue(field) !== null
-      : !isOptionalField(field) && field.managed !== true && field.from === undefined;
+      : !isOptionalField(field) && !isKeptOrSetByServer(field);
   return {
     properties: Object.fromEntries(properties),
     required: members.filter(([, field]) => isRequired(field)).map(([name]) => name),
