@@ -47,6 +47,24 @@ describe('recent commands', () => {
     expect(facts[1]).toMatchObject({ record: { kind: 'resource', id: 'acme/db-1' }, actor: 'me' });
   });
 
+  it('name declared events and causes, but no input', () => {
+    const intent = { command: 'MoveTenant', event: 'TenantMoved', input: { to: 'eu-2' } };
+    const entryOf = (index, ...origins) =>
+      entry(1, index, { changes: origins.map((origin) => ({ ...change, ...made, origin })) });
+    const entries = [
+      entryOf(3, { intent }, { intent }, { cause: 'remainder' }),
+      entryOf(2, { cause: 'cascade' }),
+      entry(1, 1),
+    ];
+    const facts = recentCommands(entries, [], BUILT_IN_KINDS);
+    expect(facts.map(({ message }) => message)).toEqual([
+      'event TenantMoved',
+      'cause: cascade',
+      null,
+    ]);
+    expect(JSON.stringify(facts)).not.toContain('eu-2');
+  });
+
   it('merge a rejection by the state machine with its log entry', () => {
     const rejected = entry(1, 9, { changes: [], rejected: 'VERSION_CONFLICT' });
     const record = { kind: 'db', id: 'db-1' };

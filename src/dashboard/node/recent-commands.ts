@@ -10,6 +10,8 @@ import type { KindRegistry } from '@metad/kinds/rules';
  */
 export const maxCommandsPerStatusReport = 100;
 const refusalsMax = 50;
+/** Maximum number of declared events that the summary of one entry names. */
+const eventsMax = 3;
 
 /**
  * Returns true if a log entry belongs in the dashboard's list of recent commands. Raft no-ops and
@@ -54,8 +56,23 @@ function factOf(entry: AppliedEntry): CommandSummary {
     changes: changes.length,
     actor,
     code: rejected,
-    message: null,
+    message: describeOrigins(changes),
   };
+}
+
+/**
+ * Names the declared events of an entry, and the cause of its first change, which is the one that the
+ * summary links to. The inputs are left out, because a monitoring role may read the status report.
+ */
+function describeOrigins(changes: AppliedEntry['changes']): string | null {
+  const events = [...new Set(changes.flatMap(({ origin }) => origin?.intent?.event ?? []))];
+  const named = events.length > eventsMax ? [...events.slice(0, eventsMax), '…'] : events;
+  const cause = changes[0]?.origin?.cause;
+  const parts = [
+    ...(events.length > 0 ? [`${events.length > 1 ? 'events' : 'event'} ${named.join(', ')}`] : []),
+    ...(cause === undefined ? [] : [`cause: ${cause}`]),
+  ];
+  return parts.length === 0 ? null : parts.join('; ');
 }
 
 function factOfRefusal(refusal: RecentCommandRejection, kinds: KindRegistry): CommandSummary {

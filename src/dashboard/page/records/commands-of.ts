@@ -1,8 +1,12 @@
 import {
+  declaredCommandJsonSchema,
   fieldAtPath,
+  findDeclaredCommand,
   formFieldsFromSchema,
   isBeingDeleted,
   owedFinalizersOf,
+  topLevelNameOf,
+  type DeclaredCommand,
   type JsonSchema,
   type KindDeclaration,
 } from '@metad/kinds';
@@ -15,7 +19,19 @@ export interface CommandForm {
   readonly command: string;
   readonly verb: CommandVerb;
   readonly fields: readonly DeclaredFormField[];
+  /** Present if the kind declares the command. Its `fields` are then the key and the inputs. */
+  readonly declaration?: DeclaredCommand;
 }
+
+export const deletesRecord = ({
+  verb,
+  declaration,
+}: Pick<CommandForm, 'verb' | 'declaration'>): boolean =>
+  verb === 'delete' || declaration?.effect === 'delete';
+
+/** Returns the top-level fields of the record that a declared command sets. */
+export const fieldsSetBy = ({ set }: DeclaredCommand): string[] =>
+  Object.keys(set).map(topLevelNameOf);
 
 interface OpenApi {
   readonly components: { readonly schemas: Readonly<Record<string, JsonSchema>> };
@@ -33,7 +49,10 @@ export function buildCommandForms(
   kind: KindDeclaration,
   schemas: OpenApi['components']['schemas'],
 ): readonly CommandForm[] {
-  return Object.entries(kind.commands).flatMap(([command, verb]) => {
+  return Object.entries(kind.commands).flatMap(([command, verb]): CommandForm[] => {
+    const declaration = findDeclaredCommand(kind, command);
+    if (declaration !== undefined)
+      return [{ command, verb, declaration, fields: inputFieldsOf(kind, declaration) }];
     const setsFields = verb === 'put' || verb === 'merge' || verb === 'patch';
     const fields = formFieldsFromSchema(schemas[`${command}Data`] ?? {})
       .map((field) => ({
@@ -48,6 +67,12 @@ export function buildCommandForms(
   });
 }
 
+const inputFieldsOf = (kind: KindDeclaration, command: DeclaredCommand): DeclaredFormField[] =>
+  formFieldsFromSchema(declaredCommandJsonSchema(kind, command)).map((field) => ({
+    ...field,
+    declared: fieldAtPath({ fields: command.input }, field.name),
+  }));
+
 /**
  * Returns the forms of the commands that can be run on a record in its current state. If `record`
  * is null, returns the forms of the commands that create a record.
@@ -61,7 +86,8 @@ export function applicableCommandForms(
   // If the record kind has a command that updates individual fields, offer that command instead of
   // the command that replaces the whole record.
   const isPatched = forms.some(({ verb }) => verb === 'patch');
-  const applicable = forms.filter(({ verb }) => {
+  const applicable = forms.filter(({ verb, declaration }) => {
+    if (declaration !== undefined) return (declaration.effect === 'create') === (record === null);
     if (record === null) return ['merge', 'put', 'rule'].includes(verb);
     if (verb === 'transfer' || verb === 'release') return isOwned;
     return verb !== 'put' || !isPatched;
@@ -78,9 +104,10 @@ function formDuringDeletion(
   form: CommandForm,
   data: RecordBody,
 ): CommandForm | null {
+  if (deletesRecord(form)) return null;
+  if (form.declaration !== undefined)
+    return fieldsSetBy(form.declaration).every((name) => name === 'status') ? form : null;
   switch (form.verb) {
-    case 'delete':
-      return null;
     case 'patch': {
       const fields = form.fields.filter(({ name }) => name === 'status' || kind.key.includes(name));
       return fields.length > kind.key.length ? { ...form, fields } : null;

@@ -1,3 +1,4 @@
+import type { ChangeOrigin } from '@metad/contract';
 import {
   keyFieldsOf,
   queryNames,
@@ -16,7 +17,7 @@ import { loadKindDeclaration, loadKindDeclarations } from './kinds.js';
 import type { RecordSearch } from './record-address.js';
 
 /** One change of a record, as returned by `GetHistory`. */
-export interface RecordHistoryEntry {
+export interface RecordHistoryEntry extends ChangeOrigin {
   readonly namespace: string;
   readonly id: string;
   readonly type: string;

@@ -78,7 +78,7 @@ describe('a kind with managed fields', () => {
     ['the creation time', { ...record(), createdAt: 'later' }, {}, false],
     ['the deletion', deleting, {}, false],
   ])('decides whether to retry after a change of %s', (_what, after, data, isHarmless) => {
-    expect(isHarmlessChange(pool, record(), after, data)).toBe(isHarmless);
+    expect(isHarmlessChange(pool, record(), after, Object.keys(data))).toBe(isHarmless);
   });
 });
 

@@ -1,6 +1,7 @@
 import {
   formatMetactlCommand,
   commandLabel,
+  commandsThatSet,
   recordKeyOf,
   fieldValueToSend,
   isOptionalField,
@@ -15,7 +16,7 @@ import {
   type FieldErrors,
 } from '../dialogs/dialog.js';
 import { LabelledFormField, TruncatedText } from '../parts/parts.js';
-import type { CommandForm } from './commands-of.js';
+import { deletesRecord, type CommandForm } from './commands-of.js';
 import { dataOf, type RecordBody } from './diff.js';
 import {
   formatInput,
@@ -47,16 +48,51 @@ const DOES = {
   rule: 'The application’s own code defines what this command does.',
 };
 
+function describeDeletion({ cascade, finalizers }: KindDeclaration): string {
+  if (cascade)
+    return 'Deletes this record and all its children, which cannot be canceled. The record remains until its children are gone and its cleanups are done.';
+  if (finalizers === undefined) return DOES.delete;
+  return `Begins the deletion, which cannot be canceled. The record remains until these cleanups are done: ${finalizers.join(', ')}.`;
+}
+
+function describeCommand(kind: KindDeclaration, form: CommandForm): string {
+  const { verb, declaration } = form;
+  const deletion = deletesRecord(form) ? describeDeletion(kind) : undefined;
+  if (declaration === undefined) return deletion ?? DOES[verb];
+  const about = declaration.about?.replace(/(?<![.!?])$/, '.');
+  return [about, deletion, `Readers get the event ${declaration.event}.`].filter(Boolean).join(' ');
+}
+
+/** Returns the values with which a form starts. An input is blank even if a field has its name. */
+function initialValuesOf({ verb, declaration }: CommandForm, { kind, record }: Target): RecordBody {
+  const current = dataOf(record);
+  if (declaration !== undefined)
+    return Object.fromEntries(kind.key.map((name) => [name, current[name]]));
+  // The commands that change the owner name the current owner in `owner` or `from`.
+  const owner = record?.['owner'];
+  return GUARDED.has(verb) ? current : { ...current, owner, from: owner };
+}
+
+/** Returns true if only declared commands can change the field, so that the form must not send it. */
+const isLeftToCommands = ({ declared }: DeclaredFormField, record: RecordBody | null): boolean =>
+  declared?.commandsOnly === true && record !== null;
+
+function describeSetters(kind: KindDeclaration, field: string): string {
+  const labels = commandsThatSet(kind, field).map((command) => `“${commandLabel(command)}”`);
+  return labels.length === 0 ? 'No command sets it.' : `Use ${labels.join(' or ')} to change it.`;
+}
+
 /**
  * Opens a dialog with a form for a command. The command carries the displayed record version as a
  * precondition, so it fails if someone has edited the record in the meantime.
  */
-export function openRecordDialog({ command, verb, fields }: CommandForm, target: Target): void {
+export function openRecordDialog(commandForm: CommandForm, target: Target): void {
+  const { command, verb, fields, declaration } = commandForm;
   const { kind, record } = target;
   const { owner, version } = record ?? {};
-  const current = dataOf(record);
-  // The commands that change the owner name the current owner in `owner` or `from`.
-  const values: RecordBody = GUARDED.has(verb) ? current : { ...current, owner, from: owner };
+  const values = initialValuesOf(commandForm, target);
+  const stored = declaration === undefined ? dataOf(record) : {};
+  const isGuarded = GUARDED.has(verb) || declaration !== undefined;
   const shown = new Map(
     fields.map((field) => [field.name, formatInput(field, values[field.name])]),
   );
@@ -64,6 +100,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
     const faults: RequestFieldError[] = [];
     const data: Record<string, unknown> = {};
     for (const field of fields) {
+      if (isLeftToCommands(field, record)) continue;
       const { name } = field;
       const text = ((form.get(name) as string | null) ?? '').replaceAll('\r\n', '\n');
       try {
@@ -91,16 +128,11 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
   let attempt = { text: '', commandId: '' };
   openDialog({
     title: commandLabel(command),
-    lead:
-      verb === 'delete' && kind.cascade
-        ? 'Deletes this record and all its children, which cannot be canceled. The record remains until its children are gone and its cleanups are done.'
-        : verb === 'delete' && kind.finalizers !== undefined
-          ? `Begins the deletion, which cannot be canceled. The record remains until these cleanups are done: ${kind.finalizers.join(', ')}.`
-          : DOES[verb],
+    lead: describeCommand(kind, commandForm),
     content: (faults) => (
       <>
-        <Inputs {...{ ...target, fields, shown, faults }} />
-        {owner !== undefined && GUARDED.has(verb) && (
+        <Inputs {...target} fields={fields} stored={stored} shown={shown} faults={faults} />
+        {owner !== undefined && isGuarded && (
           <label class="check">
             <input name={OWNED} type="checkbox" />
             Apply even though {owner as string} owns the record
@@ -109,7 +141,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
       </>
     ),
     submit: commandLabel(command),
-    look: verb === 'delete' || verb === 'finalize' ? 'danger' : 'primary',
+    look: deletesRecord(commandForm) || verb === 'finalize' ? 'danger' : 'primary',
     whyNot: writeDeniedReason(target.namespace),
     line: (form) => {
       const { faults, ...said } = requestOf(form);
@@ -130,7 +162,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
         if (error instanceof ApiError && error.status < 500) attempt = { text: '', commandId: '' };
         throw error;
       });
-      showNotification(describeOutcome(kind, { command, verb }, reply));
+      showNotification(describeOutcome(kind, commandForm, reply));
       runSearch({ kind: kind.kind, namespace, id: recordKeyOf(kind, data) });
     },
   });
@@ -149,11 +181,13 @@ const GUARDED: ReadonlySet<CommandForm['verb']> = new Set(['merge', 'patch', 'pu
 
 interface InputsParts extends Target {
   readonly fields: readonly DeclaredFormField[];
+  /** The record's values of the fields. It is empty for the inputs of a declared command. */
+  readonly stored: RecordBody;
   readonly shown: ReadonlyMap<string, string>;
   readonly faults: FieldErrors;
 }
 
-function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts) {
+function Inputs({ kind, namespace, record, fields, stored, shown, faults }: InputsParts) {
   return (
     <div class="inputs">
       {record === null ? (
@@ -167,19 +201,22 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
       )}
       {fields.map((field) => {
         const { name, about, declared } = field;
-        const value = dataOf(record)[name];
+        const value = stored[name];
         const text = shown.get(name) ?? '';
         if (record !== null && kind.key.includes(name)) {
           return <input type="hidden" name={name} value={text} />;
         }
-        const isFixed = declared?.immutable === true && value !== undefined;
+        const isCommandsOnly = isLeftToCommands(field, record);
+        const isFixed = isCommandsOnly || (declared?.immutable === true && value !== undefined);
+        // A put may omit a field with `commandsOnly`, but not if it creates the record.
+        const needsValue = value !== undefined || declared?.commandsOnly === true;
         // A partial update may omit a mandatory field, but cannot remove its value.
         const isRequired =
-          field.isRequired ||
-          (value !== undefined && declared !== undefined && !isOptionalField(declared));
+          field.isRequired || (needsValue && declared !== undefined && !isOptionalField(declared));
         const isSecret = field.isSecret === true;
         const isStoredSecret = isSecret && value !== undefined;
-        const note = isFixed ? ', immutable' : isRequired || isStoredSecret ? '' : ', may be empty';
+        const fixedNote = isCommandsOnly ? ', not editable' : ', immutable';
+        const note = isFixed ? fixedNote : isRequired || isStoredSecret ? '' : ', may be empty';
         return (
           <>
             <LabelledFormField name={`${name}${isSecret ? ', secret' : ''}${note}`}>
@@ -189,6 +226,7 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
                 <Input field={{ ...field, isRequired }} text={text} isFixed={isFixed} />
               )}
               {about !== '' && <span class="muted small">{about}</span>}
+              {isCommandsOnly && <span class="muted small">{describeSetters(kind, name)}</span>}
               {faults[name] && (
                 <span class="field-fault" role="alert">
                   {faults[name]}
@@ -201,7 +239,7 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
                 Remove the value of {name}
               </label>
             )}
-            {isBlankAmbiguous(field) && (
+            {isBlankAmbiguous(field) && !isCommandsOnly && (
               <label class="check">
                 <input name={`${EMPTY}${name}`} type="checkbox" defaultChecked={value === ''} />
                 If {name} is blank, store an empty string
@@ -239,7 +277,7 @@ function Input({ field, text, isFixed }: InputParts) {
     readOnly: isFixed,
     spellcheck: false,
     defaultValue: text,
-    placeholder: placeholderOf(field),
+    placeholder: isFixed ? undefined : placeholderOf(field),
   };
   // A single-line input would drop the line feeds of a string.
   if (type === 'number' || type === 'choice' || (type === 'text' && isMultiline !== true)) {

@@ -83,6 +83,16 @@ const ValueText = ({ text }: { readonly text: string }) =>
     <>{text}</>
   );
 
+/** Shows the input of a declared command, if it has any. */
+export function CommandInput({ input }: { readonly input: RecordBody }) {
+  const fields = useMemo(
+    () => flattenFields(input).map(([path, value]) => [`input.${path}`, value] as const),
+    [input],
+  );
+  if (Object.keys(input).length === 0) return null;
+  return <CollapsedRows rows={fields} shown={changesShown} render={renderFields} />;
+}
+
 interface DifferencesProps {
   readonly before: RecordBody | null | undefined;
   readonly after: RecordBody | null | undefined;

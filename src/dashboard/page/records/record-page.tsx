@@ -1,6 +1,7 @@
 import { awaitableWorkOf, type KindDeclaration, type ShardMapData } from '@metad/kinds';
 import type * as queries from '@metad/kinds/queries';
 import { useState } from 'preact/hooks';
+import { describeCause } from '../parts/change-cause.js';
 import { formatDateTime } from '../parts/format.js';
 import { PageSection, EmptyState, StatusBadge } from '../parts/parts.js';
 import { RecordCapacity } from './capacity.js';
@@ -9,7 +10,7 @@ import { LastError, RecordLifecycle } from './lifecycle.js';
 import type { RecordLookupResult, RecordHistoryEntry } from './lookup.js';
 import { RecordActions } from './record-actions.js';
 import { recordSearchToUrlFragment, serviceUrlFragment } from './record-address.js';
-import { Differences, RecordContent } from './record-fields.js';
+import { CommandInput, Differences, RecordContent } from './record-fields.js';
 import { RelatedRecords } from './related-records.js';
 import { ShardMap } from './shard-map.js';
 
@@ -159,7 +160,7 @@ interface HistoryEntryProps {
 
 function HistoryEntry({ before, after }: HistoryEntryProps) {
   const { type, validFrom, command = 'Expiry', partition, index, record } = after;
-  const { actor, provedBy, reason } = after;
+  const { actor, provedBy, reason, intent, cause, correlationId, causationId } = after;
   return (
     <li class="moment">
       <div class="moment-mark">
@@ -168,7 +169,7 @@ function HistoryEntry({ before, after }: HistoryEntryProps) {
       </div>
       <div class="moment-body">
         <header>
-          <h3>{type}</h3>
+          <h3>{intent?.event ?? type}</h3>
           <time class="muted small num">{formatDateTime(validFrom)}</time>
         </header>
         {type === HISTORY_START_EVENT_TYPE ? (
@@ -178,12 +179,17 @@ function HistoryEntry({ before, after }: HistoryEntryProps) {
           </p>
         ) : (
           <p class="muted small">
-            {command} at index {index} of partition {partition}
+            {intent?.command ?? command} at index {index} of partition {partition}
+            {intent && intent.command !== command && `, as a step of a ${command}`}
+            {cause && `, ${describeCause(cause)}`}
             {actor && `, by ${actor}`}
             {provedBy && `, authenticated as ${provedBy}`}
             {reason && `, “${reason}”`}
+            {correlationId && `, correlation id ${correlationId}`}
+            {causationId && `, causation id ${causationId}`}
           </p>
         )}
+        {intent && <CommandInput input={intent.input} />}
         {record && <Differences before={before?.record} after={record} />}
       </div>
     </li>

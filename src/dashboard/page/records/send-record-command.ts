@@ -3,6 +3,7 @@ import {
   diffRecords,
   commandLabel,
   desiredStateOf,
+  findDeclaredCommand,
   isBeingDeleted,
   keyFieldsOf,
   managedFieldNames,
@@ -18,7 +19,7 @@ import {
   sendCommand,
   type CommandReply,
 } from '../data/api.js';
-import type { CommandForm } from './commands-of.js';
+import { deletesRecord, fieldsSetBy, type CommandForm } from './commands-of.js';
 import { dataOf, type RecordBody } from './diff.js';
 
 /** Maximum number of times that a command is sent again after a conflict. */
@@ -48,15 +49,17 @@ export async function sendRecordCommand(
     return await sendCommand(namespace, command, { commandId, data, ...(isBound && { expect }) });
   } catch (error) {
     const isConflict = error instanceof ApiError && error.status === 409;
-    // The dashboard cannot know which fields the application's own rule depends on.
-    if (!isConflict || shown === null || retries === 0 || kind.commands[command] === 'rule')
-      throw error;
+    const declared = findDeclaredCommand(kind, command);
+    // The dashboard cannot know which fields the application's own code depends on.
+    const isCode = kind.commands[command] === 'rule' && declared === undefined;
+    if (!isConflict || shown === null || retries === 0 || isCode) throw error;
+    const written = declared ? fieldsSetBy(declared) : Object.keys(data);
     const { item } = await runApiQuery<{ item: RecordBody }>(namespace, queryNames(kind).get, {
       params: keyFieldsOf(kind, String(shown['id'])),
       consistency: 'linearizable',
     });
     const { version } = item;
-    if (version === expect['version'] || !isHarmlessChange(kind, shown, item, data)) throw error;
+    if (version === expect['version'] || !isHarmlessChange(kind, shown, item, written)) throw error;
     const retry = { ...request, commandId: newCommandId(), expect: { ...expect, version } };
     return sendRecordCommand(kind, shown, retry, retries - 1);
   }
@@ -67,9 +70,9 @@ export function isHarmlessChange(
   kind: KindDeclaration,
   before: RecordBody,
   after: RecordBody,
-  commandData: RecordBody,
+  writtenFields: readonly string[],
 ): boolean {
-  const select = 'status' in commandData ? withoutManagedFields : desiredStateOf;
+  const select = writtenFields.includes('status') ? withoutManagedFields : desiredStateOf;
   const compared = (record: RecordBody): RecordBody => ({
     fields: select(kind, dataOf(record)),
     identity: [record['createdAt'], record['fence'], isBeingDeleted(kind, dataOf(record))],
@@ -80,15 +83,15 @@ export function isHarmlessChange(
 /** Describes the outcome of a command. A deletion is not done while finalizers are owed. */
 export function describeOutcome(
   kind: KindDeclaration,
-  { command, verb }: Pick<CommandForm, 'command' | 'verb'>,
+  form: Pick<CommandForm, 'command' | 'verb' | 'declaration'>,
   { outcome, record }: Pick<CommandReply, 'outcome' | 'record'>,
 ): string {
-  const label = commandLabel(command);
+  const label = commandLabel(form.command);
   const owed = owedFinalizersOf(kind, dataOf(record));
-  if (owed.length > 0 && (verb === 'delete' || verb === 'finalize')) {
+  if (owed.length > 0 && (deletesRecord(form) || form.verb === 'finalize')) {
     return `${label} – the deletion waits for ${owed.join(', ')}`;
   }
   // The reply to a repeated command may lack the record.
-  if (verb === 'delete' && defersDeletion(kind)) return `${label} – requested`;
+  if (deletesRecord(form) && defersDeletion(kind)) return `${label} – requested`;
   return `${label} – ${outcome === 'noop' ? 'nothing to change' : 'done'}`;
 }

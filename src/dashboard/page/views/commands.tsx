@@ -35,7 +35,10 @@ export function RecentCommandsPage({ commands }: DashboardState) {
         Recently applied and refused commands from all nodes, newest first.
       </Heading>
       <div class="toolbar">
-        <TextFilterInput placeholder="Command, record, namespace, actor or code" onText={setText} />
+        <TextFilterInput
+          placeholder="Command, event, record, namespace, actor or code"
+          onText={setText}
+        />
         <LabelledFormField name="Outcome">
           <select onChange={(event) => setOutcome(event.currentTarget.value)}>
             <option value="all">All</option>
@@ -64,8 +67,8 @@ export function RecentCommandsPage({ commands }: DashboardState) {
 }
 
 function mentions(fact: CommandSummary, text: string): boolean {
-  const { command, namespace, record, actor, code } = fact;
-  const words = [command, namespace, record?.kind, record?.id, actor, code];
+  const { command, namespace, record, actor, code, message } = fact;
+  const words = [command, namespace, record?.kind, record?.id, actor, code, message];
   return text === '' || words.some((word) => word?.toLowerCase().includes(text));
 }
 
