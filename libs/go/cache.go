@@ -82,6 +82,11 @@ type CacheConfig[T any] struct {
 	// one with either function for a record that it cannot decode. See [WaitResult].Failed.
 	OnChangeWithError func(Change[T]) error
 
+	// OnChangeWithOrigin can be set in place of OnChangeWithError. It also receives the origin of each change,
+	// such as the declared command that made it. A cache that reloads does not receive the changes that it has
+	// missed, so do not rely on it for work that must happen after every such command.
+	OnChangeWithOrigin func(Change[T], Origin) error
+
 	// SkipChanges lets a cache with OnChange reload when it resumes far behind, which is faster than
 	// receiving every change that it has missed. A cache without OnChange always allows that.
 	SkipChanges bool
@@ -195,8 +200,8 @@ func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache
 	if config.MaxStale != 0 && config.MaxStale < maxStaleMin {
 		return nil, fmt.Errorf("%w: MaxStale is %v, but must be at least %v", ErrInvalidArgument, config.MaxStale, maxStaleMin)
 	}
-	if config.OnChange != nil && config.OnChangeWithError != nil {
-		return nil, fmt.Errorf("%w: only one of OnChange and OnChangeWithError may be set", ErrInvalidArgument)
+	if config.countOnChange() > 1 {
+		return nil, fmt.Errorf("%w: only one of OnChange, OnChangeWithError and OnChangeWithOrigin may be set", ErrInvalidArgument)
 	}
 	if _, hasKind := config.Filter["kind"]; hasKind {
 		return nil, fmt.Errorf("%w: the filter must not name a kind", ErrInvalidArgument)

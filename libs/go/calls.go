@@ -27,11 +27,31 @@ type changeCalls[T any] struct {
 // decodeErr, or the deletion of a record that could never be decoded.
 type changeCall[T any] struct {
 	change    Change[T]
+	origin    Origin
 	decodeErr error
 }
 
-func (config *CacheConfig[T]) hasOnChange() bool {
-	return config.OnChange != nil || config.OnChangeWithError != nil
+func (config *CacheConfig[T]) hasOnChange() bool { return config.countOnChange() > 0 }
+
+// countOnChange returns how many of the three forms of OnChange are set.
+func (config *CacheConfig[T]) countOnChange() (count int) {
+	for _, isSet := range [...]bool{config.OnChange != nil, config.OnChangeWithError != nil, config.OnChangeWithOrigin != nil} {
+		if isSet {
+			count++
+		}
+	}
+	return count
+}
+
+func (config *CacheConfig[T]) callOnChange(change Change[T], origin Origin) error {
+	switch {
+	case config.OnChangeWithOrigin != nil:
+		return config.OnChangeWithOrigin(change, origin)
+	case config.OnChangeWithError != nil:
+		return config.OnChangeWithError(change)
+	}
+	config.OnChange(change)
+	return nil
 }
 
 // schedule makes a call at once, unless the cache holds its calls.
@@ -72,12 +92,8 @@ func (c *Cache[T]) releaseCalls(all bool) {
 
 func (c *Cache[T]) call(call changeCall[T]) {
 	err := call.decodeErr
-	switch {
-	case call.change.Before == nil && call.change.After == nil:
-	case c.config.OnChange != nil:
-		c.config.OnChange(call.change)
-	default:
-		if err = c.config.OnChangeWithError(call.change); err != nil {
+	if call.change.Before != nil || call.change.After != nil {
+		if err = c.config.callOnChange(call.change, call.origin); err != nil {
 			c.report(fmt.Errorf("OnChange has failed for %s: %w", call.change.ID, err))
 		}
 	}

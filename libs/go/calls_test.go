@@ -106,3 +106,6 @@ func TestFailureIsReportedOnlyToANodeThatAcceptsIt(t *testing.T) {
 		})
 	}
 }
+
+// A program for release 0.9 may write a Change without field names, and compare it.
+var _ = Change[site]{"a", nil, nil} == Change[site]{}

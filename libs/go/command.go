@@ -16,7 +16,7 @@ type Result struct {
 	Version int64 `json:"version"`
 	// Fence is the fence of the record's ownership, or 0.
 	Fence int64 `json:"fence,omitempty"`
-	// Warnings are the node's remarks on the command.
+	// Warnings are remarks on the command, from the node or from [Update].
 	Warnings []Warning `json:"warnings,omitempty"`
 	// Position identifies the write for [Client.WaitForReaders].
 	Position string `json:"position,omitempty"`
@@ -58,6 +58,12 @@ func Actor(name string) CommandOption { return withMeta("actor", name) }
 // Reason stores the reason for a command in the history.
 func Reason(text string) CommandOption { return withMeta("reason", text) }
 
+// CorrelationID names the request or workflow to which a command belongs. Readers get it in [Origin].
+func CorrelationID(id string) CommandOption { return withMeta("correlationId", id) }
+
+// CausationID names the message that has caused a command. Readers get it in [Origin].
+func CausationID(id string) CommandOption { return withMeta("causationId", id) }
+
 func withMeta(name, value string) CommandOption {
 	return func(c *command) {
 		if value == "" {
@@ -71,7 +77,8 @@ func withMeta(name, value string) CommandOption {
 }
 
 // Command runs a command, such as "PutPlacement", at most once. A put replaces the whole record and
-// erases the fields that the data lacks, so use [Update] to change a record.
+// erases the fields that the data lacks, so use [Update] to change a record. The data of a command that
+// a kind declares, such as "MoveTenant", has the key fields and the inputs.
 //
 // The data is a map or a struct. Make an optional field a pointer with the tag omitempty. Without the
 // pointer, that tag also omits false and 0, and the field gets its default instead.
@@ -87,19 +94,19 @@ func (c *Client) Command(ctx context.Context, name string, data any, options ...
 	for _, option := range options {
 		option(&body)
 	}
-	return c.sendCommand(ctx, name, body)
-}
-
-func (c *Client) sendCommand(ctx context.Context, name string, body command) (Result, error) {
 	var result Result
-	mayHaveRun, err := c.call(ctx, c.subject("cmd", name), body, &result)
-	if mayHaveRun {
-		err = fmt.Errorf("command %s: %w", body.ID, &causedError{ErrOutcomeUnknown, err})
-	}
-	if err != nil {
+	if err := c.sendCommand(ctx, name, body, &result); err != nil {
 		return Result{}, err
 	}
 	return result, nil
+}
+
+func (c *Client) sendCommand(ctx context.Context, name string, body command, reply any) error {
+	mayHaveRun, err := c.call(ctx, c.subject("cmd", name), body, reply)
+	if mayHaveRun {
+		return fmt.Errorf("command %s: %w", body.ID, &causedError{ErrOutcomeUnknown, err})
+	}
+	return err
 }
 
 // NewCommandID returns a UUID of version 7. It contains the current time, which lets metad refuse a

@@ -56,6 +56,7 @@ func (e *entry[T]) notified() *Record[T] {
 type entryChange[T any] struct {
 	id            string
 	before, after *entry[T]
+	origin        Origin
 }
 
 func (c *Cache[T]) newEntry(wire *wireRecord) *entry[T] {
@@ -123,14 +124,14 @@ func (c *Cache[T]) advance(reached position) {
 func (c *Cache[T]) notifyDifferences(previous, current map[string]*entry[T]) {
 	for id, before := range previous {
 		if current[id] == nil {
-			_ = c.notify(entryChange[T]{id, before, nil}) // A removal has nothing to decode.
+			_ = c.notify(entryChange[T]{id: id, before: before}) // A removal has nothing to decode.
 		}
 	}
 	var lastErr error
 	failures := 0
 	for id, after := range current {
 		if before := previous[id]; after.err != nil || !isSameRevision(before.notified(), &after.record) {
-			if err := c.notify(entryChange[T]{id, before, after}); err != nil {
+			if err := c.notify(entryChange[T]{id: id, before: before, after: after}); err != nil {
 				lastErr = err
 				failures++
 			}
@@ -146,11 +147,11 @@ func (c *Cache[T]) notify(change entryChange[T]) error {
 	before := change.before.notified()
 	if change.after != nil && change.after.err != nil {
 		change.after.lastDecoded = before
-		c.schedule(changeCall[T]{Change[T]{ID: change.id}, change.after.err})
+		c.schedule(changeCall[T]{change: Change[T]{ID: change.id}, decodeErr: change.after.err})
 		return change.after.err
 	}
 	if after := change.after.notified(); before != nil || after != nil {
-		c.schedule(changeCall[T]{change: Change[T]{change.id, before, after}})
+		c.schedule(changeCall[T]{change: Change[T]{change.id, before, after}, origin: change.origin})
 	} else if change.before != nil {
 		c.schedule(changeCall[T]{change: Change[T]{ID: change.id}})
 	}

@@ -11,6 +11,7 @@ var errMessageLost = errors.New("a message was lost")
 
 // message is any message of a watch.
 type message struct {
+	Origin
 	Event     string          `json:"event"`
 	Records   []wireRecord    `json:"records"`
 	Record    *wireRecord     `json:"record"`
@@ -217,7 +218,7 @@ func (s *stream[T]) holdChange(m *message) error {
 		return errMessageLost
 	}
 
-	change := entryChange[T]{id: m.ID}
+	change := entryChange[T]{id: m.ID, origin: m.Origin}
 	if m.Record != nil {
 		change.id = m.Record.fullID()
 	} else if m.Before != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sort"
 	"strings"
 )
 
@@ -28,9 +29,13 @@ var builtInWrites = map[string]struct {
 // missing field from its zero value. The elements of a list have no identity, so Update fails with
 // [ErrInvalidArgument] if change edits or replaces an element that has fields which T lacks.
 //
+// Only a declared command changes a field with commandsOnly, so the node rejects an update that gives it
+// another value. The node ignores its removal, and the result then has a warning with the code "field-kept".
+//
 // After a version conflict, Update starts over and calls change again, until ctx ends, or for 30 seconds
 // if ctx has no deadline. If change returns an error, Update writes nothing and returns that error. The
-// other errors are those of [Lookup] and [Client.Command]. The options may be [Actor] and [Reason].
+// other errors are those of [Lookup] and [Client.Command]. The options may be [Actor], [Reason],
+// [CorrelationID] and [CausationID].
 func Update[T any](ctx context.Context, c *Client, kind string, key any, change func(*T) error, options ...CommandOption) (Result, error) {
 	var given command
 	for _, option := range options {
@@ -56,13 +61,44 @@ func Update[T any](ctx context.Context, c *Client, kind string, key any, change 
 			return Result{}, err
 		}
 		body.ID, body.Expect, body.Meta = NewCommandID(), Fields{"version": found.Version}, given.Meta
-		result, err := c.sendCommand(ctx, name, body)
+		var reply updateReply
+		if err = c.sendCommand(ctx, name, body, &reply); err == nil {
+			reply.warnOfKeptFields(stored, wanted)
+			return reply.Result, nil
+		}
 		if !errors.Is(err, ErrVersionConflict) {
-			return result, err
+			return Result{}, err
 		}
 		if !sleep(retrying, retryDelay(conflicts, err)) {
 			return Result{}, &causedError{retrying.Err(), err}
 		}
+	}
+}
+
+// updateReply is the reply to the command of an update. The reply to a repeated command may lack the record.
+type updateReply struct {
+	Result
+	Record struct {
+		Data json.RawMessage `json:"data"`
+	} `json:"record"`
+}
+
+// warnOfKeptFields adds a warning for each field that the update has removed, but that has kept its value.
+func (r *updateReply) warnOfKeptFields(stored, wanted object) {
+	written, err := encodeObject(r.Record.Data)
+	if err != nil {
+		return
+	}
+	var kept []string
+	for name, value := range stored {
+		if wanted[name] == nil && value != nil && reflect.DeepEqual(written[name], value) {
+			kept = append(kept, name)
+		}
+	}
+	sort.Strings(kept)
+	for _, name := range kept {
+		message := "data." + name + " has kept its value, because a put cannot remove it or the value is its default"
+		r.Warnings = append(r.Warnings, Warning{"field-kept", message})
 	}
 }
 

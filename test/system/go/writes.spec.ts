@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { PLACEMENT_TEST_KIND } from '../../../src/application/testing/placement-kind.js';
 import { buildGoProgram, missingGo } from '../../cluster/process/go-build.js';
 import { startOwnBroker } from '../../fixtures/broker/test-broker.js';
 import { generateFieldKey, startClusterWithKeys } from '../../fixtures/cluster/field-keys.js';
@@ -85,6 +86,37 @@ describeWith(missingGo() ?? missingNatsServer(), 'a node that has lost its key',
       expect(await read(query, key)).toEqual(
         expect.objectContaining({ ...data, [labelsOf(query)]: { kept: '2' } }),
       );
+  });
+
+  it('lets Go send declared commands, and receive their origins', async () => {
+    const { client, folder, broker } = cluster;
+    await cluster.admin('_any', 'kind.apply', { written: PLACEMENT_TEST_KIND });
+    await client.command('AdmitTenant', { tenant: 'acme', cell: 'eu-1' });
+
+    await buildGoProgram(join(import.meta.dirname, 'declared'), join(folder, 'declared'));
+    const { stdout } = await promisify(execFile)(join(folder, 'declared'), [broker.url]);
+
+    const { results, origins } = JSON.parse(stdout);
+    const outcomes = results.map((result) => result.outcome ?? result);
+    expect(outcomes).toEqual([
+      'applied',
+      'duplicate',
+      'check',
+      'applied',
+      'commands-only',
+      'applied',
+      'applied',
+    ]);
+    expect(results.flatMap((result) => result.warnings ?? [])).toEqual([
+      { code: 'field-kept', message: expect.stringContaining('data.movedAt') },
+    ]);
+    const moved = (to) => ({
+      intent: { command: 'MoveTenant', event: 'TenantMoved', input: { to } },
+    });
+    const first = { ...moved('eu-2'), correlationId: 'c1', causationId: 'c2' };
+    expect(origins).toEqual([{}, first, moved('eu-3'), moved('eu-4'), {}, {}]);
+    const { item } = await client.query('GetPlacement', { tenant: 'acme' });
+    expect(item.data).toEqual({ tenant: 'acme', cell: 'eu-4', movedAt: expect.any(String) });
   });
 
   it('does not answer the retry of a stored write with a definite error', async () => {
