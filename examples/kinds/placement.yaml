@@ -13,3 +13,8 @@ references: [{ kind: cell, by: [cell] }]
 fields:
   cell: { type: id }
   size: { type: integer, min: 1, consumes: cell.free }
+commands:
+  MoveTenant:
+    input: { to: { type: id } }
+    set: { cell: input.to }
+    event: TenantMoved

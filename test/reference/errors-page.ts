@@ -124,6 +124,34 @@ const CONSTRAINT_RULES: readonly Rule[] = [
   ],
 ];
 
+const DECLARED_COMMAND_RULES: readonly Rule[] = [
+  [
+    'commands-only',
+    'RULE_VIOLATED',
+    'A put or patch changes `field`, which has `commandsOnly`. `commands` lists the declared commands that set it.',
+  ],
+  [
+    'command-input',
+    'INVALID_ARGUMENT',
+    'The declaration of the inputs changed while the command was on its way, and the data no longer fits it.',
+  ],
+  [
+    'command-value',
+    'RULE_VIOLATED',
+    'The expression that sets `field` fails, or gives a value that is invalid for the field.',
+  ],
+  [
+    'input-bytes',
+    'TOO_LARGE',
+    'The input, with its defaults, has more than `max` bytes as JSON. `limit` is `inputBytesMax`.',
+  ],
+  [
+    'declared-work',
+    'TOO_LARGE',
+    'The declared commands of a batch or transaction write too many bytes of records (`limit` is `work`), or test too much text against patterns (`patternWork`). Split the request.',
+  ],
+];
+
 const SECRET_FIELD_RULES: readonly Rule[] = [
   [
     'secret-key-missing',
@@ -172,6 +200,14 @@ The rules about deletion also apply to \`_children\`, the finalizer of a cascade
 [References and checks](kind-declaration.md#rules) reject requests with these values of \`details.rule\`.
 
 ${ruleTable(CONSTRAINT_RULES)}
+
+## Declared commands
+
+Kinds with [declared commands](kind-declaration.md#declared-commands) reject requests with these values of \`details.rule\`.
+
+${ruleTable(DECLARED_COMMAND_RULES)}
+
+A condition of \`require\` fails with the rule \`check\`, and an expression that exceeds its work limit with \`check-work\`.
 
 ## Computed and dropped fields
 

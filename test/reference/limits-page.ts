@@ -15,6 +15,7 @@ import {
 } from '@metad/kinds';
 import {
   CHECK_LIMITS,
+  COMMAND_LIMITS,
   DECLARATION_LIMITS,
   EXPRESSION_LIMITS,
   MAX_FILLED_DEFAULTS_BYTES,
@@ -102,6 +103,37 @@ function bucketRows(): Row[] {
       'Verifications and dry runs on one node',
       `One at a time, for up to ${seconds(constant('bucket-administration', 'comparisonMsMax'))}`,
       error('OVERLOADED'),
+    ],
+  ];
+}
+
+function declaredCommandRows(): Row[] {
+  const { commandsMax, assignmentsMax, allCharsMax, inputBytesMax } = COMMAND_LIMITS;
+  const { checksMax, allFieldsMax, allPatternsSizeMax } = DECLARATION_LIMITS;
+  return [
+    ['Declared commands of a kind', count(commandsMax), INVALID],
+    ['Inputs of all commands of a kind, at all depths', count(allFieldsMax), INVALID],
+    ['Conditions in `require`', count(checksMax), INVALID],
+    ['Entries of `set`', count(assignmentsMax), INVALID],
+    [
+      'Expressions of all commands of a kind',
+      `${count(allCharsMax)} characters; ${count(allPatternsSizeMax)} RE2 instructions`,
+      INVALID,
+    ],
+    [
+      'Input of a command as JSON, with its defaults',
+      bytes(inputBytesMax),
+      error('TOO_LARGE', 'inputBytesMax'),
+    ],
+    [
+      '[Work](reference/expressions.md#work) of `require` and `set`, in units',
+      `${count(COMMAND_LIMITS.recordWorkMax)} per command; ${count(COMMAND_LIMITS.entryWorkMax)} per batch`,
+      error('TOO_LARGE', 'checkWork'),
+    ],
+    [
+      'Records that the declared commands of a batch write, including those whose remainders change',
+      bytes(maxRecordBytesPerCommand),
+      error('TOO_LARGE', 'work'),
     ],
   ];
 }
@@ -1168,6 +1200,10 @@ and routes.
 ## Custom kinds
 
 ${limitTable(kindRows())}
+
+## Declared commands
+
+${limitTable(declaredCommandRows())}
 
 ## Queries and watches
 

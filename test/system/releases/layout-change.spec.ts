@@ -1,6 +1,4 @@
 // @covers src/backup/restore/layout
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseAllDocuments } from 'yaml';
 import { parseLogPosition } from '@metad/contract';
@@ -9,6 +7,7 @@ import { expectMetactl, LayoutChange } from '../../fixtures/cluster/layout-chang
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
+import { README_KINDS, readmeKindsWithoutCommands } from '../../fixtures/readme-kinds.js';
 import {
   buildRelease,
   buildTimeoutMs,
@@ -32,7 +31,6 @@ const { commit, featureLevel } = releaseNamed('0.6');
 const missing =
   missingHistory(commit) ?? missingGo() ?? missingNatsServer() ?? (await missingPostgres());
 
-const README_KINDS = join(import.meta.dirname, '../../../examples/kinds/placement.yaml');
 const slots = 1_000_000;
 const tenants = Array.from({ length: 8 }, (_, at) => `t${at}`);
 
@@ -127,9 +125,9 @@ describeWith(missing, 'a cluster of release 0.6 that is upgraded and gathered', 
     });
   }
 
-  /** Applies the README's kinds without their rule. A script then damages the placements. */
+  /** Applies the README's kinds without their rule and their command. A script then damages the placements. */
   async function storePlacements() {
-    const [cell, placement] = parseAllDocuments(readFileSync(README_KINDS, 'utf8'));
+    const [cell, placement] = parseAllDocuments(readmeKindsWithoutCommands());
     placement.deleteIn(['fields', 'size', 'consumes']);
     for (const kind of [cell, placement]) {
       const reply = await cluster.nodes.admin('_any', 'kind.apply', { written: kind.toJS() });

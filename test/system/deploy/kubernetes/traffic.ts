@@ -5,10 +5,10 @@ import { basename, join } from 'node:path';
 import { expect } from '@jest/globals';
 import { eventually } from '../../../fixtures/eventually.js';
 import { npmInstall, repository, tarballOf } from '../../../fixtures/packages.js';
+import { readmeKindsWithoutCommands } from '../../../fixtures/readme-kinds.js';
 import type { Platform } from './platform.js';
 
 const FILES = [
-  'examples/kinds/placement.yaml',
   'test/system/deploy/production/writer.mjs',
   'test/system/deploy/production/reader.mjs',
   'test/system/deploy/kubernetes/http-reader.mjs',
@@ -26,6 +26,8 @@ export class Traffic {
   async start(): Promise<void> {
     const { platform } = this;
     for (const path of FILES) copyFileSync(join(repository, path), platform.pathOf(basename(path)));
+    // The cluster may run an earlier release.
+    writeFileSync(platform.pathOf('placement.yaml'), readmeKindsWithoutCommands());
     writeFileSync(platform.pathOf('package.json'), '{}');
     npmInstall(platform.cluster.folder, await tarballOf('client'));
     await platform.type(`metactl kind apply -f placement.yaml

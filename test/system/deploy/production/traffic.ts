@@ -4,10 +4,10 @@ import { expect } from '@jest/globals';
 import { eventually } from '../../../fixtures/eventually.js';
 import type { Service } from '../../../fixtures/machines/service.js';
 import { repository } from '../../../fixtures/packages.js';
+import { readmeKindsWithoutCommands } from '../../../fixtures/readme-kinds.js';
 import type { Site } from './site.js';
 
 const FILES = {
-  'kinds.yaml': 'examples/kinds/placement.yaml',
   'writer.mjs': 'test/system/deploy/production/writer.mjs',
   'reader.mjs': 'test/system/deploy/production/reader.mjs',
 };
@@ -24,6 +24,8 @@ export class Traffic {
   async start(): Promise<void> {
     for (const [name, path] of Object.entries(FILES))
       await this.site.operator.write(name, readFileSync(join(repository, path)));
+    // The cluster may run an earlier release.
+    await this.site.operator.write('kinds.yaml', readmeKindsWithoutCommands());
     await this.site.type(`npm install --prefix . ./metad-client-*.tgz
       metactl kind apply -f kinds.yaml
       metactl cmd PutCell --set cell=large slots=1000000`);

@@ -81,8 +81,35 @@ describe('a submitted kind declaration', () => {
       'ListPolicies',
     );
     expect(faultsOf({ plural: 'tenants' })).toEqual([
-      'kind needs the name ListTenants, which kind tenant already uses',
+      'kind needs the name ListTenants, which kind tenant already uses; give the kind another plural, such as app-tenants',
     ]);
+    expect(faultsOf({ plural: 'app-tenants' })).toEqual([]);
+  });
+
+  it.each([
+    [
+      { kind: 'tenant', key: ['tenant', 'pool'] },
+      'that kind is built in, so use it as it is, or give yours another name, such as app-tenant; the key field tenant can keep its name',
+      { kind: 'app-tenant' },
+    ],
+    [
+      { kind: 'resource', plural: 'resources' },
+      'or give yours another name, such as app-resource, and remove its plural',
+      { kind: 'app-resource', plural: undefined },
+    ],
+    [{ kind: 'service' }, 'give the kind another name, such as app-service', { kind: 'app-service' }],
+    [{ kind: 'gpu-v1' }, 'such as gpu-v1-record', { kind: 'gpu-v1-record' }],
+    [{ kind: `${'a'.repeat(37)}-v1` }, 'give the kind another name', { kind: 'a' }],
+  ])('gets advice that works if its name is taken: %j', (refused, advice, remedy) => {
+    expect(faultsOf(refused)).toEqual([expect.stringMatching(`${advice}$`)]);
+    expect(faultsOf({ ...refused, ...remedy })).toEqual([]);
+  });
+
+  it('is not advised to take the name of another kind', () => {
+    const other = parseKindDeclaration({ ...pool, kind: 'app-tenant' }, []);
+    expect(() =>
+      parseKindDeclaration({ ...pool, kind: 'tenant' }, [...BUILT_IN_DECLARATIONS, other]),
+    ).toThrow('such as tenant-record');
   });
 
   it('shares the partition of its parent', () => {

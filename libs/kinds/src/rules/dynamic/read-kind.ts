@@ -24,6 +24,7 @@ import { unknownRemainderErrors } from './capacity-errors.js';
 import { columnNameErrors } from './column-names.js';
 import { kindDeclarationSchema, type ValidatedKindProperties } from './declaration-schema.js';
 import { managedFieldErrors } from './managed-field-errors.js';
+import { adviceOnTakenName, type KindNames } from './name-advice.js';
 import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './read-fields.js';
 import { withCapacityUses } from './read-uses.js';
@@ -329,14 +330,23 @@ function partitionKeyTemplate(
 }
 
 function nameErrors(form: ParsedKindDeclaration, taken: TakenNames): FieldError[] {
-  const { kind, plural } = form;
-  if (isReservedKindName(kind)) return [{ field: 'kind', reason: `${kind} is a reserved name` }];
-  const commands = Object.fromEntries(commandsOf(form));
-  const events = Object.fromEntries(eventsOf(form));
-  const standard = { kind, plural, commands, events };
+  const withStandardNames = ({ kind, plural }: KindNames) => ({
+    kind,
+    plural,
+    commands: Object.fromEntries(commandsOf({ ...form, kind })),
+    events: Object.fromEntries(eventsOf({ ...form, kind })),
+  });
+  const whyUnavailable = (names: KindNames): string[] =>
+    isReservedKindName(names.kind)
+      ? [`${names.kind} is a reserved name`]
+      : describeTakenNames(withStandardNames(names), taken);
+  const isAvailable = (names: KindNames): boolean => whyUnavailable(names).length === 0;
   return [
-    ...describeTakenNames(standard, taken).map((reason) => ({ field: 'kind', reason })),
-    ...commandNameErrors(form.commands ?? {}, namesOfKind(standard), taken),
+    ...whyUnavailable(form).map((reason) => ({
+      field: 'kind',
+      reason: `${reason}; ${adviceOnTakenName(form, isAvailable)}`,
+    })),
+    ...commandNameErrors(form.commands ?? {}, namesOfKind(withStandardNames(form)), taken),
   ];
 }
 
