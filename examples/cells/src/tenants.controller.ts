@@ -20,7 +20,7 @@ export class TenantsController {
 
   @Put('cell/:cell')
   async move(@Param('tenant') tenant: string, @Param('cell') cell: string) {
-    await this.placements.patch({ tenant, cell });
+    await this.placements.command('MoveTenant', { tenant, to: cell });
     return { cell };
   }
 }

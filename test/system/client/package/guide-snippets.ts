@@ -31,14 +31,14 @@ export function gpuPoolYaml(): string {
   return /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide)?.[1] ?? '';
 }
 
-/** The output of `metactl kind types` for a file of declarations. */
-export const generatedKinds = (yaml = gpuPoolYaml()) =>
-  generateTypeScript(
-    parseAllDocuments(yaml).reduce(
-      (kinds, one) => [...kinds, parseKindDeclaration(one.toJS(), kinds)],
-      [],
-    ),
+export const parseKinds = (yaml: string) =>
+  parseAllDocuments(yaml).reduce(
+    (kinds, one) => [...kinds, parseKindDeclaration(one.toJS(), kinds)],
+    [],
   );
+
+/** The output of `metactl kind types` for a file of declarations. */
+export const generatedKinds = (yaml = gpuPoolYaml()) => generateTypeScript(parseKinds(yaml));
 
 /** Writes the files into a project and compiles them to `dist`. Throws on a compiler error. */
 export function build(

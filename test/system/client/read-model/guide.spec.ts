@@ -4,6 +4,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { generateCqrsClasses } from '../../../../src/cli/metactl/kinds/cqrs-classes.js';
 import {
   installTimeoutMs,
   npmInstall,
@@ -12,7 +13,7 @@ import {
   tarballOf,
 } from '../../../fixtures/packages.js';
 import { openTestDatabase } from '../../../fixtures/test-database.js';
-import { filesOf, generatedKinds } from '../package/guide-snippets.js';
+import { filesOf, generatedKinds, parseKinds } from '../package/guide-snippets.js';
 import { commonJs, nodeNext } from '../package/nest-projects.js';
 import { PackedClient } from '../package/packed-client.js';
 
@@ -41,9 +42,11 @@ it.each([
 ])("passes the guide's test with Nest %i and TypeORM %s", (nest, typeorm, options) => {
   const folder = packed.newEmptyFolder();
   const compilerOptions = { ...options, strict: true, skipLibCheck: true, types: ['node', 'jest'] };
+  const kinds = read('examples/kinds/placement.yaml');
   const sources = {
     ...files,
-    'metad-kinds.ts': generatedKinds(read('examples/kinds/placement.yaml')),
+    'metad-kinds.ts': generatedKinds(kinds),
+    'metad-cqrs.ts': generateCqrsClasses(parseKinds(kinds)),
   };
   mkdirSync(join(folder, 'src'));
   for (const [name, code] of Object.entries(sources))
@@ -56,6 +59,7 @@ it.each([
     ...['common', 'core', 'cqrs', 'testing', 'typeorm'].map((name) => `@nestjs/${name}@${nest}`),
     ...[`typeorm@${typeorm}`, 'pg@8', 'reflect-metadata@0.2', 'rxjs@7', packed.tarball],
     ...['typescript@5.7', 'jest@29', '@types/jest@29', '@types/node@20'],
+    `cel-1@${JSON.parse(read('package.json')).dependencies['cel-1']}`,
   );
   expect(runIn(folder, process.execPath, ['node_modules/typescript/bin/tsc'])).toBe('');
   const args = ['node_modules/jest/bin/jest.js', '--runInBand', '--json'];

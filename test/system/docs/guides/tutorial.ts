@@ -1,14 +1,15 @@
 // Follows docs/tutorial.md on a cluster that has the kinds and records of the README. The services
 // are built against the packed client, and take their other dependencies from the repository.
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { GuideFolder } from '../../../fixtures/cli/guide-folder.js';
 import { expectGuideOutput } from '../../../fixtures/cli/typed-guide.js';
 import { eventually } from '../../../fixtures/eventually.js';
-import { installTimeoutMs, repository, runIn, tarballOf } from '../../../fixtures/packages.js';
+import { installTimeoutMs, repository, runIn } from '../../../fixtures/packages.js';
 import { testPort } from '../../../fixtures/ports.js';
 import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
+import { unpackClient } from './unpack-client.js';
 
 const EXAMPLE = 'examples/cells';
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
@@ -25,10 +26,7 @@ export function tutorialChapter(folder: GuideFolder): void {
       for (const name of ['package.json', 'tsconfig.json', 'sql.mjs', 'src']) {
         cpSync(join(repository, EXAMPLE, name), join(project, name), { recursive: true });
       }
-      const client = join(project, 'node_modules/@metad/client');
-      mkdirSync(client, { recursive: true });
-      runIn(client, 'tar', ['-xzf', await tarballOf('client'), '--strip-components=1']);
-      symlinkSync(join(repository, 'node_modules'), join(project, '../node_modules'));
+      await unpackClient(project);
     }, installTimeoutMs);
 
     afterAll(() => Promise.all(services.map((service) => service.stop())));
