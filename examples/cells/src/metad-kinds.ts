@@ -42,6 +42,10 @@ export const PlacementKind = {
     "PutPlacement": "put",
     "PatchPlacement": "patch",
     "DeletePlacement": "delete",
+    "MoveTenant": "rule",
+  },
+  declaredCommands: {
+    "MoveTenant": {"effect":"update","input":{"to":{"type":"id"}},"set":{"cell":"input.to"},"event":"TenantMoved"},
   },
   events: {
     "PlacementChanged": "put",
