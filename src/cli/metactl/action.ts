@@ -17,6 +17,8 @@ export interface SubcommandAction {
   readonly run: (args: readonly string[], values: object) => Promise<void>;
   /** Returns the text that `--help` appends if the command line has a first argument. */
   readonly describeArgument?: (argument: string, values: object) => Promise<string>;
+  /** Prints the possible first arguments after the text of `--help`, if the command line has none. */
+  readonly printArguments?: (values: object) => Promise<void>;
 }
 
 /**

@@ -52,8 +52,8 @@ export function createMetactlProgram(): Command {
       'print a completion script for bash, zsh or fish: source <(metactl completion bash)',
     )
     .action(async (shell: string) => {
-      if (shell === 'kinds') {
-        await (await import('./kinds/kind-names.js')).printKindNames();
+      if (/^(kinds$|commands$|fields=)/.test(shell)) {
+        await (await import('./output/completion-words.js')).printCompletionWords(shell);
         return;
       }
       await loadAllSubcommands(root);
@@ -117,7 +117,7 @@ async function loadSubcommand(verb: Command): Promise<void> {
 export async function printArgumentHelp(command: Command): Promise<void> {
   for (const each of command.commands) await printArgumentHelp(each);
   const argument = command.args.find((word) => !word.startsWith('-'));
-  if (argument === undefined) return;
+  if (argument === undefined) return actions.get(command)?.printArguments?.(command.opts());
   const text = await actions.get(command)?.describeArgument?.(argument, command.opts());
   if (text !== undefined) process.stdout.write(`\n${escapeControlCharactersInLines(text)}\n`);
 }

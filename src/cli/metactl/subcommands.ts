@@ -57,7 +57,7 @@ export const SERVICE_SUBCOMMANDS: readonly string[] = [
 export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   [
     'cmd <Command>',
-    'send a command and wait for its outcome; retries use the same command id; cmd <Command> --help lists its fields',
+    'send a command and wait for its outcome; retries use the same command id; cmd --help lists the declared commands, and cmd <Command> --help the fields of one',
     from(() => import('./sending/cmd.js'), 'runCommand'),
   ],
   [

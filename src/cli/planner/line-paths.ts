@@ -1,5 +1,5 @@
 // Gives each line of an import its paths in the `StreamOrder`.
-import type { KindDeclaration } from '@metad/kinds';
+import { findDeclaredCommand, type KindDeclaration } from '@metad/kinds';
 import type { ImportCommand, ImportRecord } from '../metactl/import/import-line.js';
 import type { KindDeclarationResolver } from '../metactl/session/kind-declaration-resolver.js';
 import { valueDemands } from './demands.js';
@@ -53,7 +53,8 @@ export class PathLayouts {
 }
 
 /** Returns the path of a line's record, followed by a path for each unique value that it gives. */
-export function pathsOf({ namespace, data }: LineContent, layout: PathLayout | null): Paths {
+export function pathsOf(content: LineContent, layout: PathLayout | null): Paths {
+  const { namespace, data } = content;
   if (layout === null) return [[namespace]];
   const { kind, root, fields } = layout;
   const path = [namespace, root];
@@ -63,6 +64,8 @@ export function pathsOf({ namespace, data }: LineContent, layout: PathLayout | n
     path.push(part);
   }
   if (kind.unique === undefined && kind.uniqueInNamespace === undefined) return [path];
+  // The line of a declared command does not show which unique values it takes, so it runs alone.
+  if ('command' in content && findDeclaredCommand(kind, content.command)) return [[namespace]];
   const values = valueDemands({ kind, namespace, before: null, after: data });
   return [path, ...values.map(({ resource }) => [namespace, resource])];
 }

@@ -2,7 +2,7 @@
 // alone: if a later line took the capacity first, the line that would free it again could in turn
 // need what the trading line releases, and neither would ever fit.
 import { memoizeByObject } from '@metad/foundation';
-import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
+import { findDeclaredCommand, recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { capacityUsesOf } from '@metad/kinds/rules';
 import type { RecordData } from '../metactl/declarative/record-document.js';
 import { demandsOf, type Write } from './demands.js';
@@ -27,6 +27,9 @@ export async function isTrade(
   read: RecordReader,
 ): Promise<boolean> {
   const { namespace, data } = content;
+  // Only the server computes what a declared command sets, so any such update may trade.
+  if ('command' in content && findDeclaredCommand(kind, content.command)?.effect === 'update')
+    return true;
   const operation = 'command' in content ? kind.commands[content.command] : 'put';
   if (operation !== 'put' && operation !== 'patch') return false;
   const address = { kind, namespace, id: recordKeyOf(kind, data) };

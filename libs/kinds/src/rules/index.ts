@@ -56,6 +56,7 @@ export { hasChecks, isCheckedField } from './checks/kind-checks.js';
 export { CHECK_LIMITS, EXPRESSION_LIMITS } from './expressions/expression-limits.js';
 export { COMMAND_LIMITS } from './declared-commands/command-limits.js';
 export { predictAssignedValues } from './declared-commands/evaluate-command.js';
+export { RESERVED_MESSAGE_NAMES } from './declared-commands/read-commands.js';
 export { evaluatesExpressions } from './expressions/evaluates-expressions.js';
 export { WorkBudget } from './expressions/work-budget.js';
 export {

@@ -9,6 +9,7 @@ import {
 import type { KindDeclaration } from '@metad/kinds';
 import type { RecordReader } from '../../planner/trades.js';
 import { readStoredRecord } from '../declarative/stored-record.js';
+import { withTypedInputs } from '../sending/declared-commands.js';
 import { isRequestTooLarge, toCliError } from '../sending/send.js';
 import { isBuiltInKind, isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
@@ -55,7 +56,8 @@ export async function connectTarget(
     command: async (namespace, command, request) => {
       const client = (clientsByCommand.get(command) ?? (await clientFor(command))).in(namespace);
       await session.requireInboxes(namespace);
-      const { data, ...envelope } = request;
+      const { data: given, ...envelope } = request;
+      const data = await withTypedInputs(session.kinds, { command, data: given });
       for (let brief = isBrief; ; brief = false) {
         try {
           return await client.command(command, data, { timeoutMs, brief, ...envelope });

@@ -19,6 +19,7 @@ import { parseKeyValueArguments } from '../input/assignments.js';
 import { createTargetReader } from '../../planner/conditions.js';
 import { ProgressBar } from '../../progress-bar.js';
 import { HISTORY_FLAGS, historyMetadataOf, requireValidMeta } from '../sending/send.js';
+import { dataKindOf } from '../sending/declared-commands.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { BypassReport } from './bypass-report.js';
 import { concurrencyMax, concurrencyMin } from './concurrency-window.js';
@@ -179,7 +180,8 @@ async function prepareInput(
   const target = mapping?.namespace ?? into ?? values.namespace;
   const fault = target === undefined ? null : findNamespaceFault(target);
   if (fault !== null) throw new UsageError(fault);
-  const kind = mapping === null ? null : await session.kinds.ofCommand(mapping.command);
+  const kind =
+    mapping && dataKindOf(await session.kinds.ofCommand(mapping.command), mapping.command);
   if (path !== '-' && !existsSync(path)) throw new UsageError(`file ${path} does not exist`);
   const header = format === 'csv' ? 1 : 0;
   const total = ((await countLines(path)) ?? header) - header;
@@ -363,7 +365,7 @@ async function mappingOf(
     throw new UsageError(
       'a CSV import requires a namespace: pass -n, or set it in the --csv-map file',
     );
-  const kind = await session.kinds.ofCommand(command);
+  const kind = dataKindOf(await session.kinds.ofCommand(command), command);
   return {
     command,
     namespace,

@@ -1,6 +1,6 @@
 import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
+import { findDeclaredCommand, recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { rejectingTargetOf } from '../../planner/conditions.js';
 import {
   convertedData,
@@ -107,7 +107,8 @@ export class LineSender {
 
   private async sendRow(origin: CommandOrigin, row: ImportCommand): Promise<Outcome> {
     const kind = await this.kinds.ofCommand(row.command);
-    if (kind === null) return (await this.sendCommand(origin, row)).outcome;
+    if (kind === null || findDeclaredCommand(kind, row.command) !== undefined)
+      return (await this.sendCommand(origin, row)).outcome;
     const disagreement = findDisagreement(kind, row.data);
     if (disagreement !== null) throw disagreement;
     try {

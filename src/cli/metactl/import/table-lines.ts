@@ -24,7 +24,10 @@ export function columnMatcherFor(
 /** Returns the fields of a command's data, or null if the kind does not declare them. */
 function fieldsOf(command: string, kind: KindDeclaration | null): readonly string[] | null {
   const verb = kind?.commands[command];
-  if (kind === null || verb === undefined) return null;
+  if (kind === null) return null;
+  // The kind that describes the inputs of a declared command has no commands of its own.
+  if (Object.keys(kind.commands).length === 0) return [...kind.key, ...Object.keys(kind.fields)];
+  if (verb === undefined) return null;
   if (verb === 'put' || verb === 'merge' || ['CreateShardMap', 'PutRoute'].includes(command))
     return [...recordDataFieldNames(withCsvFields(kind)), ...(kind.dropped ?? [])];
   if (verb === 'rule') return null;

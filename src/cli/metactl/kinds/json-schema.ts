@@ -1,5 +1,6 @@
 import {
   commandDataJsonSchema,
+  inputKindOf,
   queryNames,
   SEALED_TEXT_PATTERN,
   secretFieldNames,
@@ -20,6 +21,10 @@ export function generateJsonSchema(kinds: readonly KindDeclaration[]): object {
     ...Object.entries(kind.commands).flatMap(([name, verb]): [string, JsonSchema][] =>
       verb === 'rule' ? [] : [[name, commandDataJsonSchema(kind, verb)]],
     ),
+    ...Object.entries(kind.declaredCommands ?? {}).map(([name, command]): [string, JsonSchema] => [
+      name,
+      commandDataJsonSchema(inputKindOf(kind, command), 'put'),
+    ]),
     ...queriesForKind(kind).queries.map(({ name, params }): [string, JsonSchema] => {
       const { $schema: _dialect, ...rest } = z.toJSONSchema(params, { io: 'input' });
       return [name, rest];

@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import { UsageError } from '../../errors.js';
 
 /**
- * Returns a shell completion script that embeds all subcommands and flags. Only kind names come
- * from the cluster, through `metactl completion kinds`, which returns within one second.
+ * Returns a shell completion script that embeds all subcommands and flags. The names of kinds, commands
+ * and fields come from the cluster, through `completion-words.ts`, which returns within one second.
  */
 export function completionScript(shell: string, root: Command): string {
   if (shell === 'bash') return bashScript(root);
@@ -34,12 +34,21 @@ function choices(command: Command, path: string): string[] {
 }
 
 const bashScript = (root: Command): string => `_metactl() {
-  local path="" word whole=1 kinds="" choices="" typed="\${COMP_WORDS[COMP_CWORD]}"
+  local path="" word flag="" whole=1 kinds="" choices="" typed="\${COMP_WORDS[COMP_CWORD]}"
   for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
-    case "$word" in -*) break ;; esac
-    path="\${path:+$path }$word"
+    case "$word" in -*) flag="$word" ;; esac
+    [ -n "$flag" ] || path="\${path:+$path }$word"
   done
-  while :; do
+  case "$path/$flag/$typed" in
+    */*/-*) ;;
+    cmd//*) choices="$(metactl completion commands 2>/dev/null | cut -f1)" ;;
+    "cmd "*/--set/*)
+      # Bash splits a word at =, so the value of a field arrives as a word of its own.
+      case "$typed\${COMP_WORDS[COMP_CWORD-1]}" in =* | *=) return ;; esac
+      choices="$(metactl completion "fields=\${path#cmd }" 2>/dev/null | cut -f1)"
+      compopt -o nospace 2>/dev/null ;;
+  esac
+  while [ -z "$choices" ]; do
     case "$path" in
 ${choices(root, '').join('\n')}
     esac
@@ -71,5 +80,11 @@ function fishScript(root: Command): string {
       ...flagsOf(noun).map((flag) => `complete -c metactl -n '${seen}' -l ${flag.slice(2)}`),
     ];
   });
+  const isCmd = '__fish_seen_subcommand_from cmd; and';
+  const fields = '(metactl completion fields=(commandline -opc)[3])';
+  lines.push(
+    `${prefix} '${isCmd} test (count (commandline -opc)) -eq 2' -a '(metactl completion commands)'`,
+    `${prefix} '${isCmd} contains -- --set (commandline -opc)' -a '${fields}'`,
+  );
   return `${lines.join('\n')}\n`;
 }

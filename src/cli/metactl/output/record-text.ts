@@ -1,3 +1,4 @@
+import type { ChangeOrigin } from '@metad/contract';
 import { toNestedRecord } from '@metad/kinds';
 import { formatTableCell, type OutputTableRow } from './table.js';
 
@@ -19,14 +20,31 @@ export function formatRecordSummary(record: OutputTableRow): string {
   return `${formatTableCell(id)} (${said})`;
 }
 
-/** Formats the time, type, version, actor and reason of a change on one line. */
+/**
+ * Formats the type of a change. A declared command's event takes its place, as in `TenantMoved (to=eu-2)`,
+ * and a cause follows it, as in `CellChanged (cause: remainder)`.
+ */
+export function formatEvent(type: unknown, { intent, cause }: ChangeOrigin): string {
+  // Other values are written as JSON, so that a text cannot imitate a further input or a cause.
+  const inputs = Object.entries(intent?.input ?? {}).map(([name, value]) => {
+    const isWord = typeof value === 'string' && /^[^\s"()]+$/.test(value);
+    return formatTableCell(`${name}=${isWord ? value : JSON.stringify(value)}`);
+  });
+  return [
+    formatTableCell(intent?.event ?? type),
+    ...(inputs.length === 0 ? [] : [`(${inputs.join(' ')})`]),
+    ...(cause === undefined ? [] : [`(cause: ${formatTableCell(cause)})`]),
+  ].join(' ');
+}
+
+/** Formats the time, event, version, actor and reason of a change on one line. */
 export function formatChangeHeading(change: OutputTableRow, version: unknown): string {
   const { validFrom, type, actor, provedBy, reason } = change;
   const who = [actor, provedBy === undefined ? null : `(proved: ${formatTableCell(provedBy)})`];
   const by = who.filter((word) => typeof word === 'string').join(' ');
   return [
     formatTableCell(validFrom),
-    formatTableCell(type),
+    formatEvent(type, change),
     ...(version === undefined ? [] : [`version ${formatTableCell(version)}`]),
     ...(by === '' ? [] : [`by ${formatTableCell(by)}`]),
     ...(typeof reason === 'string' ? [`for: ${formatTableCell(reason)}`] : []),

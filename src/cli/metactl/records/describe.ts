@@ -73,11 +73,14 @@ async function fetchRecentChanges(
     const states = items.map(({ record }) => (record ? toNestedRecord({ ...record }) : null));
     const listed = hasEarlier ? items.slice(0, -1) : items;
     return {
-      items: listed.map(({ validFrom, type, actor, provedBy, reason }, at) => {
+      items: listed.map((change, at) => {
+        const { validFrom, type, actor, provedBy, reason } = change;
+        const { intent, cause, correlationId, causationId } = change;
         const [after, before] = [states[at], states[at + 1]];
         const fields = after && before ? diffRecords(before, after) : [];
         const version = (after as RecordBody | null)?.version;
-        return { validFrom, type, version, actor, provedBy, reason, fields };
+        const heading = { validFrom, type, version, actor, provedBy, reason };
+        return { ...heading, intent, cause, correlationId, causationId, fields };
       }),
       hasEarlier,
     };

@@ -9,7 +9,7 @@ import {
 import { keyValueFlag, stringFlag } from '../flags.js';
 import type { OutputFormat, Printer } from '../output/printer.js';
 import { formatTableCell, type OutputTableRow } from '../output/table.js';
-import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
+import { formatEvent, formatFieldsAsKeyValuePairs } from '../output/record-text.js';
 import { SELECTOR_FLAG } from './query-request.js';
 import { flattenRecord } from './shape.js';
 import { fetchKindsForConditions, mergeWhereConditions, parseWhereConditions } from './where.js';
@@ -91,7 +91,7 @@ function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   const by = actor === null ? '' : `  by ${formatTableCell(actor)}`;
   const proof = provedBy === undefined ? '' : `  proved ${formatTableCell(provedBy)}`;
   const why = reason === undefined ? '' : `  for: ${formatTableCell(reason)}`;
-  return `${time}  ${type}  ${what}  ${position}${by}${proof}${why}`;
+  return `${time}  ${formatEvent(type, message)}  ${what}  ${position}${by}${proof}${why}`;
 }
 
 /** Formats a record on one line, such as `resource prod/acme/db-1 v3 tenantId=acme node=node-a`. */

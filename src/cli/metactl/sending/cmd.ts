@@ -15,6 +15,7 @@ import { keyValueFlag, stringFlag, booleanFlag, type FlagValues } from '../flags
 import { parseKeyValueArguments, parseCommandPreconditions } from '../input/assignments.js';
 import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import { toNestedRecord, type KindDeclaration } from '@metad/kinds';
+import { dataKindOf, eventNamesOf, withTypedInputs } from './declared-commands.js';
 import { SecretRemovalReporter } from './secret-removals.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS, historyMetadataOf, sendCommand } from './send.js';
 
@@ -50,19 +51,23 @@ const action = subcommandWithClusterConnection(FLAGS, async (session, values, co
   });
   const isTyped = values.set !== undefined || values.expect !== undefined;
   const kind = isTyped ? await session.kinds.ofCommand(command) : null;
-  const request = requestOf(values, kind);
+  const request = requestOf(values, kind, dataKindOf(kind, command));
   const data =
     command === 'CreateShardMap'
       ? (await import('./equal-shards.js')).expandEqualShards(request.data)
-      : request.data;
+      : await withTypedInputs(session.kinds, { command, data: request.data });
   const reporter = new SecretRemovalReporter(session.kinds, (removal) =>
     printer.note(`warning: the command ${removal}; a patch keeps the secrets that it omits`),
   );
   const reply = await reporter.send(command, { ...request, data }, (sent) =>
     sendCommand(client, command, sent, values.timeout),
   );
-  if (printer.format === 'table') printer.text(summaryOf(reply, values.dryRun === true));
-  else printer.value(reply);
+  if (printer.format !== 'table') {
+    printer.value(reply);
+    return;
+  }
+  const names = await eventNamesOf(session.kinds, { command, data }, reply.events);
+  printer.text(summaryOf(reply, names, values.dryRun === true));
 });
 
 /**
@@ -73,24 +78,30 @@ export const runCommand: SubcommandAction = {
   ...action,
   describeArgument: async (command, values) =>
     (await import('./command-help.js')).describeCommand(command, values),
+  printArguments: async (values) =>
+    (await import('./command-help.js')).printDeclaredCommands(values),
 };
 
 /**
- * Builds a command request from the flags. If `kind` is known, values are converted to the types of
- * its fields.
+ * Builds a command request from the flags. If the kinds are known, preconditions are converted to
+ * the types of the fields of `kind`, and the data to those of `dataKind`.
  */
-function requestOf(values: FlagValues<typeof FLAGS>, kind: KindDeclaration | null): CommandRequest {
+function requestOf(
+  values: FlagValues<typeof FLAGS>,
+  kind: KindDeclaration | null,
+  dataKind: KindDeclaration | null,
+): CommandRequest {
   const { file, set = [], expect, deadline, dryRun, ifExists } = values;
-  const typed = (said: CommandRequest['data']) =>
-    kind === null ? said : coerceFieldTypes(kind, said);
+  const typed = (fields: KindDeclaration | null, said: CommandRequest['data']) =>
+    fields === null ? said : coerceFieldTypes(fields, said);
   if (deadline !== undefined && Number.isNaN(Date.parse(deadline))) {
     throw new UsageError(`--deadline ${deadline}: expected a time such as 2026-11-22T12:00:05Z`);
   }
   const fromFile = file === undefined ? {} : readData(file);
   return {
     commandId: values.commandId ?? uuidV7(Date.now()),
-    data: { ...fromFile, ...typed(parseKeyValueArguments('--set', set, kind)) },
-    ...(expect !== undefined && { expect: typed(parseCommandPreconditions(expect, kind)) }),
+    data: { ...fromFile, ...typed(dataKind, parseKeyValueArguments('--set', set, dataKind)) },
+    ...(expect !== undefined && { expect: typed(kind, parseCommandPreconditions(expect, kind)) }),
     ...(ifExists === true && { ifExists }),
     ...(deadline !== undefined && { deadline }),
     ...historyMetadataOf(values),
@@ -123,11 +134,11 @@ const DRY_RUN_OUTCOMES: Readonly<Record<CommandReply['outcome'], string>> = {
  * Summarizes a reply on one line, such as `applied: OwnershipClaimed acme/db-1, version 10, fence
  * 10`. Each get step of a transaction adds a line.
  */
-function summaryOf(reply: CommandReply, isDryRun: boolean): string {
+function summaryOf(reply: CommandReply, eventNames: readonly string[], isDryRun: boolean): string {
   const { outcome, version, fence, brief, events } = reply;
   const record = reply.record && toNestedRecord(reply.record);
   const counts = new Map<string, number>();
-  for (const { type } of events) counts.set(type, (counts.get(type) ?? 0) + 1);
+  for (const type of eventNames) counts.set(type, (counts.get(type) ?? 0) + 1);
   const types = [...counts].map(([type, count]) => (count === 1 ? type : `${count} ${type}`));
   const [event] = events;
   // If the command's reply contains no record, there is no record id to print. Print the data of

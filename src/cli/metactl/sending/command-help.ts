@@ -2,14 +2,19 @@ import { formatNameSuggestion } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
 import {
   commandDataJsonSchema,
+  findDeclaredCommand,
+  inputKindOf,
   isSealedTextSchema,
   type CommandVerb,
+  type DeclaredCommand,
   type KindDeclaration,
 } from '@metad/kinds';
 import { BATCH_COMMAND_NAME, BUILT_IN_KINDS, TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
 import { z } from 'zod';
 import { UsageError } from '../../errors.js';
 import { formatTableCell } from '../output/table.js';
+import { fetchDeclarations } from '../records/describe.js';
+import { askBriefly, printAndExit } from '../session/brief-question.js';
 import { MetactlSession } from '../session/metactl-session.js';
 import { EQUAL_SHARDS_HELP } from './equal-shards.js';
 
@@ -48,6 +53,12 @@ const EFFECTS: Readonly<Record<CommandVerb, string>> = {
   rule: 'acts on',
 };
 
+const DECLARED_EFFECTS: Readonly<Record<DeclaredCommand['effect'], string>> = {
+  create: 'creates',
+  update: 'changes',
+  delete: 'deletes',
+};
+
 const BATCH_ROWS: readonly Row[] = [
   ['commands', 'list of object', 'required'],
   ['commands[].command', 'string', 'required; the name of the command'],
@@ -68,6 +79,8 @@ export async function describeCommand(name: string, values: object): Promise<str
     return `${heading}\n\nFields:\n${formatRows(BATCH_ROWS)}`;
   }
   const kind = BUILT_IN_KINDS.command(name)?.kind.declaration ?? (await fetchKindOf(name, values));
+  const declared = findDeclaredCommand(kind, name);
+  if (declared !== undefined) return describeDeclaredCommand(name, declared, kind);
   const verb = kind.commands[name] as CommandVerb;
   const heading = `${name} ${EFFECTS[verb]} a record of the kind ${kind.kind}.`;
   const coded = BUILT_IN_KINDS.command(name)?.definition.schema;
@@ -93,21 +106,51 @@ export async function describeCommand(name: string, values: object): Promise<str
   return `${heading}${omitted}\n\nFields:\n${formatRows(rows)}${shortForm}`;
 }
 
-const findKindOf = (name: string, kinds: readonly KindDeclaration[]): KindDeclaration | undefined =>
-  kinds.find(({ commands }) => Object.hasOwn(commands, name));
+function describeDeclaredCommand(
+  name: string,
+  command: DeclaredCommand,
+  kind: KindDeclaration,
+): string {
+  const { about, effect, event, require = {}, set } = command;
+  const section = (title: string, rows: readonly Row[]): string[] =>
+    rows.length === 0 ? [] : ['', `${title}:`, formatRows(rows)];
+  const schema = commandDataJsonSchema(inputKindOf(kind, command), 'put');
+  const oneLine = (value: unknown): string =>
+    String(value)
+      .replace(/\s*\n\s*/g, ' ')
+      .trim();
+  return [
+    `${name} ${DECLARED_EFFECTS[effect]} a record of the kind ${kind.kind}. Its event is ${event}.`,
+    ...(about === undefined ? [] : [formatTableCell(about)]),
+    ...section('Fields', fieldRows([schema], '')),
+    ...section(
+      'Requires',
+      Object.entries(require).map(([check, { rule }]) => [check, '', oneLine(rule)]),
+    ),
+    ...section(
+      'Sets',
+      Object.entries(set).map(([path, value]) => [path, '', oneLine(value)]),
+    ),
+  ].join('\n');
+}
+
+/** Lists the declared commands of the cluster, and then ends the process. Prints nothing without a cluster. */
+export async function printDeclaredCommands(values: object): Promise<void> {
+  const kinds = (await askBriefly(values, (session) => session.kinds.listApplied())) ?? [];
+  const rows = kinds.flatMap(({ kind, declaredCommands = {} }) =>
+    Object.entries(declaredCommands).map(([name, { about = '' }]): Row => [name, kind, about]),
+  );
+  printAndExit(rows.length === 0 ? '' : `\nDeclared commands:\n${formatRows(rows)}\n`);
+}
 
 async function fetchKindOf(name: string, values: object): Promise<KindDeclaration> {
   const kinds: KindDeclaration[] = [];
   await MetactlSession.run(values, async (session) => {
     const likely = await session.kinds.ofCommand(name);
-    if (likely !== null) kinds.push(likely);
-    if (findKindOf(name, kinds) !== undefined) return;
-    for (const { kind } of await session.kinds.list()) {
-      const declaration = await session.kinds.find(String(kind));
-      if (declaration !== null) kinds.push(declaration);
-    }
+    if (likely !== null && Object.hasOwn(likely.commands, name)) kinds.push(likely);
+    else kinds.push(...(await fetchDeclarations(session)));
   });
-  const kind = findKindOf(name, kinds);
+  const kind = kinds.find(({ commands }) => Object.hasOwn(commands, name));
   if (kind !== undefined) return kind;
   const near = findClosestName(
     name,
@@ -186,7 +229,8 @@ function formatRows(rows: readonly Row[]): string {
   return rows
     .map(([path, type, notes]) => {
       const text = notes === '' ? '' : formatTableCell(notes);
-      return `  ${path.padEnd(pathWidth)}  ${type.padEnd(typeWidth)}  ${text}`.trimEnd();
+      const cells = [path.padEnd(pathWidth), type.padEnd(typeWidth), text];
+      return `  ${cells.filter((cell) => cell !== '').join('  ')}`.trimEnd();
     })
     .join('\n');
 }

@@ -8,12 +8,12 @@ import {
   type CommandRequest,
   type FieldError,
 } from '@metad/contract';
-import { isObject } from '@metad/foundation';
 import { mayRemoveSecrets, omittedSecretsOf, secretsRemovedIn } from '@metad/kinds/rules';
 import { NoRespondersError, NotPermitted, UsageError } from '../../errors.js';
 import { formatRemovedSecrets, withFieldsKept } from '../declarative/secret-values.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
+import { stepsOf } from './command-steps.js';
 import { isRequestTooLarge } from './send.js';
 
 type Send = (request: CommandRequest) => Promise<CommandReply>;
@@ -21,15 +21,6 @@ type Send = (request: CommandRequest) => Promise<CommandReply>;
 /** The commands of applied kinds, for a user who may not read their declarations. */
 const PUT = /^Put[A-Z]/;
 const PATCH = /^Patch[A-Z]/;
-
-const isCommand = (step: unknown): step is RecordCommand =>
-  isObject(step) && typeof step['command'] === 'string' && isObject(step['data']);
-
-/** Returns null for a single command, and for malformed steps, which the server rejects. */
-function stepsOf({ command, data: { commands } }: RecordCommand): RecordCommand[] | null {
-  const hasSteps = command === 'Batch' || command === 'Transaction';
-  return hasSteps && Array.isArray(commands) && commands.every(isCommand) ? commands : null;
-}
 
 /** Makes a put, or each put step, keep the stored secrets that it omits. */
 export async function keepOmittedSecrets(

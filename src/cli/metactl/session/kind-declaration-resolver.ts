@@ -1,13 +1,19 @@
 import { formatNameSuggestion, MetadError } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
-import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import {
+  BUILT_IN_DECLARATIONS,
+  findDeclaredCommand,
+  lockKindDeclaration,
+  type KindDeclaration,
+} from '@metad/kinds';
+import {
+  RESERVED_MESSAGE_NAMES,
   withDefaultHistory,
   withFieldHistory,
   type DefaultHistory,
   type FieldHistory,
 } from '@metad/kinds/rules';
-import { NotPermitted, UsageError } from '../../errors.js';
+import { NoRespondersError, NotPermitted, UsageError } from '../../errors.js';
 import type { OutputTableRow } from '../output/table.js';
 
 const BUILT_IN: readonly KindDeclaration[] = [...BUILT_IN_DECLARATIONS, lockKindDeclaration];
@@ -44,6 +50,7 @@ const kindIn = (name: string): string =>
  */
 export class KindDeclarationResolver {
   private readonly asked = new Map<string, Promise<KindDeclaration | null>>();
+  private allApplied: Promise<readonly KindDeclaration[]> | undefined;
   private readonly byCommand = new Map<string, Promise<KindDeclaration | null>>(
     BUILT_IN.flatMap((kind) =>
       Object.keys(kind.commands).map((command) => [command, Promise.resolve(kind)] as const),
@@ -79,19 +86,38 @@ export class KindDeclarationResolver {
   ofCommand(command: string): Promise<KindDeclaration | null> {
     const cached = this.byCommand.get(command);
     if (cached !== undefined) return cached;
-    const [, name] = NAMED_AFTER.exec(command) ?? [];
-    if (name === undefined) return Promise.resolve(null);
-    const kind = this.findIfPermitted(kindIn(name));
+    if (!/^[A-Z]/.test(command) || RESERVED_MESSAGE_NAMES.has(command))
+      return Promise.resolve(null);
+    const kind = this.searchCommand(command).catch(nullIfDenied);
     this.byCommand.set(command, kind);
     return kind;
   }
 
-  /** Returns a custom kind, or null if it is unknown or the user may not read declarations. */
-  findIfPermitted(kind: string): Promise<KindDeclaration | null> {
-    return this.applied(kind).catch((error: unknown) => {
-      if (isPermissionDeniedError(error)) return null;
+  /** The name of a declared command says nothing about its kind, even if it looks like a standard one. */
+  private async searchCommand(command: string): Promise<KindDeclaration | null> {
+    const [, name] = NAMED_AFTER.exec(command) ?? [];
+    const named = name === undefined ? null : await this.applied(kindIn(name));
+    if (named !== null && Object.hasOwn(named.commands, command)) return named;
+    // A command in the server's code needs no declaration, and is retried while no node is running.
+    const all = await this.listApplied().catch((error: unknown) => {
+      if (error instanceof NoRespondersError) return [];
       throw error;
     });
+    return all.find((kind) => findDeclaredCommand(kind, command) !== undefined) ?? named;
+  }
+
+  /** Returns the declarations of the kinds that were created with `kind apply`. */
+  listApplied(): Promise<readonly KindDeclaration[]> {
+    return (this.allApplied ??= this.list().then(async (items) => {
+      const names = items.flatMap(({ kind, applied }) => (applied === true ? [String(kind)] : []));
+      const found = await Promise.all(names.map((name) => this.applied(name)));
+      return found.filter((kind) => kind !== null);
+    }));
+  }
+
+  /** Returns a custom kind, or null if it is unknown or the user may not read declarations. */
+  findIfPermitted(kind: string): Promise<KindDeclaration | null> {
+    return this.applied(kind).catch(nullIfDenied);
   }
 
   /** Returns the kind with exactly this name, or null. */
@@ -136,6 +162,11 @@ export class KindDeclarationResolver {
       throw error;
     }
   }
+}
+
+function nullIfDenied(error: unknown): null {
+  if (isPermissionDeniedError(error)) return null;
+  throw error;
 }
 
 /**
