@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import type { ChangeCause } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import { ActiveKinds, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { queryCatalogOf } from '@metad/kinds/queries';
@@ -88,23 +87,6 @@ const CODED_EVENTS: Readonly<Record<string, readonly [string, string]>> = {
   _LockExpired: ["The holder's lease ended, and the record was removed.", '`group` `name`'],
 };
 
-const ORIGIN_FIELDS = [
-  [
-    '`intent`',
-    '`{ command, event, input }` if a [declared command](kind-declaration.md#events-of-a-command) made the change. `input` has its defaults, and lacks the key fields.',
-  ],
-  ['`cause`', "One of the causes below. It is absent if a client's command changed the record directly."],
-  ['`correlationId`, `causationId`', "Those in the `meta` of the command."],
-];
-
-const CAUSES: Readonly<Record<ChangeCause, string>> = {
-  remainder: 'Another record consumed or released its [capacity](kind-declaration.md#capacity).',
-  cascade: 'A [cascade](kind-declaration.md#cascades) deleted it, or deleted its last child.',
-  rewrite: 'Its kind was [changed](kind-declaration.md#changes-to-a-declaration) or removed.',
-  expiry: 'Its time to live, or that of its ownership, ran out.',
-  set: 'An [undo](../operations/undo.md) or an import sent `SetRecord`.',
-};
-
 function eventRows({ kind, events }: KindDeclaration): string[][] {
   return Object.entries(events).map(([name, effect]) => {
     const cells = CODED_EVENTS[name] ?? (effect === 'rule' ? undefined : EFFECTS[effect]);
@@ -151,15 +133,6 @@ ${table(['Event', 'Kind', 'Meaning', 'Data'], [...BUILT_IN_DECLARATIONS, lockKin
 A renewal that keeps its time to live produces no event. The reply to \`RenewInstances\` lists
 \`InstancesRenewed\` with \`service\`, the number \`renewed\` and the ids that are \`unknown\`; watches
 do not receive it.
-
-## The origin of a change
-
-A change of any kind can have these fields in watches, \`Catchup\`, the event feed and the history. A change that was made below
-[feature level 10](upgrading.md#level-10) has none of them.
-
-${table(['Field', 'Value'], ORIGIN_FIELDS)}
-
-${table(['Cause', 'The record changed because'], Object.entries(CAUSES).map(([cause, meaning]) => [code(cause), meaning]))}
 
 ## Queries
 
