@@ -42,7 +42,9 @@ it('compiles the program, which prints what is shown', async () => {
     writeFileSync(join(project, 'src', name), code);
   runIn(project, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
   const [, shown] = /^```text\n(.*?)^```$/ms.exec(readFileSync(join(repository, GUIDE), 'utf8'));
-  const program = new ProcessUnderTest(join(project, 'dist/main.js'), [], { NATS_URL: folder.nats });
+  const program = new ProcessUnderTest(join(project, 'dist/main.js'), [], {
+    NATS_URL: folder.nats,
+  });
   await program.says(/OPS-8\n/).finally(() => program.stop());
   expect(program.text).toBe(shown);
 });

@@ -97,7 +97,11 @@ describe('a submitted kind declaration', () => {
       'or give yours another name, such as app-resource, and remove its plural',
       { kind: 'app-resource', plural: undefined },
     ],
-    [{ kind: 'service' }, 'give the kind another name, such as app-service', { kind: 'app-service' }],
+    [
+      { kind: 'service' },
+      'give the kind another name, such as app-service',
+      { kind: 'app-service' },
+    ],
     [{ kind: 'gpu-v1' }, 'such as gpu-v1-record', { kind: 'gpu-v1-record' }],
     [{ kind: `${'a'.repeat(37)}-v1` }, 'give the kind another name', { kind: 'a' }],
   ])('gets advice that works if its name is taken: %j', (refused, advice, remedy) => {
