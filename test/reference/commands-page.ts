@@ -108,7 +108,8 @@ export function commandsPage(): string {
   });
   return `# Commands, events and queries
 
-This page lists the commands, events and queries of the built-in kinds. The
+This page lists the commands, events and queries of the built-in kinds. A kind of your own has [standard](kind-declaration.md#generated-names) and
+[declared](kind-declaration.md#declared-commands) commands. The
 [protocol](protocol.md) describes their subjects, routes and envelopes. A field marked \`?\` is optional, and a
 field without a type is a string. The full schemas, including those of custom kinds, are at
 \`/openapi.json\` on every node.
