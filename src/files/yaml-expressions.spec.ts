@@ -79,3 +79,33 @@ describe('an expression in YAML', () => {
     expect(read(crd, 'warn').warnings).toMatchObject([{ line: 4 }]);
   });
 });
+
+describe('a declared command in YAML', () => {
+  const withCommand = (lines) => `${HEAD}commands:\n  Open:\n    ${lines}\n`;
+
+  it.each([
+    ['set: { a: ! self.a }', 9, 'drops it'],
+    ['require: { r: { rule: ! input.a } }', 9, 'drops it'],
+    ["set:\n      s: self.s + ' #1'", 10, 'after #'],
+    ["require:\n      r:\n        rule: 'input.s == '' || input.t == '''", 11, 'one quote'],
+    ['set:\n      s: #fff', 10, `write "'#fff'"`],
+    ['set:\n      s: # later', 10, 'write null to remove'],
+    ['set: { s: input.s, a }', 9, 'contains a comma'],
+    ['require: { r: { rule: self.a, message: shut, sorry } }', 9, 'contains a comma'],
+    ["set: { s: self.s.replace('a', 'b') }", 9, 'in double quotes'],
+    ["set:\n      s: self.a ? 'a' : 'b'", 10, 'in double quotes'],
+    ["set:\n      s: 'a' + input.s", 10, 'in double quotes'],
+  ])('is rejected with its line for %p', (lines, line, reason) => {
+    expect(() => read(withCommand(lines))).toThrow(new RegExp(`^line ${line}: .*${reason}`));
+  });
+
+  it.each(["'null'", "'now'", "'5'", 'no'])('gets a warning for the value %s', (value) => {
+    expect(read(withCommand(`set: { s: ${value} }`)).warnings).toMatchObject([{ line: 9 }]);
+  });
+
+  it('keeps null, literals and quoted expressions', () => {
+    const { value, warnings } = read(withCommand(`set: { a: null, b: ~, c: "'x, y'", d: 5 }`));
+    const set = { a: null, b: null, c: "'x, y'", d: 5 };
+    expect([value.commands.Open.set, warnings]).toEqual([set, []]);
+  });
+});

@@ -3,7 +3,7 @@
  * error or a value that is not a string, which the parser of declarations rejects. The changes that
  * this module reports can leave a valid expression with another meaning.
  */
-import { isMap, isScalar, isSeq, visit, type Document, type Scalar } from 'yaml';
+import { isMap, isScalar, isSeq, visit, type Document, type Node, type Scalar } from 'yaml';
 
 export interface ChangedExpression {
   readonly offset: number;
@@ -18,17 +18,67 @@ const BINARY_OPERATOR = /^(&&|\|\||[=!<>]=|[?+]\s|\.\w+\()/;
  * Matches the accidental string literal in `a == '' || b == ''` after YAML has read each `''` as
  * `'`.
  */
-const CODE_BETWEEN_QUOTES = /^'[\s)]*(&&|\|\|).*(\b(self|oldSelf|target)\b.*|[=!]=\s*)'$/s;
+const CODE_BETWEEN_QUOTES = /^'[\s)]*(&&|\|\|).*(\b(self|oldSelf|target|input)\b.*|[=!]=\s*)'$/s;
+
+/** Returns advice for a syntax error in a line that has an expression, or an empty string. */
+export const adviceOnExpressionIn = (line: string): string =>
+  /(^|[\s{,])[\w.]+: (?!")[^"]*\b(self|oldSelf|target|input)\.\w/.test(line.slice(0, 2_000))
+    ? '; put the expression in double quotes'
+    : '';
 
 /** Examines the declarations and CRDs in a document, whose aliases must have been expanded. */
 export function findChangedExpressions(document: Document, text: string): ChangedExpression[] {
-  const expressions = new Set([...inDeclarations(document.contents), ...inCrds(document)]);
-  return [...expressions].flatMap((node) => {
+  const declarations = declarationsIn(document.contents);
+  const commands = declarations.flatMap((node) => valuesAt(node, 'commands'));
+  const requirements = commands.flatMap((command) => valuesAt(command, 'require'));
+  const assigned = new Set(commands.flatMap((command) => valuesAt(command, 'set')));
+  const expressions = new Set([
+    ...declarations.flatMap(inField),
+    ...requirements.map((check) => membersOf(check).get('rule')),
+    ...assigned,
+    ...inCrds(document),
+  ]);
+  const mappings = new Set([...requirements, ...commands.map((one) => membersOf(one).get('set'))]);
+  const changed = [...expressions].flatMap((node) => {
     if (!isScalar(node) || typeof node.value !== 'string' || !node.range) return [];
     const [offset, end] = node.range;
     const change = describeChange(node, node.value, text.slice(offset, end));
     return change === null ? [] : [{ offset, ...change }];
   });
+  return [
+    ...changed,
+    ...[...assigned].flatMap(findChangedValue),
+    ...[...mappings].flatMap(findCutValue),
+  ];
+}
+
+/** In `set`, null removes a field and a bare word is an expression, so a lost text can be a valid value. */
+function findChangedValue(node: unknown): ChangedExpression[] {
+  if (!isScalar(node) || !node.range) return [];
+  const {
+    type,
+    value,
+    source = '',
+    range: [offset],
+  } = node;
+  if (value === null && !/^(null|Null|NULL|~)$/.test(source)) {
+    const reason = /^[#&]/.test(source)
+      ? `YAML reads this value as null, which removes the field; to set a text, write "'${source.slice(0, 64)}'"`
+      : 'the value is missing; write null to remove the field';
+    return [{ offset, reason, isCertain: true }];
+  }
+  if (type !== 'QUOTE_SINGLE' || !/^(null|true|false|now|-?[\d.]{1,30})$/.test(source)) return [];
+  const reason = `YAML drops these quotes, so the value is ${source} and not a text; write ${source} or "'${source}'"`;
+  return [{ offset, reason, isCertain: false }];
+}
+
+/** In `{ a: f(b, c) }`, YAML ends the value at the comma, and reads the rest as a key without a value. */
+function findCutValue(node: unknown): ChangedExpression[] {
+  const rest = isMap(node) ? node.items.find(({ value }) => value === null) : undefined;
+  if (rest === undefined) return [];
+  const reason =
+    'YAML reads this text as a key without a value; between { and }, put a value that contains a comma in double quotes';
+  return [{ offset: (rest.key as Node | null)?.range?.[0] ?? 0, reason, isCertain: true }];
 }
 
 function describeChange(
@@ -91,21 +141,25 @@ function membersOf(node: unknown): Map<string, unknown> {
   return members;
 }
 
+const valuesAt = (node: unknown, name: string): unknown[] => [
+  ...membersOf(membersOf(node).get(name)).values(),
+];
+
 /** A document is a declaration, a list of them, or a reply that contains them. */
-function inDeclarations(node: unknown): unknown[] {
-  if (isSeq(node)) return node.items.flatMap(inDeclarations);
+function declarationsIn(node: unknown): unknown[] {
+  if (isSeq(node)) return node.items.flatMap(declarationsIn);
   const members = membersOf(node);
   if (members.has('data')) return [];
-  if (members.has('key') || members.has('fields')) return inField(node);
+  if (members.has('key') || members.has('fields')) return [node];
   return ['item', 'items'].flatMap((name) =>
-    members.has(name) ? inDeclarations(members.get(name)) : [],
+    members.has(name) ? declarationsIn(members.get(name)) : [],
   );
 }
 
 function inField(node: unknown): unknown[] {
   if (!isMap(node)) return [];
   const members = membersOf(node);
-  const valuesOf = (name: string): unknown[] => [...membersOf(members.get(name)).values()];
+  const valuesOf = (name: string): unknown[] => valuesAt(node, name);
   const references = members.get('references');
   return [
     members.get('from'),

@@ -20,7 +20,7 @@ import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
 import type { FileWarning } from './file-warning.js';
 import { lineAt } from './text-file.js';
 import { describeAmbiguousNumber, describeAmbiguousString, readAsKubernetes } from './yaml-1-1.js';
-import { findChangedExpressions } from './yaml-expressions.js';
+import { adviceOnExpressionIn, findChangedExpressions } from './yaml-expressions.js';
 
 /**
  * The parser's memory grows with the number of values and punctuation marks, which a size limit
@@ -114,7 +114,10 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
     const unknownTags = document.warnings.filter(({ code }) => code === 'TAG_RESOLVE_FAILED');
     for (const error of document.errors.concat(unknownTags)) {
       if (problems.length === problemsMax) break;
-      report(error.pos[0], pastingMistakeAt(text, error.pos[0]) ?? reasonOf(error, options));
+      const line = lineAround(text, error.pos[0]);
+      const needsAdvice = options.changedExpressions && error.code !== 'TAG_RESOLVE_FAILED';
+      const advice = needsAdvice ? adviceOnExpressionIn(line) : '';
+      report(error.pos[0], pastingMistakeIn(line) ?? reasonOf(error, options) + advice);
     }
     if (problems.length > 0 || isEmpty(document.contents)) continue;
     try {
@@ -227,9 +230,11 @@ function findIndentingTab(text: string, { contents, errors }: Document.Parsed): 
   return null;
 }
 
+const lineAround = (text: string, offset: number): string =>
+  text.slice(text.slice(0, offset).lastIndexOf('\n') + 1).split('\n', 1)[0] ?? '';
+
 /** Recognizes what a copy from a web page leaves in the line of an error. */
-function pastingMistakeAt(text: string, offset: number): string | null {
-  const [line = ''] = text.slice(text.slice(0, offset).lastIndexOf('\n') + 1).split('\n', 1);
+function pastingMistakeIn(line: string): string | null {
   if (line.startsWith('```')) return 'remove the Markdown code fence';
   if (/^\s*\/[/*]/.test(line)) return 'a comment must begin with #, not with // or /*';
   return /(^ *|[:-])\u00a0/.test(line) ? 'replace the no-break space (U+00A0) with a space' : null;

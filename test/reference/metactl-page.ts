@@ -176,6 +176,11 @@ Control characters in values, keys and messages are printed as escapes, such as 
 \`\\u001b\`, and so are the Unicode characters that override the direction of text. Tables truncate
 long values. \`-o json\` and \`-o yaml\` print whole values, which parse to exactly what is stored.
 
+\`history\`, \`describe\` and \`watch\` print the event and the input of a declared command in place of the change's type, as in \`TenantMoved (to=eu-2)\`.
+A change that no client's command asked for has its cause, as in \`CellChanged (cause: remainder)\`. \`cmd\` prints the declared event too; for a batch,
+it prints the standard type where the reply does not show which step made a change. JSON and YAML output always has the standard type, and that of \`history\`, \`describe\` and \`watch\`
+adds \`intent\`, \`cause\`, \`correlationId\` and \`causationId\`.
+
 ## Environment
 
 ${table(['Variable', 'Meaning'], ENVIRONMENT)}

@@ -559,3 +559,36 @@ it('leaves managed fields to metad and the status to the reconciler', async () =
   await run(rules);
   expect(await verify(rules)).toEqual([]);
 });
+
+describe('a field with commandsOnly', () => {
+  const DOOR = parseKindDeclaration(
+    {
+      kind: 'door',
+      about: 'A door',
+      key: ['name'],
+      fields: {
+        note: { type: 'text' },
+        opened: { type: 'integer', default: 0, commandsOnly: true },
+      },
+      commands: { OpenDoor: { set: { opened: 'self.opened + 1' }, event: 'DoorOpened' } },
+    },
+    [],
+  );
+  const rules = [{ keys: '/d/{name}', put: 'PutDoor', remove: 'DeleteDoor' }];
+
+  it('is compared only if the source has a value', async () => {
+    await target.close();
+    target = new MirrorTarget([DOOR]);
+    store.put('/d/a', '{"note":"old"}');
+    await run(rules);
+    await (await target.client).command('OpenDoor', { name: 'a' });
+    expect(await verify(rules)).toEqual([]);
+    store.put('/d/a', '{"note":"new"}');
+    await run(rules);
+    expect(await verify(rules)).toEqual([]);
+    store.put('/d/a', '{"note":"newer","opened":7}');
+    await run(rules);
+    expect(await target.records('ListDoors')).toMatchObject({ a: { note: 'new', opened: 1 } });
+    expect(await verify(rules)).toHaveLength(1);
+  });
+});

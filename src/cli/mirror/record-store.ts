@@ -65,6 +65,8 @@ export class RecordStore {
 
   /** False for commands such as an application's own, which do not state what a record holds. */
   canCompare(put: string): boolean {
+    // The name of a declared command may look like that of a standard one.
+    if (this.mapper.kinds.has(put) && this.verbOf(put) === '') return false;
     return /^(Put|Patch)[A-Z]/.test(put) || ['put', 'merge', 'claim'].includes(this.verbOf(put));
   }
 
@@ -241,11 +243,13 @@ export class RecordStore {
 
 /**
  * Managed fields belong to metad, and so does a computed field that follows from the source's other
- * values. A status belongs to the reconciler unless the source has one.
+ * values. A status belongs to the reconciler, and a field with `commandsOnly` to its commands,
+ * unless the source has a value.
  */
 function isMirrored(kind: KindDeclaration | undefined, data: Data, field: string): boolean {
   if (kind === undefined) return true;
   if (kind.reconciled === true && field === 'status') return field in data;
+  if (kind.fields[field]?.commandsOnly === true) return field in data;
   const computed = computedFieldsOf(kind).all.find(({ name }) => name === field);
   if (computed === undefined || field in data) return kind.fields[field]?.managed !== true;
   // A source that lacks both fields of a pair removes them.

@@ -3,7 +3,7 @@
 // need what the trading line releases, and neither would ever fit.
 import { memoizeByObject } from '@metad/foundation';
 import { findDeclaredCommand, recordKeyOf, type KindDeclaration } from '@metad/kinds';
-import { capacityUsesOf } from '@metad/kinds/rules';
+import { capacityUsesOf, withOmittedCommandsOnly } from '@metad/kinds/rules';
 import type { RecordData } from '../metactl/declarative/record-document.js';
 import { demandsOf, type Write } from './demands.js';
 import type { LineContent } from './line-paths.js';
@@ -35,7 +35,10 @@ export async function isTrade(
   const address = { kind, namespace, id: recordKeyOf(kind, data) };
   const before = await read(address);
   if (before === null) return false;
-  const after: Record<string, unknown> = { ...(operation === 'patch' && before), ...data };
+  const after: Record<string, unknown> = {
+    ...(operation === 'patch' && before),
+    ...withOmittedCommandsOnly(kind, before, data),
+  };
   for (const { field } of capacityUsesOf(kind))
     if (field !== undefined) after[field] ??= kind.fields[field]?.default;
   const demands = demandsOf({ ...address, before, after });

@@ -25,6 +25,12 @@ fields:
   cell: { type: id, commandsOnly: true }
   movedAt: { type: time, optional: true, commandsOnly: true }
   weight: { type: integer, default: 1, commandsOnly: true }
+  state:
+    type: enum
+    values: [active, held]
+    initial: [active]
+    default: active
+    commandsOnly: true
   note: { type: text, optional: true }
 commands:
   MoveTenant:
@@ -38,6 +44,7 @@ commands:
     input: { by: { type: integer, about: The change }, note: { type: boolean, default: false } }
     set: { weight: self.weight + input.by }
     event: WeightReleased
+  HoldTenant: { set: { state: held }, event: TenantHeld }
   DropTenant: { effect: delete, event: TenantDropped }
 `;
 
@@ -147,7 +154,7 @@ it('shows the commands of a kind', async () => {
 
 describe('a change', () => {
   const ticket = '\u202e\n) (cause: set';
-  const event = 'TenantMoved (to=b ticket="\\u202e\\n) (cause: set")';
+  const event = 'TenantMoved (ticket="\\u202e\\n) (cause: set" to=b)';
 
   it('has its event, input and cause in a watch', async () => {
     const { position } = await place('seen');
@@ -164,4 +171,95 @@ describe('a change', () => {
     expect(out).toContain(`  ${event}  placement `);
     expect(out).toContain('  CellChanged (cause: remainder)  cell ');
   });
+
+  it.each(['history', 'describe'])('has them in %s', async (subcommand) => {
+    const run = (words) => succeed(`${subcommand} ${words}`);
+    await eventually('the history has the move', async () =>
+      (await run('placement seen')).includes(`  ${event}  version `),
+    );
+    expect(await run('cell b')).toContain('  CellChanged (cause: remainder)  version ');
+    const printed = JSON.parse(await run('placement seen -o json'));
+    expect(printed.changes?.items[0] ?? printed.at(-1)).toMatchObject({
+      type: 'PlacementChanged',
+      intent: { command: 'MoveTenant', event: 'TenantMoved', input: { to: 'b', ticket } },
+      correlationId: 'order-1',
+    });
+  });
 });
+
+describe('a field with commandsOnly', () => {
+  const manifest = (data, kinds = '') =>
+    file('manifest.yaml', `${kinds}---\nkind: placement\nid: kept\ndata: ${data}\n`);
+
+  beforeAll(async () => {
+    await place('kept');
+    await cluster.client.command('MoveTenant', { tenant: 'kept', to: 'b' });
+    await cluster.client.command('HoldTenant', { tenant: 'kept' });
+  });
+
+  it('is kept by a document that omits it, also together with a changed declaration', async () => {
+    expect(await succeed('apply -f', manifest('{ cell: b }'))).toContain('kept unchanged');
+    expect(await succeed('diff -f', manifest('{}'))).toBe('');
+    const changed = KINDS.replace('  note: {', '  owed: { type: text, optional: true }\n$&');
+    const preview = await succeed('apply --dry-run -f', manifest('{ owed: x }', changed));
+    expect(preview.match(/^ {2}[+-] .*/gm)).toContain('  + owed: x');
+    expect(preview).not.toMatch(/^ {2}- (cell|movedAt|state)/m);
+    await succeed('apply -f', manifest('{ note: n }'));
+    expect(await read('kept')).toMatchObject({ cell: 'b', state: 'held', note: 'n' });
+  });
+
+  it.each(['apply', 'diff'])('cannot be changed by %s', async (subcommand) => {
+    expect(await metactl(`${subcommand} -f`, manifest('\n  cell: a'))).toMatchObject({
+      code: 4,
+      err: expect.stringMatching(/manifest.yaml:5:3 .*cell cannot be changed .*send MoveTenant/),
+    });
+  });
+
+  it('is exported and imported, and an old export does not revert a command', async () => {
+    const path = file('export.ndjson', await succeed('export --consistency linearizable'));
+    const copy = await metactl('import --into copy', path);
+    expect(copy).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('initial values of state'),
+    });
+    const copied = JSON.parse(await succeed('get placement kept -n copy -o json')).item.data;
+    expect(copied).toEqual(await read('kept'));
+    await cluster.client.command('MoveTenant', { tenant: 'kept', to: 'a' });
+    const again = await metactl('import --label again -o json', path);
+    expect(JSON.parse(again.out)).toMatchObject({ applied: 0, rejected: 1 });
+    expect(again.err).toContain('send MoveTenant');
+  });
+
+  it('is reverted by undo', async () => {
+    await place('undone');
+    await succeed('cmd MoveTenant --actor mover --set tenant=undone to=b');
+    await succeed(`undo --actor mover --since 10m --apply --yes`);
+    expect(await read('undone')).toEqual({
+      tenant: 'undone',
+      cell: 'a',
+      weight: 1,
+      state: 'active',
+    });
+    await eventually('the history has the undo', async () =>
+      (await succeed('history placement undone')).includes('PlacementChanged (cause: set)'),
+    );
+  });
+});
+
+it.each(['kind diff', 'kind apply --dry-run', 'apply'])(
+  'warns in %s of changes that concern applications',
+  async (subcommand) => {
+    const changed = KINDS.replace(/ {2}DropTenant.*\n/, '')
+      .replace(/ {4}require:\n.*\n/, '')
+      .replace('id, commandsOnly: true', 'id')
+      .replace('ticket:', 'reason:');
+    const { out, err } = await metactl(`${subcommand} -f`, file('changed.yaml', changed));
+    expect(out).toContain('DropTenant');
+    expect(err.trim().split('\n')).toEqual([
+      expect.stringContaining('warning: placement removes the command DropTenant'),
+      expect.stringContaining('TenantMoved: MoveTenant removes input.ticket, adds input.reason'),
+      expect.stringContaining('loosens fields.cell.commandsOnly'),
+      expect.stringContaining('loosens commands.MoveTenant.require.elsewhere'),
+    ]);
+  },
+);

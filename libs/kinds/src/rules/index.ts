@@ -56,6 +56,7 @@ export { hasChecks, isCheckedField } from './checks/kind-checks.js';
 export { CHECK_LIMITS, EXPRESSION_LIMITS } from './expressions/expression-limits.js';
 export { COMMAND_LIMITS } from './declared-commands/command-limits.js';
 export { predictAssignedValues } from './declared-commands/evaluate-command.js';
+export { withOmittedCommandsOnly } from './declared-commands/commands-only.js';
 export { RESERVED_MESSAGE_NAMES } from './declared-commands/read-commands.js';
 export { evaluatesExpressions } from './expressions/evaluates-expressions.js';
 export { WorkBudget } from './expressions/work-budget.js';
@@ -177,6 +178,7 @@ export {
   dueConditionsOf,
   type DueCondition,
 } from './references/run-conditions.js';
+export { renameFieldsInExpression } from './options/moved-rules.js';
 export { findReferringKind, referenceTargetErrors } from './references/target-errors.js';
 export {
   affectsConditions,

@@ -7,7 +7,8 @@ import {
   withoutManagedFields,
   type KindDeclaration,
 } from '@metad/kinds';
-import { convertsRecords, hasManagedFields } from '@metad/kinds/rules';
+import { convertsRecords, hasManagedFields, withOmittedCommandsOnly } from '@metad/kinds/rules';
+import { convertedData } from './computed-data.js';
 import type { RecordData } from './record-document.js';
 
 /** Returns true if metad itself gives the records of a kind new versions with the same desired state. */
@@ -20,6 +21,21 @@ export const writableData = (
   data: RecordData,
   stored: RecordBody | null,
 ): RecordData => (stored === null ? withoutManagedFields(kind, data) : desiredStateOf(kind, data));
+
+/**
+ * Returns the data with which a document replaces a stored record. A field with `commandsOnly` that the
+ * document omits keeps its value, even if a put would have to give it.
+ */
+export const replacementData = (
+  kind: KindDeclaration,
+  data: RecordData,
+  stored: RecordBody | null,
+): RecordData =>
+  withOmittedCommandsOnly(
+    kind,
+    stored && convertedData(kind, stored.data),
+    writableData(kind, data, stored),
+  );
 
 /** Returns the stored status if a command must repeat it, because the field is required. */
 export function requiredStatusOf(kind: KindDeclaration, stored: RecordBody | null): RecordData {

@@ -107,7 +107,12 @@ class EditedFile {
       secrets.length === 0
         ? ''
         : `# These fields are secret: ${secrets.join(', ')}. Type a value to replace one, or null to remove it.\n`;
-    this.original = `${INSTRUCTIONS}\n${notice}${hint}${secretHint}${yaml}\n`;
+    const guarded = Object.keys(kind.fields).filter((name) => kind.fields[name]?.commandsOnly);
+    const commandsHint =
+      guarded.length === 0
+        ? ''
+        : `# Only metactl cmd can change or remove these fields: ${guarded.join(', ')}.\n`;
+    this.original = `${INSTRUCTIONS}\n${notice}${hint}${secretHint}${commandsHint}${yaml}\n`;
     this.path = join(mkdtempSync(join(tmpdir(), 'metactl-edit-')), `${kind.kind}.yaml`);
     writeFileSync(this.path, this.original);
   }

@@ -13,7 +13,7 @@ import {
 } from '@metad/kinds/rules';
 import { putsToReach } from './computed-data.js';
 import type { DesiredRecord } from './desired-record.js';
-import { writableData } from './desired-state.js';
+import { replacementData } from './desired-state.js';
 import type { RecordData } from './record-document.js';
 import { compareWithStored, type RecordChange } from './record-writer.js';
 import { clearSecretNames, pickFields, withStoredSecrets } from './secret-values.js';
@@ -22,7 +22,10 @@ import { clearSecretNames, pickFields, withStoredSecrets } from './secret-values
 const definitionOf = memoizeByObject((kind: KindDeclaration) => {
   const { reconciled: _reconciled, finalizers: _finalizers, cascade: _cascade, ...plain } = kind;
   const fields = withoutManagedFields(kind, kind.fields) as KindDeclaration['fields'];
-  return buildKindDefinition({ ...plain, fields, commands: { Put: 'put' } });
+  // The declared commands are never run here, but a rejection by `commandsOnly` names them.
+  const declared = Object.keys(kind.declaredCommands ?? {}).map((name) => [name, 'rule'] as const);
+  const commands = { ...Object.fromEntries(declared), Put: 'put' } as const;
+  return buildKindDefinition({ ...plain, fields, commands });
 });
 
 const registryOf = memoizeByObject(
@@ -54,12 +57,12 @@ export function predictChange(
   const status = kind.reconciled && kind.fields['status'] && before?.data['status'];
   const secrets = sealTemporarily(desired);
   const data = {
-    ...withStoredSecrets(kind, writableData(kind, desired.data, before), before?.data ?? null),
+    ...withStoredSecrets(kind, replacementData(kind, desired.data, before), before?.data ?? null),
     ...secrets,
     ...(status !== undefined && { status }),
   };
-  const faults = definition.commands.flatMap(({ schema }) =>
-    collectFieldErrors(schema, data, 'data'),
+  const faults = definition.commands.flatMap(({ name, schema }) =>
+    name === 'Put' ? collectFieldErrors(schema, data, 'data') : [],
   );
   if (faults.length > 0) throw invalidArgumentError(faults);
   // The decision on a put depends on the feature level, but not on the time or the log position.

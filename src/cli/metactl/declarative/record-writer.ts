@@ -21,6 +21,7 @@ import type { DesiredRecord } from './desired-record.js';
 import {
   expectSameDesiredState,
   isRewrittenByServer,
+  replacementData,
   requiredStatusOf,
   writableData,
 } from './desired-state.js';
@@ -103,7 +104,7 @@ export function commandToWrite(desired: DesiredRecord, before: RecordBody | null
   const { kind } = desired;
   const status = requiredStatusOf(kind, before);
   const stored = before && desiredStateOf(kind, before.data);
-  const given = writableData(kind, desired.data, before);
+  const given = replacementData(kind, desired.data, before);
   const data = { ...withStoredSecrets(kind, given, stored), ...status };
   return toAtomicCommand(
     commandsToReplaceRecord(kind, stored, data).map((command) =>
@@ -191,7 +192,11 @@ export class RecordWriter {
         compareWithStored(
           desired,
           before,
-          withStoredSecrets(kind, desired.data, before?.data ?? null),
+          withStoredSecrets(
+            kind,
+            replacementData(kind, desired.data, before),
+            before?.data ?? null,
+          ),
         );
       throw error;
     });

@@ -29,6 +29,7 @@ import {
 import { stringFlag, booleanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import { ProgressBar } from '../../progress-bar.js';
+import { dataKindOf } from '../sending/declared-commands.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 const FLAGS = {
@@ -218,7 +219,7 @@ async function findKinds(
 ): Promise<Map<string, KindDeclaration>> {
   const kinds = new Map<string, KindDeclaration>();
   for (const { put, keys } of rules) {
-    const kind = await session.kinds.ofCommand(put);
+    const kind = dataKindOf(await session.kinds.ofCommand(put), put);
     if (kind === null) continue;
     kinds.set(put, kind);
     const captured = secretFieldNames(kind).find((name) => new RegExp(`\\{${name}[.}]`).test(keys));

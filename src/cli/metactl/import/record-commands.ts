@@ -61,10 +61,13 @@ export function commandsToRecreateRecord(
   };
 }
 
-/** Removes empty lists and label maps, which the server supplies when they are omitted. */
+/** Removes empty lists and label maps, which the server supplies when they are omitted, unless it keeps the stored value. */
 const withoutDefaults = (kind: KindDeclaration, data: Data): Data =>
   Object.fromEntries(
-    Object.entries(data).filter(([name, value]) => !isImplicitlyEmpty(kind, name, value)),
+    Object.entries(data).filter(
+      ([name, value]) =>
+        kind.fields[name]?.commandsOnly === true || !isImplicitlyEmpty(kind, name, value),
+    ),
   );
 
 function writeCommands(kind: KindDeclaration, data: Data): readonly RecordCommand[] {
@@ -94,7 +97,7 @@ function transitionCommands(kind: KindDeclaration, data: Data): readonly RecordC
     });
     // An intermediate value of a field in a unique constraint could collide with another record.
     if (path === null || [kind.unique, kind.uniqueInNamespace].flat(2).includes(name)) return null;
-    if (isImmutable(kind, name) || isInputOfComputedField(kind, name)) return null;
+    if (isClosedToPuts(kind, name) || isInputOfComputedField(kind, name)) return null;
     // A check may forbid an intermediate value together with the final values of the other fields.
     if (isCheckedField(kind, name)) return null;
     paths.set(name, path);
@@ -110,10 +113,11 @@ function transitionCommands(kind: KindDeclaration, data: Data): readonly RecordC
   });
 }
 
-/** Returns true if the field at a path, or an object that contains it, is immutable. */
-const isImmutable = (kind: KindDeclaration, path: string): boolean =>
+/** Returns true if no put can change the field at a path, or an object that contains it. */
+const isClosedToPuts = (kind: KindDeclaration, path: string): boolean =>
   fieldPaths(kind).some(
-    ([other, { immutable }]) => immutable && `${path}.`.startsWith(`${other}.`),
+    ([other, { immutable, commandsOnly }]) =>
+      (immutable ?? commandsOnly) && `${path}.`.startsWith(`${other}.`),
   );
 
 /** An intermediate value of such a field would contradict the final value of the computed one. */

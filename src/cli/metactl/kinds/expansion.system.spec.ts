@@ -55,3 +55,20 @@ it('does not guess among several renames of one type', () => {
   const [before, after] = [versionOf({ a: text, b: text }), versionOf({ c: text, d: text })];
   expect(findReplacements(before.declaration, after.declaration)).toEqual([]);
 });
+
+it('lets the commands use the newer field, and gives commandsOnly to both', () => {
+  const commands = (set) => ({
+    commands: {
+      Grow: { require: { some: { rule: 'self.x == self.x' } }, set: { x: set }, event: 'Grown' },
+    },
+  });
+  const kind = expand(
+    versionOf({ x: integer }, commands('self.x + 1')),
+    versionOf({ x: { ...text, commandsOnly: true } }, commands("self.x + 'self.x'")),
+  );
+  expect(kind.fields).toMatchObject({ x: { commandsOnly: true }, xText: { commandsOnly: true } });
+  expect(kind.declaredCommands?.['Grow']).toMatchObject({
+    require: { some: { rule: 'self.xText == self.xText' } },
+    set: { xText: "self.xText + 'self.x'" },
+  });
+});

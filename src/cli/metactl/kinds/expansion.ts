@@ -3,13 +3,20 @@ import {
   isOptionalField,
   itemDeclaration,
   toPascalCase,
+  type DeclaredCommand,
   type FieldDeclaration,
   type KindDeclaration,
 } from '@metad/kinds';
-import { storedTypeOf, type RawKindDeclaration } from '@metad/kinds/rules';
+import {
+  renameFieldsInExpression,
+  storedTypeOf,
+  type RawKindDeclaration,
+} from '@metad/kinds/rules';
 import type { KindVersion } from './kind-state.js';
 
 type WrittenFields = Record<string, Readonly<Record<string, unknown>>>;
+
+type WrittenCommands = Record<string, Partial<Pick<DeclaredCommand, 'require' | 'set'>>>;
 
 export interface Replacement {
   readonly older: string;
@@ -99,10 +106,18 @@ export function expandDeclaration(
     ];
     if (up === null || down === null) return null;
     const { consumes: _consumes, ...plain } = field;
-    fields[older] = { ...(before.written['fields'] as WrittenFields)[older], from: down };
+    // Both fields of a pair must agree on `commandsOnly`.
+    const { commandsOnly: _commandsOnly, ...kept } =
+      (before.written['fields'] as WrittenFields)[older] ?? {};
+    fields[older] = { ...kept, ...(is.commandsOnly && { commandsOnly: true }), from: down };
     fields[newer] = { ...plain, from: up };
   }
   const written: Record<string, unknown> = { ...after.written, fields };
+  if (after.declaration.declaredCommands !== undefined)
+    written['commands'] = commandsWithNewerFields(
+      written['commands'] as WrittenCommands,
+      replacements,
+    );
   for (const option of ['unique', 'uniqueInNamespace']) {
     if (option in written) written[option] = olderPath(written[option]);
   }
@@ -117,6 +132,29 @@ export function expandDeclaration(
   if (Array.isArray(dropped))
     written['dropped'] = dropped.filter((name: string) => !(name in fields));
   return written;
+}
+
+/** The refused commands were written for the new type, which only the newer field has. */
+function commandsWithNewerFields(
+  commands: WrittenCommands,
+  replacements: readonly Replacement[],
+): WrittenCommands {
+  const names = new Map(replacements.map(({ given, newer }) => [given, newer]));
+  const rename = (source: string): string => renameFieldsInExpression(source, names);
+  const renamePath = (path: string): string =>
+    path.replace(/^\w+/, (name) => names.get(name) ?? name);
+  const renamed = structuredClone(commands);
+  for (const command of Object.values(renamed)) {
+    const { require, set } = command;
+    for (const check of Object.values(require ?? {}))
+      Object.assign(check, { rule: rename(check.rule) });
+    const values = Object.entries(set ?? {}).map(
+      ([path, value]) =>
+        [renamePath(path), typeof value === 'string' ? rename(value) : value] as const,
+    );
+    if (set !== undefined) Object.assign(command, { set: Object.fromEntries(values) });
+  }
+  return renamed;
 }
 
 /** Returns the expression that converts `value` from one type to another, or null if none is obvious. */

@@ -19,7 +19,7 @@ export interface ExpressionFindings {
 
 /** Spares most declarations the parsing and the requests of a review. */
 export const mayHaveExpressions = ({ written }: KindSource): boolean =>
-  /"(rule|from)":/.test(JSON.stringify(written));
+  /"(rule|from|commands|commandsOnly)":/.test(JSON.stringify(written));
 
 /**
  * Reviews the expressions of one kind in `sources`, and the conditions of other kinds that its change

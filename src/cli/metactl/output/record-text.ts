@@ -25,11 +25,16 @@ export function formatRecordSummary(record: OutputTableRow): string {
  * and a cause follows it, as in `CellChanged (cause: remainder)`.
  */
 export function formatEvent(type: unknown, { intent, cause }: ChangeOrigin): string {
-  // Other values are written as JSON, so that a text cannot imitate a further input or a cause.
-  const inputs = Object.entries(intent?.input ?? {}).map(([name, value]) => {
-    const isWord = typeof value === 'string' && /^[^\s"()]+$/.test(value);
-    return formatTableCell(`${name}=${isWord ? value : JSON.stringify(value)}`);
-  });
+  const input = intent?.input ?? {};
+  // Watches and the history give the inputs in different orders.
+  const inputs = Object.keys(input)
+    .sort()
+    .map((name) => {
+      const value = input[name];
+      // Any other value is written as JSON, so that a text cannot imitate a further input or a cause.
+      const isWord = typeof value === 'string' && /^[^\s"()]+$/.test(value);
+      return formatTableCell(`${name}=${isWord ? value : JSON.stringify(value)}`);
+    });
   return [
     formatTableCell(intent?.event ?? type),
     ...(inputs.length === 0 ? [] : [`(${inputs.join(' ')})`]),

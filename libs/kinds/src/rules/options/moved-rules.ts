@@ -41,12 +41,19 @@ export function commonPaths(was: KindDeclaration, is: KindDeclaration): Rename {
  */
 export function commonRules(was: KindDeclaration, is: KindDeclaration): Rename {
   const names = new Map(copiesOf(was, is));
+  return (rule) => renameFieldsInExpression(rule, names);
+}
+
+/** Renames the top-level fields that an expression reads from `self` or `oldSelf`. */
+export function renameFieldsInExpression(
+  source: string,
+  names: ReadonlyMap<string, string>,
+): string {
   // The first alternative skips string literals.
   const tokens = /(['"])(?:\\.|(?!\1)[^\\])*\1|(?<![\w.])(self|oldSelf)\.(\w+)/g;
-  return (rule) =>
-    rule.replace(tokens, (token, _quote, self: string, name: string) =>
-      names.has(name) ? `${self}.${names.get(name)}` : token,
-    );
+  return source.replace(tokens, (token, _quote, self: string, name: string) =>
+    names.has(name) ? `${self}.${names.get(name)}` : token,
+  );
 }
 
 /** Applies `commonRules` to each check of one of the two declarations. */

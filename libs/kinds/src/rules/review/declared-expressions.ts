@@ -1,6 +1,16 @@
 // Lists the expressions of a declaration together with the fields that they read.
-import { itemDeclaration, type FieldDeclaration, type KindDeclaration } from '../../declaration.js';
+import {
+  itemDeclaration,
+  type DeclaredCommand,
+  type FieldDeclaration,
+  type KindDeclaration,
+} from '../../declaration.js';
 import { recordAsField } from '../checks/kind-checks.js';
+import {
+  assignedFieldOf,
+  compiledCommandOf,
+  fieldsOfSelf,
+} from '../declared-commands/compile-command.js';
 import type { SyntaxNode } from '../expressions/cel-library.js';
 import { parseExpression } from '../expressions/parse-expression.js';
 import { targetAsField } from '../references/conditions.js';
@@ -24,6 +34,10 @@ export interface DeclaredExpression {
   readonly self: FieldPlace;
   /** Only a condition on a reference has a target. */
   readonly target?: FieldPlace;
+  /** Only the expressions of a declared command have inputs. */
+  readonly input?: FieldPlace;
+  /** The requirements that hold whenever a command's expression is evaluated. */
+  readonly assumptions?: readonly SyntaxNode[];
   /** The field that the expression computes. A rule has none. */
   readonly result?: FieldPlace;
 }
@@ -64,7 +78,7 @@ function* placesIn(place: FieldPlace | null): Generator<FieldPlace> {
     yield* placesIn(memberPlace(place, name));
 }
 
-/** Lists the checks and the computed fields of a kind. */
+/** Lists the checks, the computed fields and the commands' expressions of a kind. */
 export function* ownExpressionsOf(kind: KindDeclaration): Generator<DeclaredExpression> {
   const record = recordPlace(kind, recordAsField(kind));
   for (const place of placesIn(record)) {
@@ -74,6 +88,36 @@ export function* ownExpressionsOf(kind: KindDeclaration): Generator<DeclaredExpr
       yield { title: `the check ${name} of ${owner}`, ...parse(rule), self: place };
     if (from !== undefined)
       yield { title: `the expression of ${owner}`, ...parse(from), self: record, result: place };
+  }
+  for (const [name, command] of Object.entries(kind.declaredCommands ?? {}))
+    yield* expressionsOfCommand(kind, name, command);
+}
+
+/** Omits the values that need no evaluation: literals, `now`, and bare inputs, which may be omitted. */
+function* expressionsOfCommand(
+  kind: KindDeclaration,
+  name: string,
+  command: DeclaredCommand,
+): Generator<DeclaredExpression> {
+  const self = recordPlace(kind, { type: 'object', fields: fieldsOfSelf(kind, command) });
+  const inputs = recordPlace(kind, { type: 'object', fields: command.input });
+  const input = { ...inputs, path: `commands.${name}.input`, name: 'input' };
+  let assumptions: readonly SyntaxNode[] = [];
+  for (const [check, { rule }] of Object.entries(command.require ?? {})) {
+    const parsed = parse(rule);
+    yield { title: `the requirement ${check} of ${name}`, ...parsed, self, input, assumptions };
+    assumptions = [...assumptions, parsed.root];
+  }
+  for (const { path, source } of compiledCommandOf(kind, command).assignments) {
+    if (source.type !== 'expression') continue;
+    const result = {
+      kind: kind.kind,
+      path: `fields.${path.replaceAll('.', '.fields.')}`,
+      name: path,
+      field: assignedFieldOf(kind, path) as FieldDeclaration,
+    };
+    const parsed = parse(String(command.set[path]));
+    yield { title: `the value of ${path} in ${name}`, ...parsed, self, input, assumptions, result };
   }
 }
 

@@ -38,10 +38,13 @@ export interface EnumUses {
 export const valuesOf = ({ field }: FieldPlace): readonly string[] =>
   field.type === 'enum' ? field.values : [];
 
-export function findEnumUses({ root, self, target, result }: DeclaredExpression): EnumUses {
+export function findEnumUses({ root, self, target, input, result }: DeclaredExpression): EnumUses {
   const tracer = new OriginTracer();
   const variables = new Map(
-    Object.entries({ self, oldSelf: self, target }).map(([name, place]) => [name, originOf(place)]),
+    Object.entries({ self, oldSelf: self, target, input }).map(([name, place]) => [
+      name,
+      originOf(place),
+    ]),
   );
   const origins = tracer.trace(root, variables);
   if (result) tracer.requireValuesOf(originOf(result), origins, true);

@@ -11,7 +11,8 @@ import {
   type FieldPlace,
 } from './declared-expressions.js';
 import { findEnumUses, valuesOf } from './enum-uses.js';
-import { findUnguardedReads, neverRejects } from './rule-explorer.js';
+import { reviewCommands } from './review-commands.js';
+import { findUnguardedReads, isUnreachable, neverHolds, neverRejects } from './rule-explorer.js';
 
 /** A kind before and after a change. Both are the same declaration if the kind stays as it is. */
 export interface KindVersions {
@@ -25,9 +26,12 @@ export interface ExpressionReview {
   readonly loosens: readonly (LoosenedRule & { readonly kind: string })[];
 }
 
-/** Reviews the checks and computed fields of a kind. */
-export const reviewOwnExpressions = (kind: KindVersions): ExpressionReview =>
-  review(kind, [...ownExpressionsOf(kind.was)], [...ownExpressionsOf(kind.is)]);
+/** Reviews the checks, computed fields and declared commands of a kind. */
+export function reviewOwnExpressions(kind: KindVersions): ExpressionReview {
+  const { was, is } = kind;
+  const { warnings, loosens } = review(kind, [...ownExpressionsOf(was)], [...ownExpressionsOf(is)]);
+  return { warnings: [...warnings, ...reviewCommands(was, is)], loosens };
+}
 
 /** Reviews the conditions on a kind's references to one target kind. */
 export const reviewConditions = (kind: KindVersions, target: KindVersions): ExpressionReview =>
@@ -56,9 +60,14 @@ function review(
   // A rule whose text has changed counts as loosened anyway.
   const loosens = after.flatMap((rule) => {
     const former = before.find(
-      ({ self, source }) => self.path === rule.self.path && common(source) === common(rule.source),
+      ({ self, input, source }) =>
+        self.path === rule.self.path &&
+        input?.path === rule.input?.path &&
+        common(source) === common(rule.source),
     );
     const place = former && !rule.result ? findNarrowedEnum(former, rule) : undefined;
+    // A value that an input has lost is rejected with the request, so nothing new is permitted.
+    if (place?.path.startsWith('commands.')) return [];
     if (!former || !place || !neverRejects(rule) || neverRejects(former)) return [];
     const effect = `${rule.title} can no longer reject a write`;
     return [{ kind: place.kind, field: `${place.path}.values`, effect }];
@@ -86,19 +95,33 @@ function findNarrowedEnum(
 }
 
 function describeMistakes(expression: DeclaredExpression): string[] {
-  const { title, target } = expression;
+  const { title, target, input, result } = expression;
   const unknown = findEnumUses(expression).unknownValues.map(
     ({ place, value }) =>
       `${title} names ${JSON.stringify(value)}, which is not a value of the field ${place.name} of ${place.kind}; ` +
       `its values are ${valuesOf(place).join(', ')}`,
   );
-  if (target === undefined) return unknown;
+  if (target === undefined && input === undefined) return unknown;
   const unguarded = findUnguardedReads(expression)
-    .filter((path) => path.startsWith('target.'))
+    .filter((path) => input !== undefined || path.startsWith('target.'))
     .map(
       (path) =>
         `${title} reads ${path}, which may be absent, and then rejects the write because it cannot be evaluated; ` +
         'test the field with has() first',
     );
-  return [...unknown, ...unguarded];
+  // An unknown value already explains a constant result.
+  const isRequirement = input !== undefined && result === undefined;
+  const constant = isRequirement && unknown.length === 0 ? describeConstantResult(expression) : [];
+  return [...unknown, ...unguarded, ...constant];
+}
+
+function describeConstantResult(requirement: DeclaredExpression): string[] {
+  const { title, assumptions = [] } = requirement;
+  if (isUnreachable(requirement)) return [];
+  const condition = assumptions.length === 0 ? '' : ' if the earlier requirements hold';
+  if (neverHolds(requirement))
+    return [`${title} is never true${condition}, so the command is always rejected`];
+  return neverRejects(requirement)
+    ? [`${title} is always true${condition}, so it has no effect`]
+    : [];
 }

@@ -57,6 +57,17 @@ export function neverRejects(rule: DeclaredExpression): boolean {
   return true;
 }
 
+/** Returns true only if the rule provably fails for all records for which it is evaluated. */
+export function neverHolds(rule: DeclaredExpression): boolean {
+  for (const result of explore(rule, false))
+    if (result !== false && !(result instanceof Failure)) return false;
+  return true;
+}
+
+/** Returns true if the assumptions of an expression provably contradict each other. */
+export const isUnreachable = (rule: DeclaredExpression): boolean =>
+  explore(rule, false).next().done === true;
+
 /** Returns the paths of the fields whose absence keeps the rule from being evaluated. */
 export function findUnguardedReads(rule: DeclaredExpression): string[] {
   const paths = new Set<string>();
@@ -65,12 +76,13 @@ export function findUnguardedReads(rule: DeclaredExpression): string[] {
   return [...paths];
 }
 
-/** Yields the result for each combination of choices, and `UNKNOWN` if too many remain. */
+/** Yields the result for each combination of choices that meets the assumptions, and `UNKNOWN` if too many remain. */
 function* explore(rule: DeclaredExpression, sharesItems: boolean): Generator<Value> {
   const choices: Choice[] = [];
   for (let steps = 0; steps < stepsMax;) {
     const evaluation = new Evaluation(choices, sharesItems);
-    yield evaluation.run(rule);
+    const result = evaluation.run(rule);
+    if (result !== null) yield result;
     steps += evaluation.steps;
     while (choices.at(-1)?.remaining === 0) choices.pop();
     const last = choices.at(-1);
@@ -101,11 +113,14 @@ class Evaluation {
     private readonly sharesItems: boolean,
   ) {}
 
-  run({ root, self, target }: DeclaredExpression): Value {
-    const variables = Object.entries({ self, oldSelf: self, target }).map(
-      ([name, place]) => [name, this.read(name, place)] as const,
+  /** Returns null if the choices contradict an assumption. */
+  run({ root, self, target, input, assumptions = [] }: DeclaredExpression): Value | null {
+    const places = Object.entries({ self, oldSelf: self, target, input });
+    const variables = new Map<string, Value>(
+      places.map(([name, place]) => [name, this.read(name, place)]),
     );
-    return this.evaluate(root, new Map(variables));
+    const isReached = assumptions.every((one) => this.evaluateBoolean(one, variables) === true);
+    return isReached ? this.evaluate(root, variables) : null;
   }
 
   /** Chooses one of the options. A fact with an `id` is chosen once per evaluation. */
