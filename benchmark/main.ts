@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { constraints } from './control-plane/constraints.js';
+import { declaredCommands } from './control-plane/declared-commands.js';
 import { example } from './control-plane/example.js';
 import { idleJobs, kindChange } from './control-plane/kind-change.js';
 import { moves } from './control-plane/moves.js';
@@ -79,6 +80,7 @@ const usage = `usage: npm run bench -- <what> [options]
   restart                 CPU time of a restart with a million records
   secrets                 secret fields compared with plain texts, and the time of a rotation
   moves                   moves and placements through a reference, beside PostgreSQL with a trigger
+  declared-commands       a declared move beside the equal patch; a counter beside update, etcd and PostgreSQL
   constraints             references and checks compared with plain puts, cascades, a new reference
   kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes;
                           without sizes, also idle-jobs
@@ -160,6 +162,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
       : manyPartitions(options, release),
   secrets,
   moves,
+  'declared-commands': declaredCommands,
   constraints,
   'kind-change': kindChange,
   'idle-jobs': (options, jobs) => nothing(idleJobs(options, jobs).then(printFigures)),

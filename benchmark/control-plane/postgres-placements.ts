@@ -34,7 +34,7 @@ export const placeInPostgres = (directory: string, trace: Trace): Promise<number
 /** Runs `work` on a new primary that has a synchronous standby. */
 export async function withSynchronousStandby<Result>(
   directory: string,
-  work: (pool: pg.Pool) => Promise<Result>,
+  work: (pool: pg.Pool, serverPids: readonly number[]) => Promise<Result>,
 ): Promise<Result> {
   const primary = await PostgresServer.start({
     directory: join(directory, 'primary'),
@@ -57,7 +57,7 @@ export async function withSynchronousStandby<Result>(
       'a synchronous standby',
       async () => (await pool.query(synchronous)).rowCount === 1,
     );
-    return await work(pool);
+    return await work(pool, [primary.pid, standby.pid]);
   } finally {
     await pool.end();
     await primary.stop();

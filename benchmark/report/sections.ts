@@ -328,6 +328,34 @@ export const SECTIONS: readonly Section[] = [
     },
   },
   {
+    what: 'declared-commands',
+    group: 'writes',
+    title: 'Declared commands',
+    method:
+      'metad has tables and a gathered namespace. A declared move has one `require`, and sets a cell and a time. ' +
+      'It takes twelve turns of 2 s with a patch of the same fields, with 256 outstanding calls of the Node client.\n\n' +
+      'Then 32 callers in one process raise one counter, for five rounds of 2 s. The `update` of the client reads ' +
+      "the record and repeats after a conflict. etcd's callers use `@grpc/grpc-js`, and repeat a `Txn` that returns the " +
+      'current value if its comparison fails. PostgreSQL has a synchronous standby. CPU time includes the callers.',
+    figures: [
+      ['declared moves', 'Declared moves', 'per second'],
+      ['declared moves, of patches', 'Declared moves, relative to patches', ''],
+      ['declared counter, of update', 'Declared increments, relative to `update`', ''],
+    ],
+    grid: {
+      subjects: [
+        ['declared', 'metad, a declared command'],
+        ['update', "metad, the client's `update`"],
+        ['etcd', 'etcd, compare-and-swap'],
+        ['PostgreSQL', 'PostgreSQL, `UPDATE`'],
+      ],
+      figures: [
+        ['increments', 'Increments per second'],
+        ['CPU', 'CPU µs per increment'],
+      ],
+    },
+  },
+  {
     what: 'reconciler',
     group: 'writes',
     title: 'Reconcilers',
