@@ -6,15 +6,26 @@ import { StreamOrder } from './stream-order.js';
 
 /** Dynamic kinds for the test: slots belong to pools, which belong to tenants. */
 const APPLIED: Readonly<Record<string, object>> = {
-  pool: { kind: 'pool', key: ['pool', 'tenant'], parent: { kind: 'tenant', by: ['tenant'] } },
+  pool: {
+    kind: 'pool',
+    commands: { DeletePool: 'delete' },
+    key: ['pool', 'tenant'],
+    parent: { kind: 'tenant', by: ['tenant'] },
+  },
   slot: {
     kind: 'slot',
+    commands: { PutSlot: 'put' },
     key: ['tenant', 'name', 'slot'],
     parent: { kind: 'pool', by: ['name', 'tenant'] },
   },
 };
 const asked: string[] = [];
-const kinds = new KindDeclarationResolver(async (_verb, { kind }: { readonly kind?: string }) => {
+let listings = 0;
+const kinds = new KindDeclarationResolver(async (verb, { kind }: { readonly kind?: string }) => {
+  if (verb === 'list') {
+    listings += 1;
+    return { items: [] };
+  }
   asked.push(kind ?? '');
   const declaration = APPLIED[kind ?? ''];
   if (declaration === undefined) throw new MetadError('NOT_FOUND', `no kind ${kind}`);
@@ -83,5 +94,7 @@ describe('the ordering of import lines', () => {
       ['prod'],
     ]);
     expect(asked).toEqual(['slot', 'pool', 'unicorn']);
+    // One listing serves every unknown name, each of which might be a declared command.
+    expect(listings).toBe(1);
   });
 });
