@@ -57,7 +57,9 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
   const { kind, plural, key, fields = {} } = declaration;
   const verbs: CommandVerb[] = ['put', 'patch', 'delete'];
   if (defersDeletion(given)) verbs.push('finalize');
-  const declared = isObject(given['commands']) ? Object.keys(given['commands']) : [];
+  // A declaration that a program has abridged from a parsed one maps the standard names to verbs.
+  const commands = isObject(given['commands']) ? given['commands'] : {};
+  const declared = Object.keys(commands).filter((name) => isObject(commands[name]));
   const integers = key.filter((name) => fields[name]?.type === 'integer');
   return {
     kind,
