@@ -288,6 +288,18 @@ describe('commandsOnly', () => {
     expect(send('PutPlacement', { tenant: 'new' }).rejection.rule).toBe('record-fits');
   });
 
+  it('names the commands that set the other field of a pair', () => {
+    const fields = {
+      ...placement().fields,
+      label: { type: 'text', optional: true, commandsOnly: true, from: 'self.title' },
+      title: { type: 'text', optional: true, commandsOnly: true, from: 'self.label' },
+    };
+    const { send, read } = start({ Name: { set: { title: "'a'" }, event: 'Named' } }, { fields });
+    send('Name');
+    expect(read()).toMatchObject({ label: 'a', title: 'a' });
+    expect(send('PatchPlacement', { label: 'b' }).rejection.details.commands).toEqual(['Name']);
+  });
+
   it('exempts SetRecord and rewrites', () => {
     const { log, read, apply } = start();
     const data = { tenant: 'acme', cell: 'b' };

@@ -3,6 +3,7 @@ import { isJsonEqual, reject, type Decision, type JsonRecordData } from '@metad/
 import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../../declaration.js';
 import { commandsThatSet } from '../../declared-commands.js';
+import { computedFieldsOf } from '../computed/computed-field.js';
 import { normalizeFieldValues } from '../field-values.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 
@@ -38,7 +39,9 @@ export function checkCommandsOnly(
   const before = toWrittenForm(kind, stored);
   const field = names.find((name) => !isJsonEqual(before[name], after[name]));
   if (field === undefined) return null;
-  const commands = commandsThatSet(kind, field);
+  const partner = computedFieldsOf(kind).all.find(({ name }) => name === field)?.partner;
+  const setters = [field, partner?.name ?? field].flatMap((name) => commandsThatSet(kind, name));
+  const commands = [...new Set(setters)];
   const remedy =
     commands.length === 0 ? 'no declared command sets it' : `send ${commands.join(' or ')}`;
   const message = `${field} cannot be changed by a put or patch; ${remedy}`;

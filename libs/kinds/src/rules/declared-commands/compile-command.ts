@@ -54,6 +54,8 @@ export type Requirement = Check & Reads;
 export interface CompiledCommand {
   readonly requirements: readonly Requirement[];
   readonly assignments: readonly Assignment[];
+  /** The top-level fields whose new values must be validated, because the declaration does not fix them. */
+  readonly variableFields: readonly string[];
   /** The type of `self`, without the members that no expression reads. */
   readonly selfType: ValueType;
   /** The type of `input`, or null if no expression reads that variable. */
@@ -110,6 +112,7 @@ export class CommandCompiler {
     return {
       requirements,
       assignments,
+      variableFields: [...new Set(assignments.filter(isVariable).map(({ names }) => names[0]))],
       selfType: withOnlyMembers(this.selfType, members),
       inputType: variables.includes('input') ? this.inputType : null,
       readsNow: variables.includes('now'),
@@ -152,6 +155,10 @@ export class CommandCompiler {
     return new ExpressionChecker(this.selfType, undefined, variables);
   }
 }
+
+/** A literal is validated with the declaration, and `now` is valid wherever its type fits. A part may leave its object incomplete. */
+const isVariable = ({ names, source }: Assignment): boolean =>
+  names.length > 1 || (source.type !== 'literal' && source.type !== 'now');
 
 const readsOf = ({ inputs, usedVariables, patternSize }: ExpressionChecker): Reads => ({
   inputs: [...inputs],

@@ -118,8 +118,7 @@ class CommandEvaluation {
   }
 
   assignAll(): Rejection | null {
-    const { assignments } = this.compiled;
-    for (const assignment of assignments) {
+    for (const assignment of this.compiled.assignments) {
       try {
         const value = this.valueOf(assignment);
         if (value !== undefined) this.data = withValueAt(this.data, assignment.names, value);
@@ -127,7 +126,7 @@ class CommandEvaluation {
         return this.rejectAssignment(assignment);
       }
     }
-    return this.checkAssignedFields(new Set(assignments.map(({ names }) => names[0])));
+    return this.checkAssignedFields();
   }
 
   /** Returns null if the rule cannot be evaluated. */
@@ -179,14 +178,14 @@ class CommandEvaluation {
    * The rules of a standard write rely on values that the request's validation has accepted, so the
    * computed values get the same validation first.
    */
-  private checkAssignedFields(names: ReadonlySet<string>): Rejection | null {
+  private checkAssignedFields(): Rejection | null {
     const { kind, name: command } = this.call;
     const fields = assignableFieldsOf(kind);
     const rejectAs = (field: string, reason: string): Rejection =>
       rejection('RULE_VIOLATED', 'command-value', `${command} gives an invalid value: ${reason}`, {
         field,
       });
-    for (const name of names) {
+    for (const name of this.compiled.variableFields) {
       const [field, value] = [fields[name] as FieldDeclaration, this.data[name]];
       const reason =
         patternWork(fields, { [name]: value }) > MAX_PATTERN_WORK
