@@ -131,7 +131,7 @@ function declaredCommandRows(): Row[] {
       error('TOO_LARGE', 'checkWork'),
     ],
     [
-      'Records that the declared commands of a batch write, including those whose remainders change',
+      'Records and inputs that a batch writes from its first declared command on, including remainders',
       bytes(maxRecordBytesPerCommand),
       error('TOO_LARGE', 'work'),
     ],

@@ -16,7 +16,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-const about = 'Ends */ export const x = 1; /* @internal\u2028 @ts-ignore';
+const about = 'Ends */ export const x = 1; /* @internal\u2028 @ts-expect-error';
 const awkward = [
   {
     kind: 'list',
@@ -51,7 +51,7 @@ it('warns about each name that hides a global', async () => {
 
 it('keeps a description inside its comment, and free of tags', async () => {
   expect((await generate({ cqrs: true })).code).toContain(
-    '/** Ends * / export const x = 1; /* \\@internal \\@ts-ignore */\nexport const ListKind =',
+    '/** Ends * / export const x = 1; /* \\@internal \\@ts-expect-error */\nexport const ListKind =',
   );
 });
 
