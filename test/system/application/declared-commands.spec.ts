@@ -89,6 +89,16 @@ it('passes a declared command from HTTP through the guards to a handler and a wa
   expect(moves()).toBe('eu-2 c1;');
 });
 
+it('gives the origin of a change to Catchup', async () => {
+  const meta = { correlationId: 'c2' };
+  const { position } = await cluster.client.command('AdmitTenant', { tenant: 'b', cell: 'eu-1' });
+  await cluster.client.command('MoveTenant', { tenant: 'b', to: 'eu-2' }, { meta });
+  const { items } = await cluster.client.query('Catchup', { after: position });
+  expect(items).toMatchObject([
+    { intent: { event: 'TenantMoved', input: { to: 'eu-2' } }, ...meta },
+  ]);
+});
+
 it('audits the rejection of a declared command without its input', async () => {
   expect(await move('eu-2')).toMatchObject({ error: { code: 'RULE_VIOLATED' } });
   const audit = await eventually('the rejection is in the audit log', async () => {
