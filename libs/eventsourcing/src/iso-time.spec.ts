@@ -76,4 +76,10 @@ describe('an RFC 3339 time', () => {
   ])('%s is stored as %s', (text, stored) => {
     expect(canonicalTime(text)).toBe(stored);
   });
+
+  it('is not accepted merely because it was formatted last', () => {
+    const afterYear9999 = formatIsoTime(253_402_300_800_000);
+    expect(canonicalTime(afterYear9999)).toBeNull();
+    expect(canonicalTime(formatIsoTime(0))).toBe('1970-01-01T00:00:00.000Z');
+  });
 });

@@ -33,6 +33,9 @@ const MIN_MILLIS = -62_135_596_800_000;
 /** The latest time that a record can store: the last millisecond of the year 9999. */
 const MAX_MILLIS = 253_402_300_799_999;
 
+const isStorable = (millis: number): boolean =>
+  Number.isInteger(millis) && millis >= MIN_MILLIS && millis <= MAX_MILLIS;
+
 /**
  * Parses an RFC 3339 time into milliseconds since the epoch. Digits below a millisecond are
  * discarded, and a leap second (23:59:60 UTC) becomes the last millisecond of its day. Returns null
@@ -53,7 +56,7 @@ export function parseRfc3339Time(text: string): number | null {
   const offset = offsetMs((match[8] as string).toUpperCase());
   const millis = days * DAY_MS + (hour * 60 + minute) * MINUTE_MS + withinMinute - offset;
   if (isLeapSecond && (millis + 1) % DAY_MS !== 0) return null;
-  return millis >= MIN_MILLIS && millis <= MAX_MILLIS ? millis : null;
+  return isStorable(millis) ? millis : null;
 }
 
 /**
@@ -61,6 +64,8 @@ export function parseRfc3339Time(text: string): number | null {
  * `2027-01-01T00:00:00.000Z`. Returns null if `parseRfc3339Time` rejects the string.
  */
 export function canonicalTime(text: string): string | null {
+  // A write checks each of its times repeatedly, and the `now` of a declared command was just formatted.
+  if (text === lastIso && isStorable(lastMillis)) return text;
   const millis = parseRfc3339Time(text);
   return millis === null ? null : formatIsoTime(millis);
 }
