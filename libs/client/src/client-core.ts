@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import {
-  INBOX_PREFIX,
   replyInboxPrefixForNamespace,
   loadKeyHashFunction,
   createNatsSubjectBuilders,
@@ -18,13 +17,14 @@ import { RetryingCaller } from './call/retrying-caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { OpenHandles } from './coordination/open-handles.js';
-import { copyData, copyOptions } from './copy.js';
+import { copyData, copyOptions, extendOptions } from './copy.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
 import { OPTION_NAMES, reportWarning, unknownOptionWarning } from './unknown-options.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
 import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
+import { defaultInboxPrefix } from './wire/reply-inboxes.js';
 import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
 import { SendWindows } from './call/send-windows.js';
@@ -75,6 +75,7 @@ export class ClientCore {
   private readonly reportedWarnings = new Set<string>();
   private readonly examinedOptions = new Set<string>();
   private readonly defaultRouting: NonNullable<ClientOptions['routing']>;
+  private readonly inboxPrefix: string;
   private disconnects = 0;
 
   private constructor(
@@ -85,6 +86,7 @@ export class ClientCore {
     this.random = options.random ?? systemRandom;
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
+    this.inboxPrefix = options.inboxPrefix ?? defaultInboxPrefix();
     this.requester = this.newRequester();
     this.renewalRequester = this.newRequester();
     this.backoff = copyOptions(options.backoff ?? backoffDefault);
@@ -145,8 +147,7 @@ export class ClientCore {
 
   /** Returns a new NATS inbox subject for a watch in the namespace. See `watchInboxToken`. */
   newInbox(namespace: string): string {
-    const { inboxPrefix = INBOX_PREFIX } = this.options;
-    return `${replyInboxPrefixForNamespace(inboxPrefix, namespace)}.${this.watchInboxToken}~${this.newInboxToken()}`;
+    return `${replyInboxPrefixForNamespace(this.inboxPrefix, namespace)}.${this.watchInboxToken}~${this.newInboxToken()}`;
   }
 
   /** Returns a random subject token that no other NATS client will guess or use. */
@@ -236,7 +237,7 @@ export class ClientCore {
       connection,
       clock,
       this.newInboxToken(),
-      options,
+      extendOptions(options, { inboxPrefix: this.inboxPrefix }),
       (subject, namespace) => denialWarnings.subscriptionDenied(subject, namespace),
     );
   }

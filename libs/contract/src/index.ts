@@ -64,6 +64,7 @@ export {
   INBOX_PREFIX,
   replyInboxPrefixForNamespace,
   hasNamespacePlaceholder,
+  isInboxPrefixOfAllNamespaces,
   NAME_PATTERN,
   ALL_NAMESPACES,
 } from './subjects.js';

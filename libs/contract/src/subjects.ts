@@ -79,13 +79,22 @@ export const INBOX_PREFIX = `_INBOX${BY_NAMESPACE}`;
 export const hasNamespacePlaceholder = (prefix: string): boolean => prefix.endsWith(BY_NAMESPACE);
 
 /**
+ * Returns true if an inbox prefix continues after the placeholder, as `_INBOX.{namespace}.backend`
+ * does. Such a prefix belongs to a login for all namespaces.
+ */
+export const isInboxPrefixOfAllNamespaces = (prefix: string): boolean =>
+  prefix.includes(`${BY_NAMESPACE}.`);
+
+/**
  * Returns the prefix of reply subjects for requests to a namespace. For a null namespace, returns
  * the part of the prefix that all namespaces share.
  */
 export function replyInboxPrefixForNamespace(prefix: string, namespace: string | null): string {
-  if (!hasNamespacePlaceholder(prefix)) return prefix;
-  const common = prefix.slice(0, -BY_NAMESPACE.length);
-  return namespace === null ? common : `${common}.${namespace}`;
+  const at = `${prefix}.`.lastIndexOf(`${BY_NAMESPACE}.`);
+  if (at < 0) return prefix;
+  const common = prefix.slice(0, at);
+  if (namespace === null) return common;
+  return `${common}.${namespace}${prefix.slice(at + BY_NAMESPACE.length)}`;
 }
 
 /**

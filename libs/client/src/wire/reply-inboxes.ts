@@ -3,6 +3,7 @@ import {
   INBOX_PREFIX,
   replyInboxPrefixForNamespace,
   hasNamespacePlaceholder,
+  isInboxPrefixOfAllNamespaces,
 } from '@metad/contract';
 import type { WireConnection, WireMessage, NatsSubscription } from './wire-connection.js';
 
@@ -11,7 +12,12 @@ export interface ReplyInboxOptions {
    * Prefix of the NATS subjects on which the client receives replies. The client's NATS user needs
    * permission to subscribe to them. If the prefix ends with `.{namespace}`, the client substitutes
    * each request's namespace. Nodes can be configured to require such a prefix with
-   * METAD_INBOX_PREFIX. Default `_INBOX.{namespace}`.
+   * METAD_INBOX_PREFIX.
+   *
+   * A login for all namespaces has the prefix `_INBOX.{namespace}.<user>`, with which one
+   * subscription to `_INBOX.*.<user>.…` receives the replies of every namespace.
+   *
+   * Default: the environment's `NATS_INBOX_PREFIX` if it has that form, or else `_INBOX.{namespace}`.
    */
   readonly inboxPrefix?: string;
   /** The namespace to use for requests that do not specify a namespace. Default `_all`. */
@@ -20,9 +26,13 @@ export interface ReplyInboxOptions {
 
 export type DeniedInboxListener = (subject: string, namespace: string) => void;
 
+/** Other values of the variable configure only metactl, which may share the program's environment. */
+export function defaultInboxPrefix(): string {
+  const prefix = process.env['NATS_INBOX_PREFIX'] ?? '';
+  return isInboxPrefixOfAllNamespaces(prefix) ? prefix : INBOX_PREFIX;
+}
+
 interface Inbox {
-  /** Prefix of this inbox's reply subjects. Each request appends its own unique token. */
-  readonly root: string;
   readonly subscription: NatsSubscription;
 }
 
@@ -57,13 +67,24 @@ export class ReplyInboxes {
   /** Returns the reply subject for a request, opening the inbox if necessary. */
   subjectOf(token: string, about: string = this.namespace): string {
     const { opened } = this;
-    const namespace = hasNamespacePlaceholder(this.prefix) ? about : this.namespace;
+    const namespace = this.scopeOf(about);
     const inbox = opened.get(namespace) ?? this.open(namespace);
     if (opened.size > 1) {
       opened.delete(namespace);
       opened.set(namespace, inbox);
     }
-    return inbox.root + token;
+    return this.subjectIn(about, token);
+  }
+
+  /** Returns the namespace of the subscription that receives the replies about a namespace. */
+  private scopeOf(about: string): string {
+    // The wildcard matches one token, and metactl reveals secrets below `<namespace>.reveal`.
+    if (isInboxPrefixOfAllNamespaces(this.prefix)) return about.includes('.') ? about : '*';
+    return hasNamespacePlaceholder(this.prefix) ? about : this.namespace;
+  }
+
+  private subjectIn(namespace: string, token: string): string {
+    return `${replyInboxPrefixForNamespace(this.prefix, namespace)}.${this.name}.${token}`;
   }
 
   close(): void {
@@ -77,17 +98,19 @@ export class ReplyInboxes {
       oldest[1].subscription.unsubscribe();
       this.opened.delete(oldest[0]);
     }
-    const root = `${replyInboxPrefixForNamespace(this.prefix, namespace)}.${this.name}.`;
-    const subscription = this.connection.subscribe(`${root}*`, {
+    const subject = this.subjectIn(namespace, '*');
+    const subscription = this.connection.subscribe(subject, {
       callback: (error, message) => {
-        if (!error) return this.onReply(message.subject.slice(root.length), message);
+        if (!error) return this.onReply(lastTokenOf(message.subject), message);
         // The broker denied the subscription. The next request subscribes again.
         this.opened.delete(namespace);
-        this.onDenied?.(`${root}*`, namespace);
+        this.onDenied?.(subject, namespace);
       },
     });
-    const inbox = { root, subscription };
+    const inbox = { subscription };
     this.opened.set(namespace, inbox);
     return inbox;
   }
 }
+
+const lastTokenOf = (subject: string): string => subject.slice(subject.lastIndexOf('.') + 1);
