@@ -1,5 +1,6 @@
 import {
   ADMIN_ROLE,
+  allNamespacesRole,
   bucketReaderRole,
   JOBS_ROLE,
   namedUserRole,
@@ -63,6 +64,11 @@ const USERS = [
   '',
   '# Scheduled jobs may run backups, checks and verifications.',
   ...disabledUser('jobs', JOBS_ROLE),
+  '',
+  '# A back end may use every namespace and `_all`, but no secret fields and no administration. Its',
+  '# client needs NATS_INBOX_PREFIX=`_INBOX.{namespace}.backend`. Give no other user inboxes below',
+  '# `_INBOX.<namespace>.backend`, because the back end would receive the replies of that user.',
+  ...disabledUser('backend', allNamespacesRole('backend')),
   '',
   '# A router may read the kind `placement` and no other. The nodes need METAD_WATCH_KINDS=on, and',
   "# the client needs the options `watchKinds: true` and `inboxPrefix: '_INBOX.acme.router'`.",

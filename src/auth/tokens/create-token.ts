@@ -1,10 +1,10 @@
 import { parseArgs } from 'node:util';
 import { formatYaml } from '../../files/yaml-text.js';
-import { hashToken, generateApiToken, parseTokensFile } from './tokens-file.js';
+import { EVERY_NAMESPACE, hashToken, generateApiToken, parseTokensFile } from './tokens-file.js';
 
 export const TOKEN_COMMAND_USAGE = `metad token create --name <name> --role reader|writer|operator
-                   [--namespace <namespace>]… [--kind <kind>]… [--reveal <kind>]…
-                   [--expires <duration, 90d>]
+                   [--namespace <namespace>]… [--all-namespaces]
+                   [--kind <kind>]… [--reveal <kind>]… [--expires <duration, 90d>]
 
 Prints a new token, which is not stored, and its entry for METAD_HTTP_TOKENS_FILE.
 --reveal lets a reader or writer read the clear values of a kind's secret fields.
@@ -23,13 +23,24 @@ export function createToken(
   args: readonly string[],
   now: number,
 ): { readonly token: string; readonly entry: string } {
-  const { name, role, namespace, kind, reveal, expires } = flagsOf(args);
+  const {
+    name,
+    role,
+    namespace,
+    'all-namespaces': isForAll,
+    kind,
+    reveal,
+    expires,
+  } = flagsOf(args);
   if (role === undefined) throw new TokenUsageError('--role is required');
+  if (isForAll && namespace !== undefined)
+    throw new TokenUsageError('--all-namespaces cannot be used with --namespace');
   const token = generateApiToken();
   const raw = {
     name: name ?? `${role}-${new Date(now).toISOString().slice(0, 10)}`,
     role,
     ...(namespace !== undefined && { namespaces: namespace.flatMap((each) => each.split(',')) }),
+    ...(isForAll && { namespaces: [EVERY_NAMESPACE] }),
     ...(kind !== undefined && { kinds: kind.flatMap((each) => each.split(',')) }),
     ...(reveal !== undefined && { reveal: reveal.flatMap((each) => each.split(',')) }),
     sha256: hashToken(token).toString('hex'),
@@ -50,6 +61,7 @@ function flagsOf(args: readonly string[]) {
         name: { type: 'string' },
         role: { type: 'string' },
         namespace: { type: 'string', multiple: true },
+        'all-namespaces': { type: 'boolean' },
         kind: { type: 'string', multiple: true },
         reveal: { type: 'string', multiple: true },
         expires: { type: 'string' },

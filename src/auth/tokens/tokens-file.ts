@@ -46,9 +46,28 @@ const token = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const listOf = <Item extends z.ZodType>(item: Item, max: number) =>
   z.array(z.unknown()).max(max).pipe(z.array(item));
 
+/**
+ * Stands for all namespaces in the list `namespaces`. `_all` does not, because earlier releases
+ * accepted it as a name that granted nothing, and such an entry must not gain rights.
+ */
+export const EVERY_NAMESPACE = '*';
+
+const namespaceList = z
+  .array(
+    z
+      .string()
+      .refine((name) => name === EVERY_NAMESPACE || NAME_PATTERN.test(name), INVALID_NAME_MESSAGE),
+  )
+  .min(1)
+  .max(1_000)
+  .refine(
+    (names) => names.length === 1 || !names.includes(EVERY_NAMESPACE),
+    `must have either '${EVERY_NAMESPACE}' alone or names of namespaces`,
+  );
+
 const right = {
   role: z.enum(['reader', 'writer', 'operator']),
-  namespaces: z.array(token).min(1).max(1_000).optional(),
+  namespaces: namespaceList.optional(),
   kinds: z.array(token).min(1).max(1_000).optional(),
   reveal: z.array(token).min(1).max(1_000).optional(),
 };
@@ -64,7 +83,7 @@ const bounded = <Entry extends z.ZodType<RawRight>>(entry: Entry) =>
   entry
     .refine(({ role, namespaces }) => role !== 'writer' || namespaces !== undefined, {
       path: ['namespaces'],
-      error: 'is required for the writer role',
+      error: `is required for the writer role; ['${EVERY_NAMESPACE}'] means all namespaces`,
     })
     .refine(({ role, namespaces }) => role !== 'operator' || namespaces === undefined, {
       path: ['namespaces'],
@@ -157,7 +176,7 @@ const invalidFile = (faults: readonly string[]): TokensFile => ({
 
 const toRight = ({ role, namespaces, kinds, reveal }: RawRight): AccessRight => ({
   role,
-  namespaces: namespaces ?? null,
+  namespaces: namespaces === undefined || namespaces.includes(EVERY_NAMESPACE) ? null : namespaces,
   ...(kinds !== undefined && { kinds }),
   ...(reveal !== undefined && { reveal }),
 });

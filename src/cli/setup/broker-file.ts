@@ -11,6 +11,7 @@ import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contr
 import { UsageError } from '../errors.js';
 import {
   canonicalize,
+  entriesOf,
   findSetting,
   parseBrokerText,
   textOf,
@@ -18,9 +19,11 @@ import {
 } from './broker-parser.js';
 import {
   ADMIN_ROLE,
+  allNamespacesRole,
   bucketReaderRole,
   JOBS_ROLE,
   nodeRole,
+  RESERVED_INBOX_NAMES,
   serviceRole,
   type BrokerRole,
   SUBJECTS_ADDED_AFTER_0_8,
@@ -55,6 +58,11 @@ export interface BrokerOptions {
     /** Null puts the application into the nodes' account, as the form `global` always does. */
     readonly account: string | null;
     readonly logins: Logins;
+    /**
+     * Present if the application may use all namespaces. It is the name in the application's inboxes,
+     * which stays the same when a rotation changes the name of the user.
+     */
+    readonly inboxName?: string;
   }[];
   readonly bucketReaders: readonly { readonly bucket: string; readonly logins: Logins }[];
   /** The operator's entries, by the name of their account. */
@@ -108,6 +116,7 @@ export const describeBrokerInclude = (form: BrokerForm): string =>
 /** Returns the accounts and users of a cluster, as a file for the broker's `include`. */
 export function renderBrokerInclude(options: BrokerOptions): string {
   validateNames(options);
+  validateAllNamespaces(options);
   const accounts = generateAccounts(options);
   for (const [name, own] of Object.entries(options.ownEntries)) {
     if (name !== TOP_LEVEL) accounts.set(name, addOwnEntries(name, accounts.get(name), own));
@@ -121,10 +130,11 @@ export function renderBrokerInclude(options: BrokerOptions): string {
 
 function validateNames({ applications, bucketReaders }: BrokerOptions): void {
   const accountOf = new Map<string, string>();
-  for (const { namespace, account } of applications) {
+  for (const { namespace, account, inboxName } of applications) {
     validateName('namespace', namespace, ALL_NAMESPACES);
     if (account === null) continue;
     validateName('account', account, NODE_ACCOUNT);
+    if (inboxName !== undefined) continue;
     // The nodes import the inboxes of the namespace, and nats-server 2.9 imports a service only once.
     const other = accountOf.get(namespace) ?? account;
     if (other !== account) {
@@ -135,6 +145,47 @@ function validateNames({ applications, bucketReaders }: BrokerOptions): void {
     accountOf.set(namespace, account);
   }
   for (const { bucket } of bucketReaders) validateName('bucket', bucket);
+}
+
+function validateAllNamespaces({ applications, form, ownEntries }: BrokerOptions): void {
+  const ownSubjects = Object.entries(ownEntries).flatMap(([account, entries]) =>
+    ACCOUNT_PARTS.flatMap((part) =>
+      entries[part].flatMap((text) => listAllowedTexts(parseEntry(account, part, text))),
+    ),
+  );
+  for (const { account, inboxName } of applications) {
+    if (inboxName === undefined) continue;
+    validateName('application', inboxName);
+    if (RESERVED_INBOX_NAMES.includes(inboxName))
+      throw new UsageError(
+        `an application with --all-namespaces cannot have the name ${inboxName}, because it would receive the replies to other logins below _INBOX.<namespace>.${inboxName}`,
+      );
+    rejectForeignInboxes(inboxName, ownSubjects, 'your own entries of broker.conf');
+    // The nodes would import `_INBOX.<namespace>.>` and `_INBOX.*.<name>.>` from the same account, and
+    // the broker delivers a message once for each import that matches it.
+    const neighbour = applications.find(
+      (other) => other.account === account && other.inboxName === undefined,
+    );
+    if (neighbour !== undefined && account !== null && form !== 'global')
+      throw new UsageError(
+        `the account ${account} cannot have both ${inboxName}, which uses all namespaces, and an application of the namespace ${neighbour.namespace}, because the broker would deliver the messages of watches twice; pass another --client-account`,
+      );
+  }
+}
+
+/** Returns the texts in an entry, such as its subjects, except for those that it denies. */
+const listAllowedTexts = ({ key, value }: BrokerEntry): string[] =>
+  key?.toLowerCase() === 'deny'
+    ? []
+    : [textOf(value) ?? [], ...entriesOf(value).map(listAllowedTexts)].flat();
+
+/** Throws `UsageError` if one of `texts` is an inbox, or a prefix of inboxes, with `name` after the namespace. */
+export function rejectForeignInboxes(name: string, texts: readonly string[], place: string): void {
+  const inbox = texts.find((text) => /^_INBOX\.[^.]+\.([^.\s]+)/.exec(text)?.[1] === name);
+  if (inbox === undefined) return;
+  throw new UsageError(
+    `the application ${name} uses all namespaces, so it would receive the replies at ${inbox}, which is in ${place}; give one of them another name`,
+  );
 }
 
 function validateName(what: string, name: string, reserved?: string): void {
@@ -180,14 +231,18 @@ function generateAccounts(options: BrokerOptions): Map<string, AccountEntries> {
     ),
     ...renderUsers('jobs may run backups, checks and verifications.', keys.jobs, JOBS_ROLE),
   );
-  const sharedNamespaces = new Set<string>();
-  for (const { namespace, account, logins } of applications) {
-    const role = serviceRole(namespace);
-    const comment = `${logins[0]?.user} may use its namespace. Deny the same inboxes to every user that you add, because they\nreceive the clear values of secret fields.`;
+  const shared = new Set<string>();
+  for (const { namespace, account, logins, inboxName } of applications) {
+    const role = inboxName === undefined ? serviceRole(namespace) : allNamespacesRole(inboxName);
+    const comment =
+      inboxName === undefined
+        ? `${logins[0]?.user} may use its namespace. Deny the same inboxes to every user that you add, because they\nreceive the clear values of secret fields.`
+        : `${logins[0]?.user} may use all namespaces. Give no other user inboxes below _INBOX.<namespace>.${inboxName}.`;
     accountNamed(account ?? NODE_ACCOUNT).users.push(...renderUsers(comment, logins, role));
-    if (account === null || sharedNamespaces.has(namespace)) continue;
-    sharedNamespaces.add(namespace);
+    if (account === null) continue;
     for (const { type, subject, isOfNodes } of listSharedSubjects(role)) {
+      if (shared.has(`${account} ${subject}`)) continue;
+      shared.add(`${account} ${subject}`);
       const [from, to] = isOfNodes ? [NODE_ACCOUNT, account] : [account, NODE_ACCOUNT];
       accountNamed(from).exports.push(renderExport(type, subject, [to]));
       accountNamed(to).imports.push(

@@ -89,6 +89,19 @@ export const serviceRole = (namespace: string): BrokerRole => ({
   allowResponses: true,
 });
 
+/** The inbox tokens of the supplied roles, which follow the namespace as the name of a user does. */
+export const RESERVED_INBOX_NAMES = ['reveal', 'router'];
+
+/**
+ * A service of all namespaces, including `_all`. No other login's inboxes may have `name` after the
+ * namespace. With `_INBOX.*.>`, the service would receive all replies, including those with secrets.
+ */
+export const allNamespacesRole = (name: string): BrokerRole => ({
+  publish: [production.commands, ...readSubjects('*')],
+  subscribe: [`_INBOX.*.${name}.>`, eventSubjects('*')],
+  allowResponses: true,
+});
+
 /** A user of one namespace whose name is recorded with each change. */
 export const namedUserRole = (namespace: string, user: string): BrokerRole => ({
   publish: [production.commandBy(user, namespace, '*'), ...readSubjects(namespace)],

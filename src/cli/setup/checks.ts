@@ -6,6 +6,7 @@ import { parseTokensFile } from '../../auth/tokens/tokens-file.js';
 import { environmentSchema } from '../../config/configuration.js';
 import { parseKeyFile } from '../../secrets/key-file.js';
 import { UsageError } from '../errors.js';
+import { rejectForeignInboxes } from './broker-file.js';
 import { checkHttpsFiles, findCertificateWarnings } from './certificates.js';
 import { parseDatabaseUrl } from './database.js';
 import { HTTP_SERVICE, podNameOf } from './kubernetes-files.js';
@@ -27,6 +28,7 @@ export function checkSetup(setup: Setup): void {
     ...applications.map(({ name }) => `the application ${name}`),
     ...buckets.map((bucket) => `the bucket ${bucket}`),
   ]);
+  checkInboxSettings(setup);
   checkBrokerUrls(setup.broker);
   parseDatabaseUrl(setup.database);
   if (!(isAbsolute(backup) || /^s3:\/\/[^/]/.test(backup)) || /\p{Cc}/u.test(backup))
@@ -61,6 +63,16 @@ function checkName(subject: string, name: string): void {
 function rejectRepeated(prefix: string, items: readonly string[]): void {
   const repeated = items.find((item, at) => items.indexOf(item) !== at);
   if (repeated !== undefined) throw new UsageError(`${prefix} ${repeated} twice`);
+}
+
+/** An application may have a longer inbox prefix among its own settings. */
+function checkInboxSettings({ applications }: Setup): void {
+  for (const { name } of applications.filter(({ allNamespaces }) => allNamespaces)) {
+    for (const other of applications.filter((one) => one.name !== name)) {
+      const values = Object.values(other.settings).filter((value) => value !== null);
+      rejectForeignInboxes(name, values, `the settings of the application ${other.name}`);
+    }
+  }
 }
 
 function checkNodes({ nodes, initialMembers, target }: Setup): void {

@@ -1,5 +1,6 @@
 /** The logins of the administrator, the applications and the readers of buckets. */
 import { join } from 'node:path';
+import { INBOX_PREFIX } from '@metad/contract';
 import { requiresTls } from '@metad/foundation';
 import { renderEnvironmentFile, type Settings } from './environment-file.js';
 import { loginsOf, type LoginName } from './secrets.js';
@@ -35,6 +36,7 @@ export const deriveApplicationSettings = (setup: Setup, application: Application
   NATS_URL: renderBrokerUrl(setup, `application:${application.name}`),
   METAD_NAMESPACE: application.namespace,
   METAD_BROKER_ROLE: 'service',
+  NATS_INBOX_PREFIX: application.allNamespaces ? `${INBOX_PREFIX}.${application.name}` : null,
   NATS_TLS_STRICT_HOST: isStrict(setup) ? 'on' : null,
 });
 

@@ -31,9 +31,10 @@ export function brokerOptionsOf(setup: Setup): BrokerOptions {
     form: setup.brokerForm,
     root: setup.root,
     keys: { node: keysOf('node'), admin: keysOf('admin'), jobs: keysOf('jobs') },
-    applications: setup.applications.map(({ name, namespace, account }) => ({
+    applications: setup.applications.map(({ name, namespace, account, allNamespaces }) => ({
       namespace,
       account,
+      ...(allNamespaces === true && { inboxName: name }),
       logins: loginsOf(setup, `application:${name}`),
     })),
     bucketReaders: setup.buckets.map((bucket) => ({

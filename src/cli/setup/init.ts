@@ -29,6 +29,8 @@ or empty folder. It contacts no server. See docs/operations/production.md.
   --nodes <nodes>          name=host or name=host:port for each node, separated
                            by commas, or a number of nodes for --kubernetes
   --namespace <name>       the namespace of the application's records
+  --all-namespaces         let the application use all namespaces; --namespace
+                           is then its home
   --client-account <name>  put the application into this NATS account, apart
                            from the nodes
   --application-user <name>
@@ -43,6 +45,7 @@ const FLAGS = {
   ...SETTING_FLAGS,
   nodes: TEXT_FLAG,
   namespace: TEXT_FLAG,
+  'all-namespaces': { type: 'boolean' },
   'client-account': TEXT_FLAG,
   'application-user': TEXT_FLAG,
   kubernetes: { type: 'boolean' },
@@ -87,6 +90,7 @@ function parseSetup(args: readonly string[]): Setup {
     namespace,
     clientAccount: flags['client-account'] ?? null,
     applicationUser: flags['application-user'] ?? 'app',
+    allNamespaces: flags['all-namespaces'] ?? false,
   });
   applySettingFlags(setup, flags);
   return setup;

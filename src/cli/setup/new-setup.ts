@@ -5,7 +5,7 @@ import type { Setup } from './setup.js';
 type Given = Pick<
   Setup,
   'folder' | 'target' | 'root' | 'nodes' | 'namespace' | 'clientAccount' | 'applicationUser'
->;
+> & { readonly allNamespaces?: boolean };
 
 /** Returns a set-up with fresh secrets and one application. The caller names its servers and its backup. */
 export function createSetup(given: Given): Setup {
@@ -30,7 +30,15 @@ export function createSetup(given: Given): Setup {
     foundingGuard: true,
     clientAccount,
     applicationUser,
-    applications: [{ name: applicationUser, namespace, account: clientAccount, settings: {} }],
+    applications: [
+      {
+        name: applicationUser,
+        namespace,
+        account: clientAccount,
+        ...(given.allNamespaces && { allNamespaces: true }),
+        settings: {},
+      },
+    ],
     buckets: [],
     settings: {},
     jobSettings: {},

@@ -6,6 +6,7 @@ import type { Setup } from './setup.js';
 
 export interface OperationFlags {
   readonly namespace?: string | undefined;
+  readonly 'all-namespaces'?: boolean | undefined;
   readonly 'client-account'?: string | undefined;
   readonly step?: string | undefined;
 }
@@ -59,11 +60,17 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map(
     },
     'add-application': {
       argument: 'application',
-      flags: ['namespace', 'client-account'],
+      flags: ['namespace', 'all-namespaces', 'client-account'],
       run: ({ applications, clientAccount }, names, flags) => {
         const { namespace, 'client-account': account = clientAccount } = flags;
         if (namespace === undefined) throw new UsageError('add-application needs --namespace');
-        const added = names.map((name) => ({ name, namespace, account, settings: {} }));
+        const added = names.map((name) => ({
+          name,
+          namespace,
+          account,
+          ...(flags['all-namespaces'] && { allNamespaces: true }),
+          settings: {},
+        }));
         add('application', applications, added, nameOf);
       },
     },

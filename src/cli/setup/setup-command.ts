@@ -35,6 +35,8 @@ the change. It contacts no server. See docs/operations/maintenance.md.
   add-node <name=host>     add a node; the host may have a :port
   remove-node <name>
   add-application <name> --namespace <name> [--client-account <name>]
+                           [--all-namespaces], which lets it use all namespaces;
+                           --namespace is then its home
   remove-application <name>
   add-bucket <name>        add a login for the readers of a KV bucket
   remove-bucket <name>
@@ -56,6 +58,7 @@ const FLAGS = {
   folder: TEXT_FLAG,
   overwrite: { type: 'boolean' },
   namespace: TEXT_FLAG,
+  'all-namespaces': { type: 'boolean' },
   'client-account': TEXT_FLAG,
   step: TEXT_FLAG,
 } as const;
@@ -82,7 +85,7 @@ function parseRequest(args: readonly string[]) {
     throw new UsageError(`${word} takes no argument; name the folder with --folder`);
   if (operation.argument !== undefined && names.length === 0)
     throw new UsageError(`${word} needs the name of a ${operation.argument}; see ${name} --help`);
-  for (const flag of ['namespace', 'client-account', 'step'] as const) {
+  for (const flag of ['namespace', 'all-namespaces', 'client-account', 'step'] as const) {
     if (flags[flag] !== undefined && !operation.flags?.includes(flag))
       throw new UsageError(`${word} does not take --${flag}`);
   }

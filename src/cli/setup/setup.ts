@@ -33,6 +33,8 @@ const applicationSchema = z.strictObject({
   namespace: z.string(),
   /** The application's NATS account, or null for that of the nodes. */
   account: z.string().nullable().default(null),
+  /** Lets the application use all namespaces. `namespace` is then its home. */
+  allNamespaces: z.boolean().optional(),
   settings: ownSettings,
 });
 
