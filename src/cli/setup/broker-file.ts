@@ -231,9 +231,11 @@ function generateAccounts(options: BrokerOptions): Map<string, AccountEntries> {
     ),
     ...renderUsers('jobs may run backups, checks and verifications.', keys.jobs, JOBS_ROLE),
   );
+  const inboxNames = applications.flatMap(({ inboxName }) => inboxName ?? []);
   const shared = new Set<string>();
   for (const { namespace, account, logins, inboxName } of applications) {
-    const role = inboxName === undefined ? serviceRole(namespace) : allNamespacesRole(inboxName);
+    const role =
+      inboxName === undefined ? serviceRole(namespace, inboxNames) : allNamespacesRole(inboxName);
     const comment =
       inboxName === undefined
         ? `${logins[0]?.user} may use its namespace. Deny the same inboxes to every user that you add, because they\nreceive the clear values of secret fields.`

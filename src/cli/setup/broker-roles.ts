@@ -81,11 +81,14 @@ export const nodeRole = (bucket: string): BrokerRole => ({
   ],
 });
 
-/** A service of one namespace. The denied inboxes receive the clear values of secret fields. */
-export const serviceRole = (namespace: string): BrokerRole => ({
+/**
+ * A service of one namespace. It is denied the inboxes that receive the clear values of secret fields,
+ * and those of the services of all namespaces, whose names are `inboxNames`.
+ */
+export const serviceRole = (namespace: string, inboxNames: readonly string[] = []): BrokerRole => ({
   publish: [production.command(namespace, '*'), ...readSubjects(namespace)],
   subscribe: [`_INBOX.${namespace}.>`, eventSubjects(namespace)],
-  denySubscribe: [`_INBOX.${namespace}.reveal.>`],
+  denySubscribe: ['reveal', ...inboxNames].map((name) => `_INBOX.${namespace}.${name}.>`),
   allowResponses: true,
 });
 
