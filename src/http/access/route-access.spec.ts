@@ -74,3 +74,33 @@ describe('the permission to reveal', () => {
     expect(faults).toEqual([expect.stringContaining(`line 2: groups.0.${error}`)]);
   });
 });
+
+describe('a writer of all namespaces', () => {
+  const parse = (list) =>
+    parseTokensFile(`groups: [{ group: a, role: writer, namespaces: ${list} }]`);
+  const mayUse = (list, path) =>
+    hasPermission(
+      parse(list).groups,
+      requiredPermissionOf('POST', `/api/v1/${path}`, (_, verb) => verb === 'list'),
+    );
+
+  it.each([
+    ['commands/any/PutCell', true],
+    ['queries/_all/Browse', true],
+    ['admin/_any/kind/list', true],
+    ['admin/_any/kind/apply', false],
+    ['reveal/any/customer', false],
+  ])('may use %s: %s', (path, isAllowed) => {
+    expect(mayUse("['*']", path)).toBe(isAllowed);
+  });
+
+  it('is not made by the name _all, which earlier releases accepted', () => {
+    expect(mayUse('[prod, _all]', 'commands/prod/PutCell')).toBe(true);
+    expect(mayUse('[prod, _all]', 'commands/any/PutCell')).toBe(false);
+    expect(mayUse('[prod, _all]', 'queries/_all/Browse')).toBe(false);
+  });
+
+  it.each(["[prod, '*']", "['prod*']"])('is not made by the list %s', (list) => {
+    expect(parse(list).faults).toEqual([expect.stringContaining('groups.0.namespaces')]);
+  });
+});
