@@ -65,12 +65,16 @@ function rejectRepeated(prefix: string, items: readonly string[]): void {
   if (repeated !== undefined) throw new UsageError(`${prefix} ${repeated} twice`);
 }
 
-/** An application may have a longer inbox prefix among its own settings. */
-function checkInboxSettings({ applications }: Setup): void {
+/** An application or a job may have a longer inbox prefix among its own settings. */
+function checkInboxSettings({ applications, nodes, jobSettings }: Setup): void {
+  const valuesOf = (settings: Setup['settings']): string[] =>
+    Object.values(settings).filter((value) => value !== null);
+  const ofJobs = [jobSettings, ...nodes.map((node) => node.jobSettings)].flatMap(valuesOf);
   for (const { name } of applications.filter(({ allNamespaces }) => allNamespaces)) {
+    rejectForeignInboxes(name, ofJobs, 'the settings of the jobs');
     for (const other of applications.filter((one) => one.name !== name)) {
-      const values = Object.values(other.settings).filter((value) => value !== null);
-      rejectForeignInboxes(name, values, `the settings of the application ${other.name}`);
+      const place = `the settings of the application ${other.name}`;
+      rejectForeignInboxes(name, valuesOf(other.settings), place);
     }
   }
 }
