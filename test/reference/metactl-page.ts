@@ -42,7 +42,7 @@ const ENVIRONMENT = [
   ],
   [
     '`NATS_INBOX_PREFIX`',
-    "Prefix of reply inboxes. The default is `_INBOX.{namespace}`, which is `_INBOX._all` for administration. With a node's login and `METAD_NODE`, it is `_INBOX.$node`, and only administration is permitted. It must begin with `_INBOX` or equal the nodes' `METAD_INBOX_PREFIX`.",
+    "Prefix of reply inboxes. The default is `_INBOX.{namespace}`, which is `_INBOX._all` for administration. With a node's login and `METAD_NODE`, it is `_INBOX.$node`, and only administration is permitted. It must begin with `_INBOX` or equal the nodes' `METAD_INBOX_PREFIX`. A [back end](access-control.md#access-to-all-namespaces) has `_INBOX.{namespace}.<user>`.",
   ],
   [
     '`METAD_NAMESPACE`',
