@@ -81,11 +81,27 @@ export const nodeRole = (bucket: string): BrokerRole => ({
   ],
 });
 
-/** A service of one namespace. The denied inboxes receive the clear values of secret fields. */
-export const serviceRole = (namespace: string): BrokerRole => ({
+/**
+ * A service of one namespace. It is denied the inboxes that receive the clear values of secret fields,
+ * and those of the services of all namespaces, whose names are `inboxNames`.
+ */
+export const serviceRole = (namespace: string, inboxNames: readonly string[] = []): BrokerRole => ({
   publish: [production.command(namespace, '*'), ...readSubjects(namespace)],
   subscribe: [`_INBOX.${namespace}.>`, eventSubjects(namespace)],
-  denySubscribe: [`_INBOX.${namespace}.reveal.>`],
+  denySubscribe: ['reveal', ...inboxNames].map((name) => `_INBOX.${namespace}.${name}.>`),
+  allowResponses: true,
+});
+
+/** The inbox tokens of the supplied roles, which follow the namespace as the name of a user does. */
+export const RESERVED_INBOX_NAMES = ['reveal', 'router'];
+
+/**
+ * A service of all namespaces, including `_all`. No other login's inboxes may have `name` after the
+ * namespace. With `_INBOX.*.>`, the service would receive all replies, including those with secrets.
+ */
+export const allNamespacesRole = (name: string): BrokerRole => ({
+  publish: [production.commands, ...readSubjects('*')],
+  subscribe: [`_INBOX.*.${name}.>`, eventSubjects('*')],
   allowResponses: true,
 });
 

@@ -6,6 +6,7 @@ import { parseTokensFile } from '../../auth/tokens/tokens-file.js';
 import { environmentSchema } from '../../config/configuration.js';
 import { parseKeyFile } from '../../secrets/key-file.js';
 import { UsageError } from '../errors.js';
+import { rejectForeignInboxes } from './broker-file.js';
 import { checkHttpsFiles, findCertificateWarnings } from './certificates.js';
 import { parseDatabaseUrl } from './database.js';
 import { HTTP_SERVICE, podNameOf } from './kubernetes-files.js';
@@ -27,6 +28,7 @@ export function checkSetup(setup: Setup): void {
     ...applications.map(({ name }) => `the application ${name}`),
     ...buckets.map((bucket) => `the bucket ${bucket}`),
   ]);
+  checkInboxSettings(setup);
   checkBrokerUrls(setup.broker);
   parseDatabaseUrl(setup.database);
   if (!(isAbsolute(backup) || /^s3:\/\/[^/]/.test(backup)) || /\p{Cc}/u.test(backup))
@@ -61,6 +63,20 @@ function checkName(subject: string, name: string): void {
 function rejectRepeated(prefix: string, items: readonly string[]): void {
   const repeated = items.find((item, at) => items.indexOf(item) !== at);
   if (repeated !== undefined) throw new UsageError(`${prefix} ${repeated} twice`);
+}
+
+/** An application or a job may have a longer inbox prefix among its own settings. */
+function checkInboxSettings({ applications, nodes, jobSettings }: Setup): void {
+  const valuesOf = (settings: Setup['settings']): string[] =>
+    Object.values(settings).filter((value) => value !== null);
+  const ofJobs = [jobSettings, ...nodes.map((node) => node.jobSettings)].flatMap(valuesOf);
+  for (const { name } of applications.filter(({ allNamespaces }) => allNamespaces)) {
+    rejectForeignInboxes(name, ofJobs, 'the settings of the jobs');
+    for (const other of applications.filter((one) => one.name !== name)) {
+      const place = `the settings of the application ${other.name}`;
+      rejectForeignInboxes(name, valuesOf(other.settings), place);
+    }
+  }
 }
 
 function checkNodes({ nodes, initialMembers, target }: Setup): void {
