@@ -10,6 +10,7 @@ const identity = z.object({
   version: count,
   id: text.describe('Tells the schema from one of the same name in another database'),
   schema: text,
+  over: z.literal('_all').optional().describe('Set if the model reads all namespaces'),
 });
 
 const failedEntry = z.object({
@@ -23,6 +24,7 @@ const failedEntry = z.object({
 const failure = failedEntry.extend({
   message: text.describe('Text from the application, shortened if it is long'),
   time: text.meta({ format: 'date-time' }),
+  namespace: text.optional().describe('The namespace of the record, if the model reads all'),
   records: z
     .array(z.object({ kind: text, id: text }))
     .optional()

@@ -7,7 +7,7 @@ import {
   parseLogPosition,
   parseWithSchema,
   type ClusterLogPosition,
-  type ReadModelIdentity,
+  type RegisteringModel,
 } from '@metad/contract';
 import { modelIdentitySchema } from '@metad/contract/requests';
 import { parseWatchReader, type Reader } from '@metad/state-machine';
@@ -37,7 +37,7 @@ export interface OpenWatch {
   readonly changeBatches: boolean;
   readonly watchDefaults: boolean;
   readonly reader: Reader | null;
-  readonly model?: ReadModelIdentity | undefined;
+  readonly model?: RegisteringModel | undefined;
 }
 
 interface CloseWatch {
@@ -60,7 +60,7 @@ const openSchema = z.strictObject({
   changeBatches: z.boolean().default(false),
   watchDefaults: z.boolean().default(false),
   reader: z.unknown().optional(),
-  model: modelIdentitySchema.optional(),
+  model: modelIdentitySchema.extend({ home: name.optional() }).optional(),
   // The transport passes a request with this field only to the node that it names.
   node: name.optional(),
 });

@@ -18,6 +18,7 @@ import {
   NamedReaders,
   ReaderRequests,
   RegisteredModels,
+  resolveRegistration,
 } from '@metad/state-machine';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
@@ -272,7 +273,8 @@ export class WatchService implements OnModuleInit {
     const { watchId, filter, consistency, heartbeat, watchDefaults, reader, model } = request;
     if (isReplayWatch(filter, request.from)) await this.requireReplayLevel();
     const admission = reader && (await this.readers.admitCache(namespace, reader));
-    if (model !== undefined) await this.models.admit(namespace, model);
+    const registration = model && resolveRegistration(namespace, model);
+    if (registration) await this.models.admit(registration.namespace, registration.model);
     await this.prepare(filter, request.from, consistency);
     const from = request.orSnapshot ? await this.chooseStart(request) : request.from;
     const watcher = this.inboxDelivery.open(scope, { ...request, connection }, (sink) =>
@@ -285,8 +287,8 @@ export class WatchService implements OnModuleInit {
           this.sessions.sendProgressAfter(watcher, indexes, { report: true }),
       });
     }
-    if (model !== undefined) {
-      watcher.model = this.models.attach(namespace, model, {
+    if (registration) {
+      watcher.model = this.models.attach(registration.namespace, registration.model, {
         isEnded: () => watcher.ended,
         send: (ask) => this.sessions.sendProgressAfter(watcher, null, { ask }),
       });

@@ -52,6 +52,7 @@ const GOLDEN_FILE_OF = {
   orderAcrossPartitions: 'ordered-commands',
   defaultHistory: 'default-history',
   modelErasures: 'model-erasures',
+  modelsOverAll: 'models-over-all',
   restoreBounds: 'restore-bounds',
   declaredCommands: 'declared-commands',
   changeOrigins: 'change-origins',

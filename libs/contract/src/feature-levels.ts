@@ -166,4 +166,6 @@ export const LEVEL_OF = {
   declaredCommands: 10,
   /** A change has an origin: its intent, its cause, and the correlation and causation ids of its command. */
   changeOrigins: 10,
+  /** The registration of a read model may have `over`, and `read-model.list` may select by it. */
+  modelsOverAll: 10,
 } as const;

@@ -174,10 +174,12 @@ export type {
   ReadModelSummary,
 } from './admin/read-model-replies.js';
 export {
+  NAMESPACE_ERASURE_KIND,
   READ_MODEL_LIMITS,
   type ModelAnswer,
   type ModelQuestion,
   type ModelRequest,
+  type RegisteringModel,
 } from './read-models.js';
 export type {
   DefaultsReply,

@@ -21,6 +21,15 @@ export const READ_MODEL_LIMITS = {
   problemMs: 60_000,
 } as const;
 
+/** Stands for the kind in a failure at the erasure of a namespace. The id is then the namespace. */
+export const NAMESPACE_ERASURE_KIND = '_namespace';
+
+/** The field `model` of the request that opens an instance's watch. */
+export interface RegisteringModel extends Omit<ReadModelIdentity, 'over'> {
+  /** The namespace in which a model over all namespaces registers. Only the watch subject of `_all` accepts it. */
+  readonly home?: string | undefined;
+}
+
 export type ModelRequest =
   /** The instance briefly waits for its tables to reach `position`, and then reports in any case. */
   | { readonly action: 'status'; readonly position: string | null }

@@ -53,6 +53,7 @@ export function describeModelError({
   const difference = differingRows > 0 ? `rows that differ from a replay: ${differingRows}` : null;
   const outside = outsideTables && `changes tables outside its schema: ${outsideTables.join(', ')}`;
   if (lastError === null) return waitingReason ?? difference ?? outside ?? null;
-  const { record, message } = lastError;
-  return record === null ? message : `${record.kind} ${record.id}: ${message}`;
+  const { record, namespace, message } = lastError;
+  const place = namespace === undefined ? '' : ` in ${namespace}`;
+  return record === null ? message : `${record.kind} ${record.id}${place}: ${message}`;
 }

@@ -144,7 +144,21 @@ export class ErasureService {
 
   private async hasReadModels(scope: ErasureScope): Promise<boolean> {
     const home = this.directory.map().homeOf(scope.namespace);
-    return (await this.inspector.planErasure(home, scope)).hasReadModels === true;
+    const { hasReadModels } = await this.inspector.planErasure(home, scope);
+    return hasReadModels === true || this.mayHaveModelOverAll(scope);
+  }
+
+  /** Such a model is registered in the partition of its own home, which can be any. */
+  private async mayHaveModelOverAll(scope: ErasureScope): Promise<boolean> {
+    if (this.directory.cluster().featureLevel < LEVEL_OF.modelsOverAll) return false;
+    try {
+      const plans = await this.plan(this.directory.map().partitions(), scope);
+      return plans.some(({ hasModelOverAll }) => hasModelOverAll);
+    } catch (error) {
+      // An erasure that no model needs does no harm, and must not depend on unrelated partitions.
+      if (error instanceof MetadError) return true;
+      throw error;
+    }
   }
 
   private plan(partitions: readonly PartitionId[], scope: ErasureScope): Promise<PartitionPlan[]> {

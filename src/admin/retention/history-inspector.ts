@@ -46,6 +46,8 @@ export interface ErasurePlan extends HorizonMove {
   readonly erasedAt?: LogIndex | undefined;
   /** Set if a read model of the namespace is registered, which only the namespace's home partition knows. */
   readonly hasReadModels?: true;
+  /** Set if the partition has the registration of a read model that reads all namespaces. */
+  readonly hasModelOverAll?: true;
 }
 
 /** Reads the horizon of a partition and plans trims and erasures, on any replica of the partition. */
@@ -121,6 +123,7 @@ export class HistoryInspector {
     return {
       erasedAt: machine.erasures().items.find((erasure) => erasure.hash === hash)?.index,
       ...(machine.readers.models.list(scope.namespace).length > 0 && { hasReadModels: true }),
+      ...(machine.readers.models.hasModelOverAll() && { hasModelOverAll: true }),
       applied: machine.appliedIndex(),
       existingRecords: countRecordsInScope(machine.records, scope),
       horizonBefore: machine.horizon(),

@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import {
+  ALL_NAMESPACES,
   parseWithSchema,
   type DefaultsReply,
   type LineageReply,
@@ -68,7 +69,8 @@ export class ModelInquiries {
   private async describeLineage(namespace: string, since: string): Promise<LineageReply> {
     const { records } = this;
     const cluster = this.directory.cluster();
-    const partitions = records.partitionsOf(null, namespace) ?? records.partitions();
+    const only = namespace === ALL_NAMESPACES ? null : namespace;
+    const partitions = records.partitionsOf(null, only) ?? records.partitions();
     await this.source.refresh(partitions);
     const extents = await Promise.all(partitions.map((one) => this.readExtent(one, namespace)));
     return {

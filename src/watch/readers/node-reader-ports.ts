@@ -11,6 +11,7 @@ import {
   type LeaderCall,
   type MemberCall,
   type PeerCalls,
+  type Reader,
   type ReaderPorts,
   type ReadersEntryPayload,
   type ReaderTable,
@@ -44,6 +45,11 @@ const TIMEOUT_MS: Record<keyof PeerCalls, number> = {
   'model-order': 6_000,
   'model-led': 4_000,
 };
+
+function levelOfRegistration(reader: Reader): number {
+  if (!isModel(reader)) return LEVEL_OF.namedReaders;
+  return reader.over === undefined ? LEVEL_OF.registeredModels : LEVEL_OF.modelsOverAll;
+}
 
 /** Connects `NamedReaders` and `RegisteredModels` to this node's consensus, peers and watches. */
 @Injectable()
@@ -104,10 +110,9 @@ export class NodeReaderPorts implements ReaderPorts {
 
   commit(payload: ReadersEntryPayload): Promise<readonly string[]> {
     // The calling node may have learned of the level before this one.
-    const needed = payload.register?.some(isModel)
-      ? LEVEL_OF.registeredModels
-      : LEVEL_OF.namedReaders;
-    const level = Math.max(this.directory.cluster().featureLevel, needed);
+    const needed = (payload.register ?? []).map(levelOfRegistration);
+    const { featureLevel } = this.directory.cluster();
+    const level = Math.max(featureLevel, LEVEL_OF.namedReaders, ...needed);
     const stamp = createLogEntryHeaderFields(this.clock, level);
     const entry = encodeJsonLogEntry('readers', stamp, payload);
     return this.consensus.propose(this.partitionOf(payload.namespace), entry);

@@ -23,7 +23,8 @@ import {
 
 const { name, version, id } = modelIdentitySchema.shape;
 const namespaceBody = z.strictObject({ namespace: name });
-const listBody = namespaceBody.partial();
+const over = z.literal('_all').optional();
+const listBody = namespaceBody.partial().extend({ over });
 const selectionBody = namespaceBody.extend({
   name,
   version: version.optional(),
@@ -44,7 +45,7 @@ const orderBody = namespaceBody.extend({
     z.strictObject({ action: z.enum(['rebuild', 'verify']) }),
     z.strictObject({ action: z.literal('resume'), position }),
     z.strictObject({ action: z.literal('skip'), failure: failedEntrySchema }),
-    z.strictObject({ action: z.literal('drop'), other: modelIdentitySchema }),
+    z.strictObject({ action: z.literal('drop'), other: modelIdentitySchema.extend({ over }) }),
   ]),
 });
 

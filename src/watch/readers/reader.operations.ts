@@ -27,6 +27,7 @@ const forgetBody = z.strictObject({
 const reader = readerIdentitySchema.extend({
   kind: name.or(z.literal(MODEL_KIND)),
   modelVersion: z.int().optional(),
+  over: z.literal('_all').optional(),
 });
 const registerBody = z.strictObject({
   namespace: name,

@@ -7,7 +7,7 @@ import type {
 } from '@metad/contract';
 import { hasReached } from '../cqrs/checkpoint.js';
 import { dropVersion } from './drop-version.js';
-import { findWaiting } from './job-rules.js';
+import { findWaiting, isWhollyErased } from './job-rules.js';
 import { refusal, type ModelRequests } from './model-requests.js';
 import type { ModelRunner } from './model-runner.js';
 import { positionOf, type JobOutcome, type ModelState } from './model-state.js';
@@ -86,7 +86,7 @@ export class AdministratorRequests {
       handled: build.handled,
       lag: progress?.lag ?? null,
       isFailing: build.failure !== null,
-      isWaiting: findWaiting(stored)?.isActivated === false && !live.isErased,
+      isWaiting: findWaiting(stored)?.isActivated === false && !isWhollyErased(stored),
     };
     const tables = {
       needs: model.needs,

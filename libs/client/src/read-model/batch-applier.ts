@@ -6,7 +6,7 @@ import type { HandlerFailure } from '../cqrs/handler-failure.js';
 import { attemptEntry, type EntryTransaction, type Fault } from './entry-attempt.js';
 import type { FeedName, FeedTransaction } from './feed-checkpoints.js';
 import { createBuildRow, recordBatch } from './feed-row.js';
-import { recordOf, type ModelCaller, type RecordMessage } from './model-caller.js';
+import { namespaceOf, recordOf, type ModelCaller, type RecordMessage } from './model-caller.js';
 import type { ModelDefinition } from './model-definition.js';
 import type { FeedRow } from './model-state.js';
 import type { ModelStore } from './model-store.js';
@@ -18,7 +18,7 @@ import { isConflict, type TableBuffer, type WriteMode } from './tables/index.js'
 type Failure = NonNullable<FeedRow['failure']>;
 
 interface Reporting {
-  readonly model: Pick<ModelDefinition, 'title'>;
+  readonly model: Pick<ModelDefinition, 'title' | 'over'>;
   readonly logger: Pick<LoggerService, 'warn'>;
 }
 
@@ -62,7 +62,7 @@ export class BatchApplier {
       const fault = await this.call(transaction.manager, rest, 'batched');
       if (fault !== null) throw this.caller.failure(fault.message, fault.cause);
     }
-    transaction.row = recordBatch(transaction.row, rest);
+    transaction.row = recordBatch(transaction.row, rest, this.reporting.model.over);
     if (this.buffer.handlerStatements !== handlerStatements)
       await this.outsideWrites.record(transaction);
   }
@@ -84,6 +84,7 @@ export class BatchApplier {
     messages: readonly RecordMessage[],
   ): Promise<void> {
     const { skips } = (await this.store.readIn(transaction.manager)).model;
+    const { over } = this.reporting.model;
     const entry = splitIntoCommands(messages);
     const entryTransaction = await this.beginEntry(transaction.manager);
     const passed = new Map<Command, ReadModelError>();
@@ -93,9 +94,12 @@ export class BatchApplier {
       const command = entry.find((one) => one.includes(fault.message));
       invariant(command !== undefined, 'every message of an entry belongs to a command');
       const failure = this.caller.failure(fault.message, fault.cause);
-      const error = describeFailure(failure, command);
+      const error = {
+        ...describeFailure(failure, command),
+        ...(over && { namespace: namespaceOf(fault.message) }),
+      };
       if (!isSkipped(skips, command, entry)) {
-        const key = failureKeyOf(fault.message, entry);
+        const key = failureKeyOf(fault.message, entry, over);
         this.failure = { ...error, key, ...(isConflict(fault.cause) && { isConflict: true }) };
         throw failure;
       }
@@ -124,10 +128,11 @@ export class BatchApplier {
     if (passed.size === 0) return;
     const { model, logger } = this.reporting;
     const owner = this.name === 'live' ? model.title : `the job of ${model.title}`;
-    for (const [command, { position }] of passed) {
+    for (const [command, { position, namespace }] of passed) {
       const records = recordsOf(command).map(({ kind, id }) => `${kind} ${id}`);
       const listed = escapeControlCharacters(records.join(', '));
-      logger.warn(`${owner} skips the change of ${listed} at position ${position}`);
+      const place = namespace === undefined ? '' : ` in namespace ${namespace}`;
+      logger.warn(`${owner} skips the change of ${listed}${place} at position ${position}`);
     }
     const { row } = transaction;
     const firstSkipped = [...row.firstSkipped, ...passed.values()].slice(0, firstSkippedMax);

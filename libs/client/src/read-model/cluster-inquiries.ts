@@ -8,7 +8,7 @@ import type { ModelDefinition } from './model-definition.js';
 import { positionOf, type FeedRow, type ModelState } from './model-state.js';
 import { incarnationOf } from './positions.js';
 
-export type ModelClient = Pick<MetadClient, 'watch' | typeof WATCH_REQUEST>;
+export type ModelClient = Pick<MetadClient, 'watch' | 'namespace' | typeof WATCH_REQUEST>;
 
 export interface InquiryDependencies {
   readonly model: Pick<ModelDefinition, 'title' | 'kinds'>;

@@ -3,7 +3,7 @@ import type { ReadModelIdentity } from '@metad/contract';
 import { LOCK_NOT_AVAILABLE } from '../typeorm/lock-watch.js';
 import { buildSchemaOf } from './model-definition.js';
 import { refusal } from './model-requests.js';
-import { registeredIdOf } from './model-state.js';
+import { homeOf, registeredIdOf } from './model-state.js';
 import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
 import { quoteName } from './tables/index.js';
 
@@ -51,9 +51,7 @@ async function isOtherVersion(
   const { model } = (await store.readOther(manager, schema)) ?? {};
   if (model === undefined)
     throw refusal(`the table ${table} has lost its rows, so drop the schema ${schema} with SQL`);
-  return (
-    registeredIdOf(model) === id && model.name === own.name && model.namespace === own.namespace
-  );
+  return registeredIdOf(model) === id && model.name === own.name && homeOf(model) === homeOf(own);
 }
 
 /** Without CASCADE, PostgreSQL itself refuses if a view, a foreign key or a column needs an object. */

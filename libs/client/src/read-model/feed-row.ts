@@ -2,9 +2,11 @@
 import { createHash } from 'node:crypto';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import type { ChangeMessage, SnapshotEndMessage } from '../watch/watch-types.js';
-import { recordOf, type RecordMessage } from './model-caller.js';
+import type { OmittingBaseEnd } from './all-namespace-messages.js';
+import { namespaceOf, recordOf, type RecordMessage } from './model-caller.js';
 import { createFeedRow, type FeedRow } from './model-state.js';
 import { partitionOf } from './positions.js';
+import type { ReadModelOptions } from './read-model.decorator.js';
 import { addReceived } from './received.js';
 
 /** Stands for the events before a horizon. No replay meets it, because nobody knows those events. */
@@ -25,19 +27,27 @@ export function skipKeyOf(message: RecordMessage): string {
   return hashOf(kind, id, message.record?.version ?? { deleted });
 }
 
+/** Returns the key of a model with `over`, in which two namespaces can have the same id and version. */
+export const namespacedSkipKeyOf = (message: RecordMessage): string =>
+  hashOf(namespaceOf(message), skipKeyOf(message));
+
 /** Returns the row of scratch tables that begin again, and look for the last events of `live`. */
 export const createBuildRow = (live: FeedRow): FeedRow => ({
   ...createFeedRow(),
   sought: Object.fromEntries(Object.values(live.lastEvents).map((key) => [key, false])),
 });
 
-/** Returns the row after a batch that has no `restart`. */
-export function recordBatch(row: FeedRow, messages: readonly BatchMessage[]): FeedRow {
+/** Returns the row after a batch that has no `restart`. A model with `over` has handled every erasure. */
+export function recordBatch(
+  row: FeedRow,
+  messages: readonly BatchMessage[],
+  over?: ReadModelOptions['over'],
+): FeedRow {
   const lastEvents = { ...row.lastEvents };
   const sought = { ...row.sought };
   const isSeeking = Object.values(sought).includes(false);
   const lastChanges = new Map<string, ChangeMessage>();
-  let { horizon, defaults, isErased, hasBaseRecords, handled } = row;
+  let { horizon, defaults, omitsErasedThrough, isErased, hasBaseRecords, handled } = row;
   for (const message of messages) {
     if (message.event === 'change') {
       handled += 1;
@@ -49,14 +59,15 @@ export function recordBatch(row: FeedRow, messages: readonly BatchMessage[]): Fe
       hasBaseRecords = true;
     } else if (message.event === 'snapshot-end') {
       horizon = latestHorizonOf(message);
-      ({ defaults } = message);
+      ({ defaults, omitsErasedThrough } = message as OmittingBaseEnd);
       for (const { position } of message.horizons ?? [])
         lastEvents[partitionOf(position)] = BASE_KEY;
-    } else if (message.event === 'erasure' && message.kind === null) isErased = true;
+    } else if (message.event === 'erasure' && message.kind === null)
+      isErased ||= over === undefined;
   }
   for (const [partition, change] of lastChanges) lastEvents[partition] = eventKeyOf(change);
   const contents = { lastEvents, horizon, defaults, received: addReceived(row, messages) };
-  return { ...row, ...contents, sought, isErased, hasBaseRecords, handled };
+  return { ...row, ...contents, sought, omitsErasedThrough, isErased, hasBaseRecords, handled };
 }
 
 const latestHorizonOf = ({ horizons = [] }: SnapshotEndMessage): string | null =>

@@ -17,5 +17,10 @@ export type {
 export type { ReadModelGap } from '@metad/contract';
 export type { MetadataReadModelOptions } from './read-model-registry.js';
 export { ReadModel } from './read-model.decorator.js';
-export type { Erasure, ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
+export type {
+  Erasure,
+  NamespacedErasure,
+  ReadModelHandler,
+  ReadModelOptions,
+} from './read-model.decorator.js';
 export type { EntityType, RowDifference, Tables } from './tables/index.js';

@@ -5,6 +5,8 @@
 import type { DefaultsReply } from '@metad/contract';
 import type { Continuation } from './continuation.js';
 import {
+  hasHistoryOfAllNamespaces,
+  homeOf,
   positionOf,
   type FeedRow,
   type Job,
@@ -21,21 +23,27 @@ export function findJobCause(live: FeedRow): JobCause | null {
   return live.hasOldDefaults === true ? 'defaults' : null;
 }
 
+/**
+ * Returns true if an erasure has left no row in the live tables that a rebuild could lose. The rebuild then
+ * needs no `activate`.
+ */
+export const isWhollyErased = ({ model, live }: ModelState): boolean =>
+  live.isErased && !hasHistoryOfAllNamespaces(model);
+
 /** Returns true if the live tables of a `history` model cannot follow the log, or will find that out. */
-export function needsLineage({ model, live, build }: ModelState): boolean {
+export function needsLineage(state: ModelState): boolean {
+  const { model, live, build } = state;
   const [from, to] = [positionOf(live), positionOf(build)];
-  if (model.needs !== 'history' || from === null || live.isErased) return false;
+  if (model.needs !== 'history' || from === null || isWhollyErased(state)) return false;
   return live.lost !== null || (to !== null && !isSameIncarnation(from, to));
 }
 
 /** Returns why an operator cannot resume the model, or null. Without a plan, it checks only the state. */
-export function findReasonNotToResume(
-  { model, live }: ModelState,
-  plan?: Continuation,
-): string | null {
+export function findReasonNotToResume(state: ModelState, plan?: Continuation): string | null {
+  const { model, live } = state;
   if (model.needs !== 'history') return 'it needs only the records, which a rebuild reads in full';
   if (live.checkpoint === null) return 'it has no tables yet';
-  if (live.isErased || plan?.isErasedInGap === true)
+  if (isWhollyErased(state) || plan?.isErasedInGap === true)
     return 'its namespace was erased, and its tables would keep the erased rows. Use activate or rebuild';
   return live.lost === null ? 'its tables follow the log' : null;
 }
@@ -62,7 +70,7 @@ export function describeWaiting(state: ModelState, plan?: Continuation): string 
   const waiting = findWaiting(state);
   const canResume = findReasonNotToResume(state, plan) === null;
   const resume = 'resume to keep the rows and continue after a gap';
-  if (waiting !== null && !waiting.isActivated && !live.isErased) {
+  if (waiting !== null && !waiting.isActivated && !isWhollyErased(state)) {
     const choices = canResume
       ? `${resume}, or cancel to discard the new tables`
       : 'or cancel to discard them';
@@ -86,9 +94,10 @@ export function findIrreproducible(live: FeedRow, plan?: Continuation): string |
 }
 
 /** Returns why a model without `onBase` cannot use its scratch tables, or null if it can. */
-export function findMissingBase({ live, build }: ModelState): string | null {
+export function findMissingBase(state: ModelState): string | null {
+  const { build } = state;
   // After an erasure, incomplete tables are better than those with the erased rows.
-  if (build.horizon === null || (live.isErased && !build.hasBaseRecords)) return null;
+  if (build.horizon === null || (isWhollyErased(state) && !build.hasBaseRecords)) return null;
   return `${describeTrim(build.horizon)}, and the model needs the method onBase to begin there`;
 }
 
@@ -106,7 +115,8 @@ export function hasMoreHistory(older: ModelState | null, { model, build }: Model
   if (older === null) return build.horizon !== null;
   const { needs, namespace } = older.model;
   const { checkpoint, horizon, gap, hasOmittedEvents } = older.live;
-  if (needs !== 'history' || namespace !== model.namespace || checkpoint === null) return false;
+  const isRelated = namespace === model.namespace || homeOf(older.model) === homeOf(model);
+  if (needs !== 'history' || !isRelated || checkpoint === null) return false;
   if (gap?.hasLostEvents === true || hasOmittedEvents === true) return true;
   return build.horizon !== null && (horizon === null || horizon < build.horizon);
 }
@@ -123,11 +133,12 @@ export interface RebuildFacts {
 /** Returns why the scratch tables must not be applied unasked, or null if they may. */
 export function findReasonToWait(state: ModelState, facts: RebuildFacts): string | null {
   const { model, live } = state;
-  if (live.isErased || findWaiting(state)?.isActivated === true) return null;
+  if (isWhollyErased(state) || findWaiting(state)?.isActivated === true) return null;
   const lostHistory = model.needs === 'history' ? findLostHistory(state, facts) : null;
   if (lostHistory !== null) return lostHistory;
   const isUnrequested = model.job?.cause !== 'request';
-  return isUnrequested && facts.wouldEmpty ? 'the new tables are empty' : null;
+  // The erased namespace may have been the only one with rows.
+  return isUnrequested && facts.wouldEmpty && !live.isErased ? 'the new tables are empty' : null;
 }
 
 function findLostHistory({ live, build }: ModelState, facts: RebuildFacts): string | null {

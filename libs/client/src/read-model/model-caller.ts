@@ -1,9 +1,10 @@
+import { NAMESPACE_ERASURE_KIND } from '@metad/contract';
 import { copyData, copyRecord } from '../copy.js';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import { eventArgumentsOf } from '../cqrs/event-arguments.js';
 import { HandlerFailure } from '../cqrs/handler-failure.js';
 import { convertSnapshot } from '../watch/convert-change.js';
-import type { ChangeMessage, SnapshotMessage } from '../watch/watch-types.js';
+import type { ChangeMessage, ErasureMessage, SnapshotMessage } from '../watch/watch-types.js';
 import type { ModelDefinition } from './model-definition.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
 import type { Tables } from './tables/index.js';
@@ -12,9 +13,12 @@ import type { Tables } from './tables/index.js';
 export type RecordMessage = Exclude<BatchMessage, { event: 'restart' | 'snapshot-end' }>;
 
 export function recordOf(message: RecordMessage): { kind: string; id: string } {
-  const { kind, id } = message.event === 'snapshot' ? message.record : message;
-  return { kind: kind ?? '', id: id ?? '' };
+  const { kind, id, namespace } = message.event === 'snapshot' ? message.record : message;
+  return { kind: kind ?? NAMESPACE_ERASURE_KIND, id: id ?? namespace };
 }
+
+export const namespaceOf = (message: RecordMessage): string =>
+  (message.event === 'snapshot' ? message.record : message).namespace;
 
 /** Calls the method of a read model that receives a message. */
 export class ModelCaller {
@@ -35,7 +39,7 @@ export class ModelCaller {
       case 'snapshot':
         return this.load(message, tables);
       case 'erasure':
-        if (message.kind !== null) return this.handler.onErased?.(recordOf(message), tables);
+        return this.erase(message, tables);
     }
   }
 
@@ -45,6 +49,18 @@ export class ModelCaller {
     const { position } = message;
     const place = { handler: this.model.className, record: recordOf(message), position };
     return new HandlerFailure(type, place, cause);
+  }
+
+  private erase({ namespace, kind, id }: ErasureMessage, tables: Tables): Promise<void> | void {
+    const hasOver = this.model.over !== undefined;
+    if (kind === null || id === null)
+      return hasOver ? this.handler.onNamespaceErased?.(namespace, tables) : undefined;
+    // A model of 0.9 may use the whole object as a row or a condition, which a further column would break.
+    const property = { value: namespace, enumerable: hasOver };
+    return this.handler.onErased?.(
+      Object.defineProperty({ kind, id }, 'namespace', property),
+      tables,
+    );
   }
 
   private handle(change: ChangeMessage, tables: Tables, isReplay: boolean): Promise<void> | void {

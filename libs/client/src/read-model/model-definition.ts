@@ -1,11 +1,12 @@
 import type { Type } from '@nestjs/common';
-import { READ_MODEL_LIMITS } from '@metad/contract';
+import { ALL_NAMESPACES, READ_MODEL_LIMITS } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
-import { checkOptions, integer, type Check } from '../coordination/check-options.js';
+import { checkOptions, integer, optional, type Check } from '../coordination/check-options.js';
 import type { EventConstructor } from '../cqrs/event-arguments.js';
 import { selectorsOf, type EventSelector } from '../cqrs/event-classes.js';
 import { eventClassesOf, hasSkipReplays, READ_MODEL_METADATA } from '../cqrs/event-listeners.js';
 import type { GeneratedDeclaration } from '../watch/watch-types.js';
+import type { ModelIdentity } from './model-state.js';
 import type { ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
 
 /** The checked declaration of a class with `@ReadModel`. */
@@ -43,6 +44,7 @@ export function defineModel(type: Type): ModelDefinition {
     entities: (value) => (Array.isArray(value) && value.length > 0 ? null : 'must list an entity'),
     needs: (value) =>
       value === 'records' || value === 'history' ? null : "must be 'records' or 'history'",
+    over: optional((value) => (value === ALL_NAMESPACES ? null : `must be '${ALL_NAMESPACES}'`)),
   });
   const classes = eventClassesOf(type);
   if (classes.length === 0) throw new Error(`${className} needs @EventsHandler with its events`);
@@ -96,10 +98,25 @@ export function checkHandler(model: ModelDefinition, handler: Partial<ReadModelH
   if (model.needs === 'history' && handler.onErased === undefined) {
     throw missing('onErased', 'which decides what its tables keep of an erased record');
   }
+  if (model.needs === 'history' && model.over && handler.onNamespaceErased === undefined) {
+    throw missing('onNamespaceErased', 'which decides what its tables keep of an erased namespace');
+  }
   const kind = [...model.kinds.keys()].find((one) => !model.putEvents.has(one));
   if (model.needs === 'records' && kind !== undefined && handler.onBase === undefined) {
     throw missing('onBase', `because it handles no event that puts a record of the kind ${kind}`);
   }
+}
+
+/** Returns the namespace that the model reads and, with `over`, the one in which it registers. */
+export function scopeOf(
+  { over, className }: ModelDefinition,
+  own: string,
+): Pick<ModelIdentity, 'namespace' | 'home'> {
+  if (over === undefined) return { namespace: own };
+  if (own !== ALL_NAMESPACES) return { namespace: over, home: own };
+  throw new Error(
+    `${className} has the option over, so its client needs a home namespace instead of ${own}`,
+  );
 }
 
 /** Returns the beginning that the names of the schemas of all of a model's versions share. */

@@ -1,5 +1,6 @@
 import { MetadError } from '@metad/contract';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
+import { hasReached } from '../cqrs/checkpoint.js';
 import type { MetadClient } from '../metad-client.js';
 import type { ModelDefinition } from './model-definition.js';
 import { furthestOf } from './positions.js';
@@ -10,6 +11,13 @@ const PROGRESS_TOKEN = 'progress';
 
 interface OpenWatch extends AsyncIterable<FollowedMessage> {
   requestConfirmation(token: string): Promise<unknown> | null;
+}
+
+/** The erasures of whole namespaces in the log, up to the position `end`. */
+export interface ErasureSearch {
+  /** By namespace, the position of its last erasure in each partition that has one. */
+  readonly erasures: ReadonlyMap<string, string>;
+  readonly end: string;
 }
 
 export const isFeatureLevelError = (error: unknown): error is MetadError =>
@@ -76,15 +84,31 @@ export class ModelLog {
 
   /** Returns the position of the last erasure of the whole namespace in each partition, beginning with `first`. */
   async findNamespaceErasures(first: string, signal: AbortSignal): Promise<string> {
+    const { erasures } = await this.searchErasures(signal);
+    return [...erasures.values()].reduce(furthestOf, first);
+  }
+
+  /** Searches the log up to `end`, or else up to every write that has taken effect. */
+  async searchErasures(signal: AbortSignal, end?: string): Promise<ErasureSearch> {
     const options = { from: 'base', kinds: [], erasures: true, progress: true, signal } as const;
     const watch = this.client.watch({}, options);
-    let erasures = first;
-    for await (const message of watch) {
-      if (message.event === 'erasure') erasures = furthestOf(erasures, message.position);
-      else if (message.event === 'progress' && message.confirmed !== undefined) break;
-      else requestConfirmation(watch);
+    const erasures = new Map<string, string>();
+    try {
+      for await (const message of watch) {
+        if (message.event === 'progress' && message.confirmed !== undefined)
+          return { erasures, end: end ?? message.position };
+        if (message.event === 'restart') erasures.clear();
+        if (message.event !== 'erasure') requestConfirmation(watch);
+        else if (end === undefined || hasReached(end, message.position)) {
+          const { namespace, position } = message;
+          erasures.set(namespace, furthestOf(position, erasures.get(namespace) ?? null));
+        }
+      }
+    } catch (error) {
+      throw isFeatureLevelError(error) ? (this.levelError = error) : error;
     }
-    return erasures;
+    signal.throwIfAborted();
+    throw new Error('the client was closed during the search for erasures');
   }
 
   private async *follow(watch: OpenWatch): AsyncGenerator<FollowedMessage> {

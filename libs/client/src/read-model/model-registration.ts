@@ -3,7 +3,7 @@ import {
   MetadError,
   type ModelAnswer,
   type ModelQuestion,
-  type ReadModelIdentity,
+  type RegisteringModel,
 } from '@metad/contract';
 import { REGISTERED_MODEL } from '../watch/watch.js';
 import type { AdministratorRequests } from './administrator-requests.js';
@@ -17,7 +17,7 @@ type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'ba
  * the signal aborts. `RegisteredModels` in the state machine is the other side. The model runs without it too.
  */
 export async function stayRegistered(
-  identity: ReadModelIdentity,
+  identity: RegisteringModel,
   requests: Pick<AdministratorRequests, 'perform'>,
   { model, client, logger, backoff, signal }: Dependencies,
 ): Promise<void> {
@@ -39,7 +39,9 @@ export async function stayRegistered(
       }
     } catch (error) {
       const text = `administrators cannot see ${model.title}: ${messageOf(error)}`;
-      if (text !== warning && !isFeatureLevelError(error) && !signal.aborted) logger.warn(text);
+      // At level 9, `erase` finds all other models, so nobody expects it to miss one.
+      const isExpected = isFeatureLevelError(error) && model.over === undefined;
+      if (text !== warning && !isExpected && !signal.aborted) logger.warn(text);
       warning = text;
     }
     await after(backoff.capMs, undefined, { signal }).catch(() => undefined);

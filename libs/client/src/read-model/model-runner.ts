@@ -147,8 +147,15 @@ export class ModelRunner {
     const local = this.levelError ? null : this.feeds.find((feed) => feed.localError)?.localError;
     const failure = live.failure ?? build.failure ?? local ?? this.error;
     if (failure !== null) {
-      const { message, time, record, position, records } = failure;
-      const lastError = { message, time, record, position, ...(records && { records }) };
+      const { message, time, record, position, records, namespace } = failure;
+      const lastError = {
+        message,
+        time,
+        record,
+        position,
+        ...(records && { records }),
+        ...(namespace && { namespace }),
+      };
       return { state: 'failing', lastError, waitingReason };
     }
     const hasJob = model.job !== null || findJobCause(live) !== null;
@@ -264,7 +271,9 @@ export class ModelRunner {
 
   private warnIfSpread(end: string): void {
     const { model, logger } = this.dependencies;
-    if (model.needs !== 'history' || parseLogPosition(end).indexes.size === 1) return;
+    // The position of a model with `over` has all partitions, also if every namespace is gathered.
+    if (model.needs !== 'history' || model.over !== undefined) return;
+    if (parseLogPosition(end).indexes.size === 1) return;
     logger.warn(
       `${model.title} needs the history of a spread namespace, whose events are ordered only within ` +
         'each partition. Gather the namespace if a row depends on the order of different records',

@@ -3,7 +3,7 @@
  * `metad_state` of the version's schema, and the instances coordinate only through those rows.
  */
 import { randomUUID } from 'node:crypto';
-import type { KindDefaults, ReadModelGap } from '@metad/contract';
+import { ALL_NAMESPACES, type KindDefaults, type ReadModelGap } from '@metad/contract';
 import { parseCheckpoint } from '../cqrs/checkpoint.js';
 import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
 import type { ReadModelOptions } from './read-model.decorator.js';
@@ -22,7 +22,10 @@ export type RowName = keyof ModelState;
 
 /** What must stay the same within a version. */
 export interface ModelIdentity extends Pick<ReadModelOptions, 'name' | 'needs'> {
+  /** The namespace that the model reads. With `over` it is `_all`, so no instance of one namespace opens the schema. */
   readonly namespace: string;
+  /** The namespace in which a model with `over` is registered. */
+  readonly home?: string | undefined;
   readonly tables: TablesDescription;
 }
 
@@ -103,7 +106,7 @@ export interface FeedRow {
 
   /** For the live tables, the reason why no watch can continue from their checkpoint. */
   readonly lost: string | null;
-  /** True if the live tables have passed an erasure of the whole namespace. */
+  /** True if the live tables have passed the erasure of a whole namespace, and still have its rows. */
   readonly isErased: boolean;
   /** True if the defaults of a `records` model's kinds have changed since the live tables were built. */
   readonly hasOldDefaults?: boolean;
@@ -114,6 +117,8 @@ export interface FeedRow {
 
   /** For the scratch tables, the live tables' last events when the build began, and those it has met. */
   readonly sought: Readonly<Record<string, boolean>>;
+  /** The scratch tables lack the namespaces that were erased up to this position. See `OmittingMessages`. */
+  readonly omitsErasedThrough?: string | undefined;
   /** True if the snapshot or the base had any record. */
   readonly hasBaseRecords: boolean;
   readonly handled: number;
@@ -153,6 +158,14 @@ export const createModelState = (identity: ModelIdentity): ModelState => ({
   live: createFeedRow(),
   build: createFeedRow(),
 });
+
+/** Returns the namespace of the model's service. The versions of one model share it. */
+export const homeOf = ({ home, namespace }: ModelIdentity): string => home ?? namespace;
+
+/** Returns true if the tables have history that the erasure of one namespace does not concern. */
+export const hasHistoryOfAllNamespaces = (
+  model: Pick<ModelIdentity, 'namespace' | 'needs'>,
+): boolean => model.namespace === ALL_NAMESPACES && model.needs === 'history';
 
 /** Returns the id by which the cluster knows a schema. */
 export const registeredIdOf = ({ id }: ModelRow): string => id.replaceAll('-', '');

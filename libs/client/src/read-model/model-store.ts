@@ -3,7 +3,9 @@ import type { EntityManager } from 'typeorm';
 import { parseJson } from '@metad/foundation';
 import { sqlStateOf } from '../typeorm/server-sessions.js';
 import {
+  createFeedRow,
   createModelState,
+  homeOf,
   STATE_FORMAT,
   type ModelIdentity,
   type ModelState,
@@ -90,15 +92,22 @@ export class ModelStore {
     if (isNewer({ model })) {
       throw new Error(`a newer release of @metad/client has written the schema ${schema}`);
     }
+    const hasOtherHome = (model.home ?? identity.home) !== (identity.home ?? model.home);
     const differences = [
       ...(['name', 'namespace', 'needs'] as const)
         .filter((field) => model[field] !== identity[field])
         .map((field) => `${field} was ${model[field]}, and is now ${identity[field]}`),
+      ...(hasOtherHome ? [`home was ${model.home}, and is now ${identity.home}`] : []),
       ...describeMismatch(model.tables, identity.tables),
     ];
-    if (differences.length === 0) return void (this.opened = { identity, id: model.id });
-    const remedy =
-      model.namespace === identity.namespace ? 'Raise the version' : 'Set schemaPrefix';
+    if (differences.length === 0) {
+      if (model.home === undefined && identity.home !== undefined) await this.adopt(identity.home);
+      return void (this.opened = { identity, id: model.id });
+    }
+    const isSameService =
+      homeOf(model) === homeOf(identity) ||
+      (model.namespace === identity.namespace && !hasOtherHome);
+    const remedy = isSameService ? 'Raise the version' : 'Set schemaPrefix';
     throw new Error(
       `the schema ${schema} belongs to another definition of read model ${identity.name}: ` +
         `${differences.join('; ')}. ${remedy}`,
@@ -259,6 +268,18 @@ export class ModelStore {
       [`^${stem}[0-9]+$`],
     );
     return found.filter(({ schema }) => Number(schema.slice(stem.length)) < version);
+  }
+
+  /**
+   * Lets a model with `over` continue the tables that it filled with a client of `_all`. A running job
+   * begins again, because it has omitted the events of erased namespaces.
+   */
+  private async adopt(home: string): Promise<void> {
+    await this.update(['model', 'build'], ({ model }) =>
+      model.home === undefined
+        ? { model: { ...model, home }, ...(model.job !== null && { build: createFeedRow() }) }
+        : {},
+    );
   }
 
   private get dropBuildSql(): string {

@@ -20,6 +20,8 @@ export interface ReadModelError {
   readonly time: string;
   /** The record for which a handler fails, or null if the failure is not a handler's. */
   readonly record: { readonly kind: string; readonly id: string } | null;
+  /** The namespace of `record`, if the model has `over`. The erasure of a namespace has the kind `_namespace`. */
+  readonly namespace?: string;
   readonly position: string | null;
   /** The first ten records of the failing command, if it has several. `skip` passes the whole command. */
   readonly records?: readonly { readonly kind: string; readonly id: string }[];

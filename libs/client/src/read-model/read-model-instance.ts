@@ -8,7 +8,7 @@ import { timerMsMax } from '../coordination/lease.js';
 import type { MetadClient } from '../metad-client.js';
 import { AdministratorRequests } from './administrator-requests.js';
 import { findDatabaseWarnings } from './database-warnings.js';
-import { checkHandler, schemasOf, type ModelDefinition } from './model-definition.js';
+import { checkHandler, schemasOf, scopeOf, type ModelDefinition } from './model-definition.js';
 import { stayRegistered } from './model-registration.js';
 import { ModelRequests } from './model-requests.js';
 import { ModelRunner, type RunnerDependencies } from './model-runner.js';
@@ -32,7 +32,7 @@ import { findSharedEntities, TableSet, type EntityType } from './tables/index.js
 /** What a read model needs from its application. It is available once all providers exist. */
 export interface ModelSurroundings {
   readonly handler: ReadModelHandler;
-  readonly client: RunnerDependencies['client'] & Pick<MetadClient, 'namespace'>;
+  readonly client: RunnerDependencies['client'] & Pick<MetadClient, 'in'>;
   readonly dataSource: DataSource;
   readonly logger: RunnerDependencies['logger'];
   readonly schemaPrefix: string;
@@ -166,8 +166,11 @@ export class ReadModelInstance implements ResumableReadModelHandle {
   private async open(): Promise<Running> {
     const { model } = this;
     const { signal } = this.stopping;
-    const { handler, dataSource, schemaPrefix, timeoutMs, ...shared } = this.findSurroundings();
+    const { handler, dataSource, schemaPrefix, timeoutMs, client, ...rest } =
+      this.findSurroundings();
     checkHandler(model, handler);
+    const scope = scopeOf(model, client.namespace);
+    const shared = { ...rest, client: model.over === undefined ? client : client.in(model.over) };
     for (const text of describeIgnoredEvents(model)) shared.logger.warn(text);
     const schemas = schemasOf(schemaPrefix, model);
     const live = await TableSet.open(dataSource, schemas.live, model.entities);
@@ -183,7 +186,7 @@ export class ReadModelInstance implements ResumableReadModelHandle {
     const store = new ModelStore(live, build, this.transactions);
     for (const warning of await findDatabaseWarnings(store, model)) shared.logger.warn(warning);
     const { name, needs, version } = model;
-    await store.open({ name, needs, namespace: shared.client.namespace, tables: live.describe() });
+    await store.open({ name, needs, ...scope, tables: live.describe() });
     // New code may have removed the cause of a halt, for example by adding `onBase`.
     let state = await store.read();
     if (state.model.halt !== null)
@@ -192,7 +195,13 @@ export class ReadModelInstance implements ResumableReadModelHandle {
     const runner = new ModelRunner({ ...shared, model, store, handler, handlerLimits, signal });
     const requests = new ModelRequests(model.title, store, runner);
     const registration = stayRegistered(
-      { name, version, id: registeredIdOf(state.model), schema: schemas.live },
+      {
+        name,
+        version,
+        id: registeredIdOf(state.model),
+        schema: schemas.live,
+        ...(scope.home && { home: scope.home }),
+      },
       new AdministratorRequests(store, runner, requests, state),
       { ...shared, model, signal },
     );

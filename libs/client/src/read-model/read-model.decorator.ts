@@ -15,6 +15,11 @@ export interface ReadModelOptions {
    * build reads a snapshot. With `history`, a build replays the whole log.
    */
   readonly needs: 'records' | 'history';
+  /**
+   * Makes the model read all namespaces. It registers in the client's own namespace, and receives the
+   * erasure of a namespace in `onNamespaceErased`.
+   */
+  readonly over?: '_all' | undefined;
 }
 
 /** A deleted record whose history an administrator has erased. */
@@ -23,12 +28,22 @@ export interface Erasure {
   readonly id: string;
 }
 
+/** Every erasure that `onErased` receives has this type. `Erasure` lacks the field, so that existing tests compile. */
+export interface NamespacedErasure extends Erasure {
+  readonly namespace: string;
+}
+
 /** The methods of a class with `@ReadModel`. Each runs in the transaction that saves the checkpoint. */
 export interface ReadModelHandler {
   /** Receives the events that `@EventsHandler` lists. */
   handle(event: object, tables: Tables): Promise<void> | void;
   /** Required with `needs: 'history'`, because keeping erased values must be a decision. */
   onErased?(erasure: Erasure, tables: Tables): Promise<void> | void;
+  /**
+   * Removes the rows of an erased namespace. Only a model with `over` receives this call, and needs the
+   * method with `needs: 'history'`. Each partition of a spread namespace causes a call.
+   */
+  onNamespaceErased?(namespace: string, tables: Tables): Promise<void> | void;
   /**
    * Receives each record that existed at the horizon of a trimmed log, before the retained events. With
    * `needs: 'records'`, it receives the records of the kinds that have no event for a put.

@@ -2,8 +2,9 @@
  * Decides what `skip` passes. A log entry can hold several commands, such as the rewrites of a kind
  * change, and only the failing command is passed.
  */
-import { skipKeyOf } from './feed-row.js';
+import { namespacedSkipKeyOf, skipKeyOf } from './feed-row.js';
 import type { RecordMessage } from './model-caller.js';
+import type { ReadModelOptions } from './read-model.decorator.js';
 
 /** The messages of one command, which a model receives together or not at all. */
 export type Command = readonly RecordMessage[];
@@ -24,8 +25,14 @@ export function splitIntoCommands(entry: readonly RecordMessage[]): Command[] {
 }
 
 /** Returns the key that `skip` stores if the model fails at `message`. */
-export const failureKeyOf = (message: RecordMessage, entry: readonly Command[]): string =>
-  skipKeyOf(message) + (entry.length > 1 ? COMMAND_SUFFIX : '');
+export const failureKeyOf = (
+  message: RecordMessage,
+  entry: readonly Command[],
+  over?: ReadModelOptions['over'],
+): string =>
+  over === undefined
+    ? skipKeyOf(message) + (entry.length > 1 ? COMMAND_SUFFIX : '')
+    : namespacedSkipKeyOf(message);
 
 /** A key without the suffix allows every failing command of its entry to be passed, as it did in release 0.9. */
 export const isSkipped = (
@@ -33,5 +40,6 @@ export const isSkipped = (
   command: Command,
   entry: readonly Command[],
 ): boolean =>
+  command.some((message) => skips.includes(namespacedSkipKeyOf(message))) ||
   command.some((message) => skips.includes(skipKeyOf(message) + COMMAND_SUFFIX)) ||
   entry.flat().some((message) => skips.includes(skipKeyOf(message)));

@@ -5,12 +5,13 @@ import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { batchSizeMax, EventSubscription } from '../cqrs/event-subscription.js';
 import type { HandlerLimits, SlowCall } from '../cqrs/handler-calls.js';
 import type { MetadClient } from '../metad-client.js';
+import { CompleteMessages, OmittingMessages } from './all-namespace-messages.js';
 import { BatchApplier } from './batch-applier.js';
 import { FeedCheckpoints, type FeedName } from './feed-checkpoints.js';
 import { BuildMessages, limitMessage, LiveMessages, type MessageSource } from './feed-messages.js';
 import type { ModelDefinition } from './model-definition.js';
 import { ModelLog } from './model-log.js';
-import type { FeedRow, ModelState } from './model-state.js';
+import { hasHistoryOfAllNamespaces, type FeedRow, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import type { ReadModelError } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
@@ -20,7 +21,7 @@ import { WatchedCaller } from './watched-caller.js';
 
 export interface FeedDependencies {
   readonly model: ModelDefinition;
-  readonly client: Pick<MetadClient, 'watch'>;
+  readonly client: Pick<MetadClient, 'watch' | 'namespace'>;
   readonly store: ModelStore;
   readonly handler: ReadModelHandler;
   readonly handlerLimits: HandlerLimits;
@@ -61,7 +62,7 @@ export class TableFeed {
     this.log = new ModelLog(client, model);
     this.source = isLive
       ? new LiveMessages(this.log, (reason, signal) => this.reportLost(reason, signal))
-      : new BuildMessages(this.log, model.needs);
+      : this.createBuildSource();
     this.checkpoints = new FeedCheckpoints(name, store, buffer, {
       onSaved: (row, before) => this.onSaved(row, before),
       onFailed: (before) => this.reportFailure(before),
@@ -123,6 +124,14 @@ export class TableFeed {
   forceProgress(): void {
     this.requestProgress();
     this.subscription.endDelay('standby');
+  }
+
+  private createBuildSource(): MessageSource {
+    const { model, client } = this.dependencies;
+    if (model.over !== undefined) return new CompleteMessages(this.log, model.needs);
+    return hasHistoryOfAllNamespaces({ namespace: client.namespace, needs: model.needs })
+      ? new OmittingMessages(this.log, () => this.checkpoints.latest)
+      : new BuildMessages(this.log, model.needs);
   }
 
   private async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {

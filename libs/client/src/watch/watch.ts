@@ -2,7 +2,7 @@ import {
   MetadError,
   type ModelAnswer,
   type ModelQuestion,
-  type ReadModelIdentity,
+  type RegisteringModel,
 } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { parseJson } from '@metad/foundation';
@@ -160,7 +160,7 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
   private readonly reloadFrom: 'snapshot' | 'base';
   /** Unlike `NewerFields`, these fields are never omitted for an older node. */
   private readonly selection: Pick<WatchOptions, 'kinds' | 'erasures'> & {
-    readonly model?: ReadModelIdentity;
+    readonly model?: RegisteringModel;
   };
   private cancelCheck: (() => void) | null = null;
   private readonly leave: (() => void)[] = [];
@@ -178,7 +178,7 @@ export class Watch<Message = WatchMessage> implements AsyncIterable<Message> {
     filter: RecordFilter,
     private readonly options: WatchOptions & {
       readonly [NAMED_READER]?: NamedReader | undefined;
-      readonly [REGISTERED_MODEL]?: ReadModelIdentity;
+      readonly [REGISTERED_MODEL]?: RegisteringModel;
       readonly [CACHE_FIELDS]?: NewerFields;
     } = {},
   ) {

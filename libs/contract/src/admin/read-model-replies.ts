@@ -5,6 +5,8 @@ export interface ReadModelIdentity {
   /** A random text that is stored in the schema, and tells it from one of the same name elsewhere. */
   readonly id: string;
   readonly schema: string;
+  /** Set if the model reads all namespaces, and not only the one in which it is registered. */
+  readonly over?: '_all' | undefined;
 }
 
 export interface ReadModelFailure {
@@ -13,6 +15,8 @@ export interface ReadModelFailure {
   readonly time: string;
   /** The record for which a handler fails, or null if the failure is not a handler's. */
   readonly record: { readonly kind: string; readonly id: string } | null;
+  /** The namespace of `record`, if the model has `over`. */
+  readonly namespace?: string | undefined;
   readonly position: string | null;
   /** The first records of the failing command, if it has several. `skip` passes the whole command. */
   readonly records?: readonly { readonly kind: string; readonly id: string }[] | undefined;
@@ -105,6 +109,8 @@ export interface ReadModelSummary extends ReadModelIdentity, Omit<ReadModelCondi
 
 export interface ReadModelListRequest {
   readonly namespace?: string | undefined;
+  /** Selects only the models that read all namespaces. It needs feature level 10. */
+  readonly over?: '_all' | undefined;
 }
 
 export interface ReadModelListReply {

@@ -45,6 +45,7 @@ export const failedEntrySchema = z.object({
 const failure = failedEntrySchema.extend({
   message: text,
   time: z.iso.datetime(),
+  namespace: name.optional(),
   records: examples(z.object({ kind: name, id: text })).optional(),
 });
 

@@ -22,6 +22,11 @@ export class RegistrationSet {
     return [...(this.byNamespace.get(namespace)?.values() ?? [])];
   }
 
+  /** Returns true if a read model of any namespace in this partition reads all namespaces. */
+  hasModelOverAll(): boolean {
+    return this.namespaces().some((name) => this.list(name).some(({ over }) => over !== undefined));
+  }
+
   find(namespace: string, address: ReaderAddress): Registration | null {
     return this.byNamespace.get(namespace)?.get(readerKeyOf(address)) ?? null;
   }

@@ -9,6 +9,8 @@ export interface ReaderAddress {
 export interface Reader extends ReaderIdentity, ReaderAddress {
   /** Present only for a read model, whose `instance` is its schema. */
   readonly modelVersion?: number | undefined;
+  /** Present only for a read model that reads all namespaces, and never below feature level 10. */
+  readonly over?: ReadModelIdentity['over'];
 }
 
 export interface Registration extends Reader {
@@ -25,12 +27,13 @@ export const MODEL_KIND = '@model';
 
 export const isModel = ({ kind }: ReaderAddress): boolean => kind === MODEL_KIND;
 
-export const modelAsReader = ({ name, version, id, schema }: ReadModelIdentity): Reader => ({
+export const modelAsReader = ({ name, version, id, schema, over }: ReadModelIdentity): Reader => ({
   kind: MODEL_KIND,
   id,
   name,
   instance: schema,
   modelVersion: version,
+  ...(over && { over }),
 });
 
 export const readerAsModel = (reader: Reader): ReadModelIdentity => ({
@@ -38,4 +41,5 @@ export const readerAsModel = (reader: Reader): ReadModelIdentity => ({
   version: reader.modelVersion ?? 0,
   id: reader.id,
   schema: reader.instance,
+  ...(reader.over && { over: reader.over }),
 });

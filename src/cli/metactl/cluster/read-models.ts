@@ -56,6 +56,7 @@ export const listReadModels = subcommandWithRequestTimeout(
       ...(namespace === ALL_NAMESPACES ? fieldColumns('namespace') : []),
       { ...fieldColumn('name'), isWhole: true } as const,
       fieldColumn('version'),
+      ...(items.some(({ over }) => over) ? fieldColumns('over') : []),
       ...(versions.size < items.length ? [modelColumn('id', ({ id }) => id.slice(0, 8))] : []),
       ...STATE_COLUMNS,
     ];

@@ -1,26 +1,39 @@
-import { MetadError, type ReadModelSummary } from '@metad/contract';
+import {
+  MetadError,
+  type FieldError,
+  type ReadModelListRequest,
+  type ReadModelSummary,
+} from '@metad/contract';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 /**
- * Returns the warnings of `describe` about the read models of one namespace, or of all. The applications
+ * Returns the warnings of `describe` about the selected read models. The applications
  * own those models, so a failure here is a warning too, and never fails a trim or an erasure.
  */
 export async function describeReadModels(
   session: MetactlSession,
-  namespace: string | undefined,
+  selection: ReadModelListRequest,
   describe: (model: ReadModelSummary) => string | null,
 ): Promise<string[]> {
   const unchecked = (cause: string): string => `not all read models could be checked: ${cause}`;
   try {
-    const list = await session.admin('_any', 'read-model', 'list', { namespace });
+    const list = await session.admin('_any', 'read-model', 'list', selection);
     const warnings = list.items.flatMap((model) => describe(model) ?? []);
     if (list.unavailablePartitions.length > 0) warnings.push(unchecked('no leader answered'));
     if (list.left > 0) warnings.push(unchecked(`${list.left} more do not fit into the list`));
     return warnings;
   } catch (error) {
-    const hasNoModels =
-      error instanceof MetadError &&
-      (error.code === 'UNKNOWN_COMMAND' || error.details['rule'] === 'feature-level');
-    return hasNoModels ? [] : [unchecked((error as Error).message)];
+    return isTooOld(error) ? [] : [unchecked((error as Error).message)];
   }
+}
+
+/** Returns true if the node or the feature level is too old to have the selected models. */
+function isTooOld(error: unknown): boolean {
+  if (!(error instanceof MetadError)) return false;
+  const faults = (error.details['faults'] ?? []) as readonly FieldError[];
+  return (
+    error.code === 'UNKNOWN_COMMAND' ||
+    error.details['rule'] === 'feature-level' ||
+    faults.some(({ field }) => field === 'over')
+  );
 }

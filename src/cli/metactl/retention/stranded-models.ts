@@ -14,7 +14,7 @@ export async function describeStrandedModels(
 ): Promise<string[]> {
   const moved = trimmed.filter(removesHistory);
   if (moved.length === 0) return [];
-  return describeReadModels(session, undefined, (model) =>
+  return describeReadModels(session, {}, (model) =>
     isStranded(model, moved) ? describeModel(model, isPreview) : null,
   );
 }

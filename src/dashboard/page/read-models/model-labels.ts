@@ -26,8 +26,8 @@ export function addShortIds(models: readonly ReadModelSummary[]): ListedModel[] 
   });
 }
 
-export const versionOf = ({ version, namespace, shortId }: ListedModel): string =>
-  `version ${version} in ${namespace}${shortId === null ? '' : ` (id ${shortId})`}`;
+export const versionOf = ({ version, namespace, over, shortId }: ListedModel): string =>
+  `version ${version} in ${namespace}${over ? ', over all namespaces' : ''}${shortId === null ? '' : ` (id ${shortId})`}`;
 
 export const titleOf = (model: ListedModel): string => `${model.name}, ${versionOf(model)}`;
 

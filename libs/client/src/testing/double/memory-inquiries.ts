@@ -1,5 +1,10 @@
 // Answers the inquiries of read models, as `ModelInquiries` does on a node.
-import { parseWithSchema, type DefaultsReply, type LineageReply } from '@metad/contract';
+import {
+  ALL_NAMESPACES,
+  parseWithSchema,
+  type DefaultsReply,
+  type LineageReply,
+} from '@metad/contract';
 import { defaultsRequestSchema, lineageRequestSchema } from '@metad/contract/requests';
 import { formatIsoTime } from '@metad/eventsourcing';
 import { describeDefaults, parseWatchFilterOptions } from '@metad/kinds/queries';
@@ -20,18 +25,17 @@ export function answerLineageRequest(
     isLater: (one, other) =>
       restoreTimes.has(other) && restored.indexOf(one) > restored.indexOf(other),
   });
-  const partitions = (state.partitionsOf(null, namespace) ?? state.partitions()).map(
-    (partition) => {
-      const machine = state.machine(partition);
-      return {
-        partition,
-        horizonIndex: machine.horizon().index,
-        horizonTime: formatIsoTime(machine.horizon().at),
-        endIndex: machine.appliedIndex(),
-        namespaceErasureIndex: findErasureIndex(machine.erasures(), { namespace }),
-      };
-    },
-  );
+  const only = namespace === ALL_NAMESPACES ? null : namespace;
+  const partitions = (state.partitionsOf(null, only) ?? state.partitions()).map((partition) => {
+    const machine = state.machine(partition);
+    return {
+      partition,
+      horizonIndex: machine.horizon().index,
+      horizonTime: formatIsoTime(machine.horizon().at),
+      endIndex: machine.appliedIndex(),
+      namespaceErasureIndex: findErasureIndex(machine.erasures(), { namespace }),
+    };
+  });
   return { incarnation, time: formatIsoTime(state.time), restores, partitions };
 }
 

@@ -28,11 +28,12 @@ export class ModelMonitor {
   ) {}
 
   /** Surveys the selected models, and describes them. */
-  async list({ namespace }: ReadModelListRequest): Promise<Led<ReadModelSummary>> {
+  async list(selection: ReadModelListRequest): Promise<Led<ReadModelSummary>> {
     const partitions = [...this.ports.ledTables().keys()];
-    const groups = this.ledGroups(namespace);
+    const groups = this.ledGroups(selection);
     await mapConcurrently(groups, (group) => this.compare(group));
-    return { ...limitSummaries(this.describe(groups)), partitions };
+    const selected = this.describe(groups).filter(({ over }) => over === (selection.over ?? over));
+    return { ...limitSummaries(selected), partitions };
   }
 
   /** Describes the models as of their last survey. */
@@ -60,10 +61,22 @@ export class ModelMonitor {
     await mapConcurrently(groups, (group) => this.compare(group));
   }
 
+  /** A model of one namespace must not depend on the other partitions, so each scope has its own survey. */
   private async compare({ namespace, models }: ModelGroup): Promise<void> {
+    const scopes = new Set(models.map(({ over }) => over));
+    const inScope = (over: ReadModelIdentity['over']): ReadModelIdentity[] =>
+      models.filter((model) => model.over === over);
+    await Promise.all(
+      Array.from(scopes, (over) =>
+        this.compareWithEndOf(over ?? namespace, { namespace, models: inScope(over) }),
+      ),
+    );
+  }
+
+  private async compareWithEndOf(scope: string, { namespace, models }: ModelGroup): Promise<void> {
     const { clock } = this.ports;
     const at = clock.monotonic();
-    const position = await this.ports.readPosition({ namespace }).catch(nullIfUnavailable);
+    const position = await this.ports.readPosition({ namespace: scope }).catch(nullIfUnavailable);
     const running = await this.survey({ namespace, ids: models.map(({ id }) => id), position });
     const newest = position === null ? null : { position: parseLogPosition(position), at };
     for (const model of models) {
@@ -74,12 +87,13 @@ export class ModelMonitor {
     }
   }
 
-  private ledGroups(selected?: string): ModelGroup[] {
+  private ledGroups({ namespace: selected, over }: ReadModelListRequest = {}): ModelGroup[] {
     return [...this.ports.ledTables().values()].flatMap(({ models }) =>
       models
         .namespaces()
         .filter((namespace) => namespace === (selected ?? namespace))
-        .map((namespace) => ({ namespace, models: models.list(namespace).map(readerAsModel) })),
+        .map((namespace) => ({ namespace, models: models.list(namespace).map(readerAsModel) }))
+        .filter((group) => group.models.some((model) => model.over === (over ?? model.over))),
     );
   }
 }

@@ -52,8 +52,8 @@ export class ModelOperator {
   constructor(private readonly dependencies: OperatorDependencies) {}
 
   async show({ jobId, ...selection }: ReadModelJobSelection): Promise<ReadModelShowReply> {
-    const position = await this.dependencies.readEnd(selection.namespace);
     const target = await this.findRunning(selection);
+    const position = await this.dependencies.readEnd(target.model.over ?? target.namespace);
     // A survey's condition may be older than the request that the caller has just made.
     const answer = await this.ask(target, { action: 'outcome', position, jobId });
     const { condition = target.condition, outcome = null } = answer;

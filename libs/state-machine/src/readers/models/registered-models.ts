@@ -1,10 +1,12 @@
 import {
   ALL_NAMESPACES,
+  invalidFieldError,
   LEVEL_OF,
   type ReadModelIdentity,
   type ReadModelListReply,
   type ReadModelListRequest,
   type ReadModelSummary,
+  type RegisteringModel,
 } from '@metad/contract';
 import { featureLevelError } from '../../feature-level.js';
 import { gatherLed } from '../gather-led.js';
@@ -16,6 +18,21 @@ import { limitSummaries, ModelMonitor } from './model-monitor.js';
 import { ModelOperator } from './model-operator.js';
 import { createModelSurvey } from './model-survey.js';
 import { ModelWatches, type AskingWatch, type ModelWatch } from './model-watches.js';
+
+/**
+ * Returns the registration that a watch of `scope` asks for. Only the broker's permission to watch all
+ * namespaces proves that a model reads them, so no other subject accepts `home`.
+ */
+export function resolveRegistration(
+  scope: string,
+  { home, ...model }: RegisteringModel,
+): { readonly namespace: string; readonly model: ReadModelIdentity } {
+  if (home === undefined) return { namespace: scope, model };
+  if (scope !== ALL_NAMESPACES)
+    throw invalidFieldError('model.home', `is allowed only in a watch of ${ALL_NAMESPACES}`);
+  if (home === ALL_NAMESPACES) throw invalidFieldError('model.home', 'must be one namespace');
+  return { namespace: home, model: { ...model, over: ALL_NAMESPACES } };
+}
 
 /**
  * One node's part in the administration of applications' read models.
@@ -61,7 +78,7 @@ export class RegisteredModels {
 
   /** Registers a model before a watch opens. If the leader is unavailable, a sweep does so. */
   async admit(namespace: string, model: ReadModelIdentity): Promise<void> {
-    await this.requireLevel();
+    await this.requireLevel(model.over);
     await this.readers.admit(namespace, modelAsReader(model));
   }
 
@@ -69,11 +86,12 @@ export class RegisteredModels {
     return this.watches.attach(namespace, model, watch);
   }
 
-  async list({ namespace: given }: ReadModelListRequest): Promise<ReadModelListReply> {
+  async list({ namespace: given, over }: ReadModelListRequest): Promise<ReadModelListReply> {
     const { ports } = this;
-    await this.requireLevel();
+    await this.requireLevel(over);
     const namespace = given === ALL_NAMESPACES ? undefined : given;
-    const replies = await ports.askMembers('model-led', { namespace }, this.handlers['model-led']);
+    const request = { namespace, ...(over && { over }) };
+    const replies = await ports.askMembers('model-led', request, this.handlers['model-led']);
     const keyOf = (one: ReadModelSummary): string => `${one.namespace}/${one.id}`;
     return gatherLed(ports, namespace, replies.values(), keyOf, limitSummaries);
   }
@@ -112,9 +130,10 @@ export class RegisteredModels {
     return (await this.ports.askLeader(call, { namespace }, this.handlers[call])).models;
   }
 
-  private async requireLevel(): Promise<void> {
-    const needed = LEVEL_OF.registeredModels;
+  private async requireLevel(over?: ReadModelIdentity['over']): Promise<void> {
+    const needed = over === undefined ? LEVEL_OF.registeredModels : LEVEL_OF.modelsOverAll;
+    const models = over === undefined ? 'read models' : `read models over ${over}`;
     const level = await this.ports.readLevel(needed);
-    if (level < needed) throw featureLevelError('the administration of read models', needed, level);
+    if (level < needed) throw featureLevelError(`the administration of ${models}`, needed, level);
   }
 }

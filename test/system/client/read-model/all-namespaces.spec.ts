@@ -1,0 +1,180 @@
+// Read models over all namespaces, on `MemoryMetad`.
+// @covers libs/client/src/read-model
+import { describe, expect, it } from '@jest/globals';
+import { eventually } from '../../../fixtures/eventually.js';
+import { billModel, billsOf, leave, use } from './bill-model.js';
+import { untilState, useModelRig } from './model-rig.js';
+
+const rig = useModelRig({ gathered: '*' });
+
+const CUSTOMERS = Array.from({ length: 20 }, (_, at) => `c${String(at).padStart(2, '0')}`);
+const OTHERS = CUSTOMERS.slice(1);
+const billed = (count: number, customers = OTHERS) => customers.map((one) => `${one}*${count}`);
+
+const start = (options = {}) => rig.start(billModel(options), { namespace: 'fleet' });
+const startReleased = (options = {}) =>
+  rig.start(billModel({ over: undefined, without: ['onNamespaceErased'], ...options }), {
+    namespace: '_all',
+  });
+
+async function erase(namespace: string): Promise<void> {
+  await leave(rig.client, namespace);
+  await rig.memory.erase({ namespace });
+}
+
+const untilBills = (handle, bills: string[]) =>
+  eventually('the erased rows are gone', async () => {
+    await untilState(handle, 'following');
+    return !(await billsOf(handle)).includes('c00*1');
+  }).then(async () => expect(await billsOf(handle)).toEqual(bills));
+
+describe('a model of 0.9 whose client has _all', () => {
+  it('omits only the earlier events of an erased namespace', async () => {
+    await use(rig.client, 'n1', ...CUSTOMERS);
+    const bill = await startReleased();
+    await bill.ready();
+    await erase('c00');
+    await untilBills(bill, billed(1));
+
+    await use(rig.client, 'n2', 'c00');
+    await bill.waitFor(await use(rig.client, 'n3', 'c00'));
+    expect(await bill.rebuild()).toMatchObject({ differingRows: 0 });
+    expect([await billsOf(bill), rig.errors]).toEqual([['c00*2', ...billed(1)], []]);
+  });
+
+  it('waits for activate on a trimmed log', async () => {
+    await use(rig.client, 'n1', ...CUSTOMERS);
+    const bill = await startReleased();
+    await bill.ready();
+    await rig.memory.trim();
+    await erase('c00');
+    expect((await untilState(bill, 'waiting')).waitingReason).toMatch(/trimmed.*Use activate/);
+    expect(await billsOf(bill)).toEqual(billed(1, CUSTOMERS));
+    await bill.activate();
+    expect(await billsOf(bill)).toEqual(billed(0));
+  });
+
+  it('keeps its rows on a trimmed log without onBase', async () => {
+    await use(rig.client, 'n1', 'c00', 'c01');
+    await leave(rig.client, 'c01');
+    await leave(rig.client, 'c00');
+    const bill = await startReleased({ without: ['onBase'] });
+    await bill.ready();
+    await rig.memory.trim();
+    await rig.memory.erase({ namespace: 'c00' });
+    expect((await untilState(bill, 'waiting')).waitingReason).toContain('onBase');
+    expect(await billsOf(bill)).toEqual(['c00*1', 'c01*1']);
+  });
+
+  it('omits a namespace that was erased while no instance ran its job', async () => {
+    await use(rig.client, 'n1', ...CUSTOMERS);
+    const hooks = { before: (customer) => customer === 'c19' && Promise.reject(new Error('no')) };
+    const first = await startReleased({ hooks });
+    await untilState(first, 'failing');
+    await rig.stop(first);
+    for (const customer of CUSTOMERS.slice(0, -1)) await erase(customer);
+    const second = await startReleased();
+    await second.ready();
+    expect(await billsOf(second)).toEqual(['c19*1']);
+  });
+
+  it('keeps its version and its rows when it gains over', async () => {
+    await use(rig.client, 'n1', ...CUSTOMERS);
+    const released = await startReleased();
+    await released.ready();
+    await rig.stop(released);
+    await rig.memory.trim();
+    await erase('c00');
+    await untilBills(await start(), billed(1));
+  });
+});
+
+describe('a model over _all', () => {
+  it.each([false, true])('erases one customer without a job (trimmed: %s)', async (isTrimmed) => {
+    const erased = [];
+    const bill = await start({ hooks: { beforeErasure: (one) => erased.push(one) } });
+    await bill.ready();
+    await bill.waitFor(await use(rig.client, 'n1', ...CUSTOMERS));
+    await untilState(bill, 'following');
+    if (isTrimmed) await rig.memory.trim();
+    await erase('c00');
+    await untilBills(bill, billed(1));
+    const [{ state }] = await rig.sql(`SELECT state FROM bill_v1.metad_state WHERE name = 'model'`);
+    expect(JSON.parse(state)).toMatchObject({ format: 1, job: null, outcomes: [{}] });
+    expect([erased, rig.warnings, rig.errors]).toEqual([['c00'], [], []]);
+
+    if (!isTrimmed) expect(await bill.verify()).toMatchObject({ differingRows: 0 });
+    const next = await start({ version: 2 });
+    if (isTrimmed) await untilState(next, 'waiting').then(() => next.activate());
+    await next.ready();
+    expect(await billsOf(next)).toEqual(billed(isTrimmed ? 0 : 1));
+  });
+
+  it('passes the namespace of an erased record', async () => {
+    const bill = await start();
+    await use(rig.client, 'n1', 'c00', 'c01');
+    await bill.ready();
+    await leave(rig.client, 'c00');
+    await rig.memory.erase({ namespace: 'c00', kind: 'resource', id: 'db/db' });
+    await untilBills(bill, ['c01*1']);
+  });
+
+  it('continues in all partitions after a restore', async () => {
+    await use(rig.client, 'n1', ...CUSTOMERS);
+    const bill = await start();
+    await bill.ready();
+    await rig.memory.trim();
+    await untilState(bill, 'following');
+    await rig.memory.restore(await rig.memory.backup());
+    await bill.waitFor(await use(rig.client, 'n2', ...CUSTOMERS));
+    await untilState(bill, 'following');
+    expect(await billsOf(bill)).toEqual(billed(2, CUSTOMERS));
+  });
+
+  it('names the namespace of a failure, and skips only that one', async () => {
+    const fail = () => Promise.reject(new Error('no'));
+    const bill = await start({ hooks: { beforeErasure: fail } });
+    await bill.ready();
+    await use(rig.client, 'n1', 'c00', 'c01');
+    for (const namespace of ['c00', 'c01']) await erase(namespace);
+    const skipped = [];
+    while (skipped.length < 2) {
+      const lastError = await eventually('a further erasure fails', async () => {
+        const { lastError: error } = await bill.status();
+        return error !== null && !skipped.includes(error.namespace) && error;
+      });
+      expect(lastError.record).toEqual({ kind: '_namespace', id: lastError.namespace });
+      skipped.push(lastError.namespace);
+      await bill.skip(lastError);
+    }
+    expect(skipped.sort()).toEqual(['c00', 'c01']);
+  });
+
+  it('needs no onNamespaceErased for records, and starts no job', async () => {
+    const bill = await start({ needs: 'records', without: ['onNamespaceErased'] });
+    await bill.ready();
+    await use(rig.client, 'n1', 'c00');
+    await erase('c00');
+    await untilState(bill, 'following');
+    const [{ state }] = await rig.sql(`SELECT state FROM bill_v1.metad_state WHERE name = 'model'`);
+    expect(JSON.parse(state)).toMatchObject({ job: null, outcomes: [{}] });
+  });
+
+  it('rejects a declaration that cannot work', async () => {
+    await expect(start({ without: ['onNamespaceErased'] })).rejects.toThrow(
+      'Bill needs the method onNamespaceErased',
+    );
+    await expect(start({ over: 'c00' })).rejects.toThrow("must be '_all'");
+    await expect(rig.start(billModel(), { namespace: '_all' })).rejects.toThrow('home namespace');
+  });
+
+  it('needs a new version to gain or lose over, and another schema for another home', async () => {
+    await start({ over: undefined });
+    await expect(start()).rejects.toThrow(/fleet, and is now _all\. Raise the version/);
+    await start({ version: 2 });
+    await expect(start({ version: 2, over: undefined })).rejects.toThrow('Raise the version');
+    await expect(rig.start(billModel({ version: 2 }), { namespace: 'shop' })).rejects.toThrow(
+      /home was fleet, and is now shop\. Set schemaPrefix/,
+    );
+  });
+});
