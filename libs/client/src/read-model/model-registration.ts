@@ -1,5 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises';
 import {
+  ALL_NAMESPACES,
   MetadError,
   type ModelAnswer,
   type ModelQuestion,
@@ -23,6 +24,10 @@ export async function stayRegistered(
 ): Promise<void> {
   const options = { kinds: [], progress: true, signal, [REGISTERED_MODEL]: identity };
   const answering = new Set<Promise<void>>();
+  const lacksHome = client.namespace === ALL_NAMESPACES && model.over === undefined;
+  const remedy = lacksHome
+    ? '. Give its client a home namespace, and the model the option over'
+    : '';
   let warning: string | null = null;
   while (!signal.aborted) {
     try {
@@ -38,7 +43,7 @@ export async function stayRegistered(
         answering.add(answered);
       }
     } catch (error) {
-      const text = `administrators cannot see ${model.title}: ${messageOf(error)}`;
+      const text = `administrators cannot see ${model.title}: ${messageOf(error)}${remedy}`;
       // At level 9, `erase` finds all other models, so nobody expects it to miss one.
       const isExpected = isFeatureLevelError(error) && model.over === undefined;
       if (text !== warning && !isExpected && !signal.aborted) logger.warn(text);

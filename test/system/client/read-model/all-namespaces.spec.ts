@@ -1,6 +1,7 @@
 // Read models over all namespaces, on `MemoryMetad`.
 // @covers libs/client/src/read-model
 import { describe, expect, it } from '@jest/globals';
+import { MemoryMetad } from '@metad/client/testing';
 import { eventually } from '../../../fixtures/eventually.js';
 import { billModel, billsOf, leave, use } from './bill-model.js';
 import { untilState, useModelRig } from './model-rig.js';
@@ -108,6 +109,20 @@ describe('a model over _all', () => {
     if (isTrimmed) await untilState(next, 'waiting').then(() => next.activate());
     await next.ready();
     expect(await billsOf(next)).toEqual(billed(isTrimmed ? 0 : 1));
+  });
+
+  it('receives the erasure of a spread namespace from each partition', async () => {
+    await rig.memory.close();
+    rig.memory = new MemoryMetad({ partitions: 3 });
+    rig.client = await rig.memory.client('prod');
+    const erased = [];
+    const bill = await start({ hooks: { beforeErasure: (one) => erased.push(one) } });
+    await bill.ready();
+    await bill.waitFor(await use(rig.client, 'n1', ...CUSTOMERS));
+    await erase('c00');
+    await untilBills(bill, billed(1));
+    expect([erased, rig.warnings]).toEqual([['c00', 'c00', 'c00'], []]);
+    expect(await bill.verify()).toMatchObject({ differingRows: 0 });
   });
 
   it('passes the namespace of an erased record', async () => {
