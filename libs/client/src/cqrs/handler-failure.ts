@@ -4,6 +4,8 @@ import { escapeControlCharacters } from '@metad/foundation';
 export interface FailurePlace {
   /** The name of the handler's class. */
   readonly handler?: string;
+  /** The record's namespace, if the handler receives several. */
+  readonly namespace?: string;
   readonly record?: { readonly kind: string; readonly id: string };
   /** The position of the event or, for a record of a snapshot, that of the snapshot. */
   readonly position?: string;
@@ -22,10 +24,11 @@ export class HandlerFailure extends Error {
 
   /** Returns a sentence without the handler's own error. `owner` is, for example, `subscription billing`. */
   describe(owner: string, outcome = 'failed and is blocking later events'): string {
-    const { handler, record, position } = this.place;
+    const { handler, namespace, record, position } = this.place;
     const place = [
       owner,
       handler && `handler ${handler}`,
+      namespace && `namespace ${namespace}`,
       record && `record ${record.kind} ${escapeControlCharacters(record.id)}`,
       position && `position ${position}`,
     ];

@@ -6,7 +6,7 @@ import type { HandlerFailure } from '../cqrs/handler-failure.js';
 import { attemptEntry, type EntryTransaction, type Fault } from './entry-attempt.js';
 import type { FeedName, FeedTransaction } from './feed-checkpoints.js';
 import { createBuildRow, recordBatch } from './feed-row.js';
-import { namespaceOf, recordOf, type ModelCaller, type RecordMessage } from './model-caller.js';
+import { recordOf, type ModelCaller, type RecordMessage } from './model-caller.js';
 import type { ModelDefinition } from './model-definition.js';
 import type { FeedRow } from './model-state.js';
 import type { ModelStore } from './model-store.js';
@@ -94,10 +94,7 @@ export class BatchApplier {
       const command = entry.find((one) => one.includes(fault.message));
       invariant(command !== undefined, 'every message of an entry belongs to a command');
       const failure = this.caller.failure(fault.message, fault.cause);
-      const error = {
-        ...describeFailure(failure, command),
-        ...(over && { namespace: namespaceOf(fault.message) }),
-      };
+      const error = describeFailure(failure, command);
       if (!isSkipped(skips, command, entry)) {
         const key = failureKeyOf(fault.message, entry, over);
         this.failure = { ...error, key, ...(isConflict(fault.cause) && { isConflict: true }) };
@@ -182,6 +179,7 @@ function describeFailure({ message, place }: HandlerFailure, command: Command): 
     time: new Date().toISOString(),
     record: place.record ?? null,
     position: place.position ?? null,
+    ...(place.namespace && { namespace: place.namespace }),
     ...(records.length > 1 && { records }),
   };
 }

@@ -47,8 +47,9 @@ export class ModelCaller {
   failure(message: RecordMessage, cause: unknown): HandlerFailure {
     const type = message.event === 'change' ? message.type : message.event;
     const { position } = message;
-    const place = { handler: this.model.className, record: recordOf(message), position };
-    return new HandlerFailure(type, place, cause);
+    const { className, over } = this.model;
+    const place = { handler: className, record: recordOf(message), position };
+    return new HandlerFailure(type, { ...place, ...(over && { namespace: namespaceOf(message) }) }, cause);
   }
 
   private erase({ namespace, kind, id }: ErasureMessage, tables: Tables): Promise<void> | void {

@@ -72,7 +72,7 @@ describe.each([
       const position = await use(cluster.client, 'n1', customer);
       const failing = await untilListed('failing');
       expect(failing.lastError.namespace).toBe(customer);
-      expect(failing.lag).toBeGreaterThan(0);
+      await eventually('the model is behind', async () => (await list())[0].behindMs > 0);
       delete hooks.before;
       await eventually('the handler succeeds', () =>
         bill.waitFor(position).then(
@@ -83,7 +83,7 @@ describe.each([
       await untilListed('following');
     }
     expect([await billsOf(bill), rig.warnings]).toEqual([billed(1), []]);
-    rig.errors = [];
+    expect(rig.errors.splice(0)[0]).toContain('namespace c0, record resource db/db');
   });
 
   it('keeps the other customers of a model without over whose client has _all', async () => {
@@ -110,7 +110,7 @@ describe.each([
     await untilState(bill, 'following');
     await untilBills(bill, billed(1, 1));
     expect(erased).toEqual(Array(callsPerErasure).fill('c0'));
-    await metactl(`read-model rebuild bill -n ${home} --wait`);
+    await metactl(`read-model rebuild bill -n ${home}`);
     expect(erased.filter((one) => one === 'c0')).toHaveLength(2 * callsPerErasure);
     expect(await bill.verify()).toMatchObject({ differingRows: 0 });
     expect(await billsOf(bill)).toEqual(billed(1, 1));
