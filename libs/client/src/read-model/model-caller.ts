@@ -49,7 +49,11 @@ export class ModelCaller {
     const { position } = message;
     const { className, over } = this.model;
     const place = { handler: className, record: recordOf(message), position };
-    return new HandlerFailure(type, { ...place, ...(over && { namespace: namespaceOf(message) }) }, cause);
+    return new HandlerFailure(
+      type,
+      { ...place, ...(over && { namespace: namespaceOf(message) }) },
+      cause,
+    );
   }
 
   private erase({ namespace, kind, id }: ErasureMessage, tables: Tables): Promise<void> | void {
