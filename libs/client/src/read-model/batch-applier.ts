@@ -18,7 +18,7 @@ import { isConflict, type TableBuffer, type WriteMode } from './tables/index.js'
 type Failure = NonNullable<FeedRow['failure']>;
 
 interface Reporting {
-  readonly model: Pick<ModelDefinition, 'title'>;
+  readonly model: Pick<ModelDefinition, 'title' | 'over'>;
   readonly logger: Pick<LoggerService, 'warn'>;
 }
 
@@ -62,7 +62,7 @@ export class BatchApplier {
       const fault = await this.call(transaction.manager, rest, 'batched');
       if (fault !== null) throw this.caller.failure(fault.message, fault.cause);
     }
-    transaction.row = recordBatch(transaction.row, rest);
+    transaction.row = recordBatch(transaction.row, rest, this.reporting.model.over);
     if (this.buffer.handlerStatements !== handlerStatements)
       await this.outsideWrites.record(transaction);
   }
@@ -84,6 +84,7 @@ export class BatchApplier {
     messages: readonly RecordMessage[],
   ): Promise<void> {
     const { skips } = (await this.store.readIn(transaction.manager)).model;
+    const { over } = this.reporting.model;
     const entry = splitIntoCommands(messages);
     const entryTransaction = await this.beginEntry(transaction.manager);
     const passed = new Map<Command, ReadModelError>();
@@ -95,7 +96,7 @@ export class BatchApplier {
       const failure = this.caller.failure(fault.message, fault.cause);
       const error = describeFailure(failure, command);
       if (!isSkipped(skips, command, entry)) {
-        const key = failureKeyOf(fault.message, entry);
+        const key = failureKeyOf(fault.message, entry, over);
         this.failure = { ...error, key, ...(isConflict(fault.cause) && { isConflict: true }) };
         throw failure;
       }
@@ -124,10 +125,11 @@ export class BatchApplier {
     if (passed.size === 0) return;
     const { model, logger } = this.reporting;
     const owner = this.name === 'live' ? model.title : `the job of ${model.title}`;
-    for (const [command, { position }] of passed) {
+    for (const [command, { position, namespace }] of passed) {
       const records = recordsOf(command).map(({ kind, id }) => `${kind} ${id}`);
       const listed = escapeControlCharacters(records.join(', '));
-      logger.warn(`${owner} skips the change of ${listed} at position ${position}`);
+      const place = namespace === undefined ? '' : ` in namespace ${namespace}`;
+      logger.warn(`${owner} skips the change of ${listed}${place} at position ${position}`);
     }
     const { row } = transaction;
     const firstSkipped = [...row.firstSkipped, ...passed.values()].slice(0, firstSkippedMax);
@@ -177,6 +179,7 @@ function describeFailure({ message, place }: HandlerFailure, command: Command): 
     time: new Date().toISOString(),
     record: place.record ?? null,
     position: place.position ?? null,
+    ...(place.namespace && { namespace: place.namespace }),
     ...(records.length > 1 && { records }),
   };
 }

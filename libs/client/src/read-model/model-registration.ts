@@ -1,9 +1,10 @@
 import { setTimeout as after } from 'node:timers/promises';
 import {
+  ALL_NAMESPACES,
   MetadError,
   type ModelAnswer,
   type ModelQuestion,
-  type ReadModelIdentity,
+  type RegisteringModel,
 } from '@metad/contract';
 import { REGISTERED_MODEL } from '../watch/watch.js';
 import type { AdministratorRequests } from './administrator-requests.js';
@@ -17,12 +18,16 @@ type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'ba
  * the signal aborts. `RegisteredModels` in the state machine is the other side. The model runs without it too.
  */
 export async function stayRegistered(
-  identity: ReadModelIdentity,
+  identity: RegisteringModel,
   requests: Pick<AdministratorRequests, 'perform'>,
   { model, client, logger, backoff, signal }: Dependencies,
 ): Promise<void> {
   const options = { kinds: [], progress: true, signal, [REGISTERED_MODEL]: identity };
   const answering = new Set<Promise<void>>();
+  const lacksHome = client.namespace === ALL_NAMESPACES && model.over === undefined;
+  const remedy = lacksHome
+    ? '. Give its client a home namespace, and the model the option over'
+    : '';
   let warning: string | null = null;
   while (!signal.aborted) {
     try {
@@ -38,8 +43,10 @@ export async function stayRegistered(
         answering.add(answered);
       }
     } catch (error) {
-      const text = `administrators cannot see ${model.title}: ${messageOf(error)}`;
-      if (text !== warning && !isFeatureLevelError(error) && !signal.aborted) logger.warn(text);
+      const text = `administrators cannot see ${model.title}: ${messageOf(error)}${remedy}`;
+      // At level 9, `erase` finds all other models, so nobody expects it to miss one.
+      const isExpected = isFeatureLevelError(error) && model.over === undefined;
+      if (text !== warning && !isExpected && !signal.aborted) logger.warn(text);
       warning = text;
     }
     await after(backoff.capMs, undefined, { signal }).catch(() => undefined);
