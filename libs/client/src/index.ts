@@ -84,6 +84,7 @@ export type {
   FailingRecord,
   KindReference,
   ReconcileContext,
+  ReconcileContextWithClient,
   ReconcileHandler,
   ReconcileResult,
   ReconcilerCache,

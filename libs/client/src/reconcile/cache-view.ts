@@ -1,8 +1,10 @@
 import type { RecordBody } from '@metad/contract';
 import { copyRecord } from '../copy.js';
-import type { RecordCache } from '../watch/record-cache.js';
+import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
 import type { ReconcilerCache } from './reconciler-types.js';
 
+export type Indexes = NonNullable<CacheOptions<RecordBody>['indexes']>;
+export type ReadableCache = ReconcilerCache & Pick<RecordCache<RecordBody>, 'ready' | 'standing'>;
 type Copier = (record: RecordBody) => RecordBody;
 
 /** Returns a function that copies each record once. */
@@ -22,10 +24,10 @@ function* copyEach(records: Iterable<RecordBody>, copy: Copier): Generator<Recor
 
 /** Returns the reading methods of a cache, which pass every record through `copy` unless it is null. */
 export function createCacheView(
-  cache: RecordCache<RecordBody>,
+  cache: ReadableCache,
   copy: Copier | null,
   onLookup?: (index: string, value: string) => void,
-): ReconcilerCache & Pick<RecordCache<RecordBody>, 'ready' | 'standing'> {
+): ReadableCache {
   return {
     get(id, namespace) {
       const record = cache.get(id, namespace);

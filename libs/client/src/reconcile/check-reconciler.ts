@@ -36,6 +36,7 @@ const booleanCheck = optional(boolean);
 
 const optionChecks: Record<keyof ReconcilerOptions, Check> = {
   name: checks.lockName,
+  over: optional((value) => (value === ALL_NAMESPACES ? null : `must be '${ALL_NAMESPACES}'`)),
   finalizer: optional(id()),
   concurrency: optional(integer(1, concurrencyMax)),
   ttlMs: checks.ttlMs,
@@ -60,7 +61,11 @@ export function checkReconciler(
   options: ReconcilerOptions,
   handler: ReconcileHandler,
 ): void {
-  requireArgument(namespace !== ALL_NAMESPACES, 'namespace', 'must be a single namespace');
+  requireArgument(
+    namespace !== ALL_NAMESPACES,
+    'namespace',
+    `must be a single namespace, which holds the election; to reconcile the records of all namespaces, set the option over: '${ALL_NAMESPACES}'`,
+  );
   checkArgument('reconcile', 'kind', kind, kindCheck);
   checkOptions('reconcile', options, optionChecks);
   for (const [at, watch] of (options.watches ?? []).entries()) {

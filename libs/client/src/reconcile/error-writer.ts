@@ -5,7 +5,9 @@ import { isTransient } from '../coordination/errors.js';
 import { DelayQueue } from './delay-queue.js';
 import type { ReconciledKind, StoredError } from './reconciled-kind.js';
 import type { FailingRecord } from './reconciler-types.js';
+import type { RecordKeys } from './record-keys.js';
 import { isConflict } from './result-writer.js';
+import { WorkQueue } from './work-queue.js';
 
 /** The shortest time between two errors that are stored for one generation of a record. */
 const errorIntervalMsMin = 10_000;
@@ -26,9 +28,10 @@ interface Report {
 
 interface ErrorWriterOptions {
   readonly kind: ReconciledKind;
+  readonly keys: RecordKeys;
   readonly signal: AbortSignal;
-  readonly cached: (id: string) => RecordBody | null;
-  readonly report: (error: unknown, id: string) => void;
+  readonly cached: (key: string) => RecordBody | null;
+  readonly report: (error: unknown, key: string) => void;
 }
 
 /**
@@ -39,7 +42,9 @@ interface ErrorWriterOptions {
 export class ErrorWriter {
   private readonly reports = new Map<string, Report>();
   private readonly delayQueue: DelayQueue<true>;
-  private readonly due = new Set<string>();
+  private readonly due: WorkQueue;
+  /** The records that are due, but must wait for their write in flight. */
+  private readonly deferred = new Set<string>();
   private readonly inFlight = new Set<string>();
   private writesInSecond = 0;
   private cancelSecond = (): void => {};
@@ -48,7 +53,8 @@ export class ErrorWriter {
     private readonly context: CoordinationContext,
     private readonly options: ErrorWriterOptions,
   ) {
-    this.delayQueue = new DelayQueue(context.core.clock, (id) => this.schedule(id, 0));
+    this.due = new WorkQueue(options.keys, writesInFlightMax);
+    this.delayQueue = new DelayQueue(context.core.clock, (key) => this.schedule(key, 0));
   }
 
   get isIdle(): boolean {
@@ -56,28 +62,30 @@ export class ErrorWriter {
   }
 
   /** Stores the failure of a call that received `seen`. */
-  store(seen: RecordBody, { id, error, failures: attempts }: FailingRecord): void {
+  store(seen: RecordBody, { error, failures: attempts }: Omit<FailingRecord, 'id'>): void {
+    const key = this.options.keys.keyOf(seen);
     const { clock } = this.context.core;
-    const report = this.reportFor(id, seen);
+    const report = this.reportFor(key, seen);
     if (report === null) return;
     report.error = { message: messageOf(error), at: new Date(clock.now()).toISOString(), attempts };
-    this.schedule(id, report.allowedAt - clock.monotonic());
+    this.schedule(key, report.allowedAt - clock.monotonic());
   }
 
   /** Removes this reconciler's error after a successful call that received `seen`. */
-  clear(id: string, seen: RecordBody): void {
-    if (!this.reports.has(id) && !this.options.kind.hasOwnError(seen)) return;
-    const report = this.reportFor(id, seen);
+  clear(key: string, seen: RecordBody): void {
+    if (!this.reports.has(key) && !this.options.kind.hasOwnError(seen)) return;
+    const report = this.reportFor(key, seen);
     if (report === null) return;
     report.error = null;
-    this.schedule(id, 0);
+    this.schedule(key, 0);
   }
 
   /** Forgets a record that is gone or has a new generation, which begins without an error. */
-  observe(id: string): void {
-    const report = this.reports.get(id);
-    if (report === undefined || this.hasGeneration(id, report.generation)) return;
-    for (const collection of [this.reports, this.due, this.delayQueue]) collection.delete(id);
+  observe(key: string): void {
+    const report = this.reports.get(key);
+    if (report === undefined || this.hasGeneration(key, report.generation)) return;
+    for (const collection of [this.reports, this.due, this.deferred, this.delayQueue])
+      collection.delete(key);
   }
 
   stopTimers(): void {
@@ -85,49 +93,58 @@ export class ErrorWriter {
     this.cancelSecond();
   }
 
-  private hasGeneration(id: string, generation: unknown): boolean {
-    return generation !== undefined && this.options.cached(id)?.data['generation'] === generation;
+  private hasGeneration(key: string, generation: unknown): boolean {
+    return generation !== undefined && this.options.cached(key)?.data['generation'] === generation;
   }
 
-  private reportFor(id: string, { data: { generation } }: RecordBody): Report | null {
-    if (!this.options.kind.storesErrors || !this.hasGeneration(id, generation)) return null;
-    const report = this.reports.get(id) ?? {
+  private reportFor(key: string, { data: { generation } }: RecordBody): Report | null {
+    if (!this.options.kind.storesErrors || !this.hasGeneration(key, generation)) return null;
+    const report = this.reports.get(key) ?? {
       generation,
       error: null,
       allowedAt: -Infinity,
       mayBeStored: false,
     };
-    this.reports.set(id, report);
+    this.reports.set(key, report);
     return report;
   }
 
-  private schedule(id: string, delayMs: number): void {
+  private schedule(key: string, delayMs: number): void {
     if (this.options.signal.aborted) return;
-    this.delayQueue.delete(id);
+    this.delayQueue.delete(key);
     if (delayMs > 0) {
-      this.due.delete(id);
-      this.delayQueue.set(id, true, delayMs);
-    } else this.due.add(id);
+      this.due.delete(key);
+      this.deferred.delete(key);
+      this.delayQueue.set(key, true, delayMs);
+    } else if (this.inFlight.has(key)) this.deferred.add(key);
+    else this.due.add(key, 'routine', this.context.core.clock.monotonic());
     this.startWrites();
   }
 
   private startWrites(): void {
-    const { kind, cached, signal } = this.options;
-    for (const id of this.due) {
-      if (this.writesInSecond >= writesPerSecondMax) return;
-      if (this.inFlight.size >= writesInFlightMax || signal.aborted) return;
-      if (this.inFlight.has(id)) continue;
-      this.due.delete(id);
-      const [report, record] = [this.reports.get(id), cached(id)];
-      if (!report || !record || record.data['generation'] !== report.generation) continue;
-      if (report.error === null && !report.mayBeStored && !kind.hasOwnError(record)) continue;
-      this.countWrite();
-      this.inFlight.add(id);
-      void this.write(id, record, report).finally(() => {
-        this.inFlight.delete(id);
-        this.startWrites();
-      });
+    const { signal } = this.options;
+    while (this.writesInSecond < writesPerSecondMax && this.inFlight.size < writesInFlightMax) {
+      const next = signal.aborted ? null : this.due.take();
+      if (next === null) return;
+      if (!this.startWrite(next.key)) this.due.release(next.key);
     }
+  }
+
+  /** Returns false if the record needs no write. */
+  private startWrite(key: string): boolean {
+    const { kind, cached } = this.options;
+    const [report, record] = [this.reports.get(key), cached(key)];
+    if (!report || !record || record.data['generation'] !== report.generation) return false;
+    if (report.error === null && !report.mayBeStored && !kind.hasOwnError(record)) return false;
+    this.countWrite();
+    this.inFlight.add(key);
+    void this.write(key, record, report).finally(() => {
+      this.inFlight.delete(key);
+      this.due.release(key);
+      if (this.deferred.delete(key)) this.schedule(key, 0);
+      else this.startWrites();
+    });
+    return true;
   }
 
   private countWrite(): void {
@@ -138,19 +155,19 @@ export class ErrorWriter {
     });
   }
 
-  private async write(id: string, record: RecordBody, report: Report): Promise<void> {
-    const { client, core } = this.context;
-    const { kind, signal } = this.options;
+  private async write(key: string, record: RecordBody, report: Report): Promise<void> {
+    const { core } = this.context;
+    const { kind, keys, signal } = this.options;
     const { error } = report;
     if (error !== null) report.allowedAt = core.clock.monotonic() + errorIntervalMsMin;
     report.mayBeStored = error !== null;
     try {
       const { command, data, expect } = kind.errorWrite(record, error);
-      await client.command(command, data, { expect, brief: true, signal });
+      await keys.clientFor(key).command(command, data, { expect, brief: true, signal });
     } catch (cause) {
       if (signal.aborted || isConflict(cause)) return;
-      if (!isTransient(cause)) this.options.report(cause, id);
-      else if (!this.due.has(id)) this.schedule(id, errorIntervalMsMin);
+      if (!isTransient(cause)) this.options.report(cause, key);
+      else if (!this.deferred.has(key)) this.schedule(key, errorIntervalMsMin);
     }
   }
 }

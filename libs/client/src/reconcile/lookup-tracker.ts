@@ -12,8 +12,8 @@ export class LookupTracker {
 
   constructor(private readonly entriesOf: IndexEntries) {}
 
-  begin(id: string, before: RecordBody): void {
-    this.calls.set(id, { before, lookups: new Set() });
+  begin(key: string, before: RecordBody): void {
+    this.calls.set(key, { before, lookups: new Set() });
   }
 
   add(entry: string): void {
@@ -21,9 +21,9 @@ export class LookupTracker {
   }
 
   /** Returns true if the record has gained an index entry that a watch looked up since `begin`. */
-  end(id: string, after: RecordBody | null): boolean {
-    const call = this.calls.get(id);
-    this.calls.delete(id);
+  end(key: string, after: RecordBody | null): boolean {
+    const call = this.calls.get(key);
+    this.calls.delete(key);
     if (call === undefined || after === null || call.lookups.size === 0) return false;
     const earlier = this.entriesOf(call.before);
     return this.entriesOf(after).some((one) => call.lookups.has(one) && !earlier.includes(one));

@@ -1,7 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { RecordBody } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
-import { fullIdOf } from '../compat/record-identity.js';
 import type { CoordinationContext } from '../coordination/context.js';
 import type { Leadership } from '../coordination/election.js';
 import { toError } from '../coordination/errors.js';
@@ -21,6 +20,7 @@ import type {
   ReconcilerOptions,
   ReconcilerStatus,
 } from './reconciler-types.js';
+import { RecordKeys, type RecordName } from './record-keys.js';
 import { isConflict, ResultWriter } from './result-writer.js';
 import { UnsettledCalls } from './unsettled-calls.js';
 import { WorkQueue, type Priority } from './work-queue.js';
@@ -47,12 +47,13 @@ export interface ReconcilerDefinition {
   readonly kind: ReconciledKind;
   readonly options: ReconcilerOptions;
   readonly handler: ReconcileHandler;
-  readonly report: (error: unknown, id?: string) => void;
+  readonly report: (error: unknown, record?: RecordName) => void;
   readonly closeSignal: AbortSignal;
   readonly isReconciled: (kind: KindReference) => Promise<boolean>;
 }
 
-interface Failure extends FailingRecord {
+interface Failure extends Pick<FailingRecord, 'error' | 'failures'> {
+  readonly key: string;
   /** The number of the consecutive failed calls that a watch had asked for. */
   readonly wakes: number;
   /** The monotonic time from which a watch may queue the record. */
@@ -64,18 +65,20 @@ interface Failure extends FailingRecord {
  * Schedules the calls of one period of leadership.
  *
  * Invariants:
- * - A record that needs calls is queued, running, deferred or delayed. No collection holds an id
+ * - A record that needs calls is queued, running, deferred or delayed. No collection holds a key
  *   twice, or after its record and its call are gone.
  * - A record is not queued while its call runs, or while the cache lacks the last write to it.
  */
 export class ReconcileLoop {
   private readonly stopping = new AbortController();
   private readonly signal: AbortSignal;
+  private readonly keys: RecordKeys;
+  private readonly concurrency: number;
   private readonly caches: ReconcilerCaches;
   private readonly handlerCaller: HandlerCaller;
   private readonly resultWriter: ResultWriter;
   private readonly errorWriter: ErrorWriter;
-  private readonly workQueue = new WorkQueue();
+  private readonly workQueue: WorkQueue;
   private readonly delayQueue: DelayQueue<Priority>;
   private readonly running = new Set<string>();
   /** The running calls that have timed out or are inherited. `concurrency` does not count them. */
@@ -93,27 +96,35 @@ export class ReconcileLoop {
     private readonly leadership: Leadership,
   ) {
     const { clock } = context.core;
-    const { kind, options, handler, report } = definition;
+    const { kind, options, handler } = definition;
+    const keys = (this.keys = new RecordKeys(context.client, options.over !== undefined));
+    this.concurrency = options.concurrency ?? concurrencyDefault;
+    this.workQueue = new WorkQueue(keys, this.concurrency);
     this.signal = checkBeforeReading(this.stopping.signal, () => leadership.signal.aborted);
     // Every write in flight listens to the signal.
     setMaxListeners(0, this.signal);
     leadership.signal.addEventListener('abort', () => this.stop(leadership.signal.reason));
     this.handlerCaller = new HandlerCaller(clock, handler, options.timeoutMs, this.signal);
-    const scope = `${context.client.namespace}/${options.name}/${kind.name}`;
+    const scope = `${context.client.namespace}/${options.name}/${kind.name}/${options.over ?? ''}`;
     this.unsettledCalls = new UnsettledCalls(context.core, scope);
-    this.resultWriter = new ResultWriter(context, kind, this.signal);
-    const cached = (id: string): RecordBody | null => this.caches.reconciled.get(id);
-    this.errorWriter = new ErrorWriter(context, { kind, signal: this.signal, cached, report });
-    this.delayQueue = new DelayQueue(clock, (id, priority) => this.enqueue(id, priority));
-    this.caches = new ReconcilerCaches(context.client, kind.name, options, {
+    this.resultWriter = new ResultWriter(context, kind, keys, this.signal);
+    this.errorWriter = new ErrorWriter(context, {
+      kind,
+      keys,
+      signal: this.signal,
+      cached: (key) => this.caches.find(key),
+      report: (error, key) => definition.report(error, keys.nameOf(key)),
+    });
+    this.delayQueue = new DelayQueue(clock, (key, priority) => this.enqueue(key, priority));
+    this.caches = new ReconcilerCaches(context.client, kind.name, keys, options, {
       onChange: (record, before) => {
-        const id = fullIdOf((record ?? before) as RecordBody);
-        this.errorWriter.observe(id);
+        const key = keys.keyOf((record ?? before) as RecordBody);
+        this.errorWriter.observe(key);
         // The changes during a call are examined when the call ends.
-        if (!this.running.has(id)) this.examine(id, before);
+        if (!this.running.has(key)) this.examine(key, before);
       },
-      onMapped: (id) => this.enqueueOrDelay(id, 'changed'),
-      onError: report,
+      onMapped: (key) => this.enqueueOrDelay(key, 'changed'),
+      onError: definition.report,
       isReconciled: definition.isReconciled,
     });
   }
@@ -129,8 +140,8 @@ export class ReconcileLoop {
       queued: this.workQueue.size,
       running: this.running.size,
       oldestWaitMs: this.workQueue.oldestWaitMs(this.context.core.clock.monotonic()),
-      failing: [...this.failing.values()].map(({ id, error, failures }) => ({
-        id,
+      failing: [...this.failing.values()].map(({ key, error, failures }) => ({
+        ...this.keys.nameOf(key),
         error,
         failures,
       })),
@@ -168,17 +179,18 @@ export class ReconcileLoop {
   }
 
   private inheritCalls(): void {
-    for (const id of this.unsettledCalls.inherit((settled) => this.endCall(settled, null))) {
-      this.running.add(id);
-      this.markOverdue(id, new Error('a call of an earlier leadership has not finished'));
+    for (const key of this.unsettledCalls.inherit((settled) => this.endCall(settled, null))) {
+      this.running.add(key);
+      this.markOverdue(key, new Error('a call of an earlier leadership has not finished'));
     }
   }
 
-  private markOverdue(id: string, error: Error): void {
-    this.overdue.add(id);
-    this.caches.lookupTracker.end(id, null);
+  private markOverdue(key: string, error: Error): void {
+    this.overdue.add(key);
+    this.workQueue.release(key);
+    this.caches.lookupTracker.end(key, null);
     // An overdue call also holds up the generations that followed its own.
-    if (!this.signal.aborted) this.recordFailure(id, this.find(id), error);
+    if (!this.signal.aborted) this.recordFailure(key, this.find(key), error);
     this.wake();
   }
 
@@ -192,73 +204,73 @@ export class ReconcileLoop {
     for (const isUnfinished of [true, false]) {
       for (const record of this.caches.reconciled.all()) {
         if (this.definition.kind.isUnfinished(record) !== isUnfinished) continue;
-        this.enqueue(fullIdOf(record), 'routine');
+        this.enqueue(this.keys.keyOf(record), 'routine');
       }
     }
   }
 
   /** Returns the cached record, or null if it is gone or needs no further calls. */
-  private find(id: string): RecordBody | null {
-    const record = this.caches.reconciled.get(id);
+  private find(key: string): RecordBody | null {
+    const record = this.caches.find(key);
     return record !== null && this.definition.kind.methodFor(record) !== null ? record : null;
   }
 
   /** Returns the cached record if it still has the generation of `seen`. */
-  private findUnchanged(id: string, seen: RecordBody | null): RecordBody | null {
+  private findUnchanged(key: string, seen: RecordBody | null): RecordBody | null {
     const { kind } = this.definition;
-    const record = this.find(id);
+    const record = this.find(key);
     return seen && record && kind.generationOf(record) === kind.generationOf(seen) ? record : null;
   }
 
-  private enqueue(id: string, wanted: Priority): void {
-    if (this.find(id) === null) return;
-    const priority = this.deferred.get(id) === 'changed' ? 'changed' : wanted;
-    this.delayQueue.delete(id);
-    if (this.running.has(id) || this.resultWriter.isAheadOfCache(id)) {
-      this.deferred.set(id, priority);
+  private enqueue(key: string, wanted: Priority): void {
+    if (this.find(key) === null) return;
+    const priority = this.deferred.get(key) === 'changed' ? 'changed' : wanted;
+    this.delayQueue.delete(key);
+    if (this.running.has(key) || this.resultWriter.isAheadOfCache(key)) {
+      this.deferred.set(key, priority);
       return;
     }
-    this.deferred.delete(id);
-    this.workQueue.add(id, priority, this.context.core.clock.monotonic());
+    this.deferred.delete(key);
+    this.workQueue.add(key, priority, this.context.core.clock.monotonic());
     this.wake();
   }
 
   /** Queues a record that has not changed itself, as early as its failures allow. */
-  private enqueueOrDelay(id: string, priority: Priority): void {
-    const failure = this.failing.get(id);
-    if (failure === undefined || this.running.has(id)) return this.enqueue(id, priority);
+  private enqueueOrDelay(key: string, priority: Priority): void {
+    const failure = this.failing.get(key);
+    if (failure === undefined || this.running.has(key)) return this.enqueue(key, priority);
     failure.isWoken = true;
-    this.deferred.delete(id);
-    this.delayQueue.set(id, priority, failure.wakeableAt - this.context.core.clock.monotonic());
+    this.deferred.delete(key);
+    this.delayQueue.set(key, priority, failure.wakeableAt - this.context.core.clock.monotonic());
   }
 
   /** Compares the cached record with an earlier state, and queues or forgets the record. */
-  private examine(id: string, before: RecordBody | null): void {
+  private examine(key: string, before: RecordBody | null): void {
     const { resultWriter, workQueue, delayQueue, deferred, failing } = this;
-    const record = this.find(id);
-    const isOwnWrite = record !== null && resultWriter.hasWritten(id, record);
-    resultWriter.observe(id, record);
-    const wasMissed = !resultWriter.isAheadOfCache(id) && this.caches.lookupTracker.end(id, record);
-    if (wasMissed) deferred.set(id, 'changed');
+    const record = this.find(key);
+    const isOwnWrite = record !== null && resultWriter.hasWritten(key, record);
+    resultWriter.observe(key, record);
+    const wasMissed =
+      !resultWriter.isAheadOfCache(key) && this.caches.lookupTracker.end(key, record);
+    if (wasMissed) deferred.set(key, 'changed');
     if (record === null) {
-      for (const collection of [workQueue, delayQueue, deferred, failing]) collection.delete(id);
-    } else if (!isOwnWrite && this.findUnchanged(id, before) === null) {
-      failing.delete(id);
-      this.enqueue(id, 'changed');
-    } else if (deferred.has(id)) this.enqueueOrDelay(id, deferred.get(id) as Priority);
+      for (const collection of [workQueue, delayQueue, deferred, failing]) collection.delete(key);
+    } else if (!isOwnWrite && this.findUnchanged(key, before) === null) {
+      failing.delete(key);
+      this.enqueue(key, 'changed');
+    } else if (deferred.has(key)) this.enqueueOrDelay(key, deferred.get(key) as Priority);
   }
 
   private startCalls(): void {
-    const { concurrency = concurrencyDefault } = this.definition.options;
     while (
-      this.running.size - this.overdue.size < concurrency &&
+      this.running.size - this.overdue.size < this.concurrency &&
       this.callsInTurn < callsPerTurnMax
     ) {
       const next = this.signal.aborted ? null : this.workQueue.take();
       if (next === null) return;
       if (this.callsInTurn === 0) setImmediate(() => this.beginTurn());
       this.callsInTurn += 1;
-      void this.process(next.id, next.priority);
+      void this.process(next.key, next.priority);
     }
   }
 
@@ -267,98 +279,101 @@ export class ReconcileLoop {
     this.wake();
   }
 
-  private async process(id: string, priority: Priority): Promise<void> {
-    const record = this.find(id) as RecordBody;
-    this.running.add(id);
-    const reportSettled = this.unsettledCalls.add(id);
-    this.caches.lookupTracker.begin(id, record);
+  private async process(key: string, priority: Priority): Promise<void> {
+    const record = this.find(key) as RecordBody;
+    this.running.add(key);
+    const reportSettled = this.unsettledCalls.add(key);
+    this.caches.lookupTracker.begin(key, record);
     try {
-      const result = await (this.resultWriter.hasUnsent(id)
-        ? this.repeatWrites(id)
-        : this.callAndWrite(id, record));
+      const result = await (this.resultWriter.hasUnsent(key)
+        ? this.repeatWrites(key)
+        : this.callAndWrite(key, record));
       if (result !== null) {
-        this.errorWriter.clear(id, record);
-        this.scheduleNextCall(id, priority, result);
+        this.errorWriter.clear(key, record);
+        this.scheduleNextCall(key, priority, result);
       }
     } catch (error) {
       // A step `unchanged` that stops an outdated call has done its job.
-      const isOutdated = isConflict(error) && this.findUnchanged(id, record) === null;
-      if (!isOutdated && !this.signal.aborted) this.recordFailure(id, record, error);
+      const isOutdated = isConflict(error) && this.findUnchanged(key, record) === null;
+      if (!isOutdated && !this.signal.aborted) this.recordFailure(key, record, error);
     }
-    if (!this.signal.aborted) this.scheduleRetry(id, priority);
+    if (!this.signal.aborted) this.scheduleRetry(key, priority);
     reportSettled();
-    this.endCall(id, record);
+    this.endCall(key, record);
   }
 
-  private endCall(id: string, seen: RecordBody | null): void {
-    this.running.delete(id);
-    this.overdue.delete(id);
-    if (!this.signal.aborted) this.examine(id, seen);
+  private endCall(key: string, seen: RecordBody | null): void {
+    this.running.delete(key);
+    this.overdue.delete(key);
+    this.workQueue.release(key);
+    if (!this.signal.aborted) this.examine(key, seen);
     this.wake();
   }
 
   /** A call follows unless the record is finalized, because a watch may have asked for one. */
-  private async repeatWrites(id: string): Promise<ReconcileResult> {
-    await this.resultWriter.send(id);
+  private async repeatWrites(key: string): Promise<ReconcileResult> {
+    await this.resultWriter.send(key);
     return { requeueAfterMs: 0 };
   }
 
   /** Returns null if the call was aborted, or if the record has changed in the meantime. */
-  private async callAndWrite(id: string, record: RecordBody): Promise<ReconcileResult | null> {
+  private async callAndWrite(key: string, record: RecordBody): Promise<ReconcileResult | null> {
     const { kind } = this.definition;
+    const client = this.keys.clientFor(key);
     const context = {
+      client,
       fence: this.leadership.fence,
-      unchanged: kind.unchangedStep(id, record),
-      cache: this.caches.createViews() as ReconcileContext['cache'],
+      unchanged: kind.unchangedStep(this.keys.idOf(key), record),
+      cache: this.caches.createViews(client.namespace) as ReconcileContext['cache'],
     };
     const method = kind.methodFor(record) as keyof ReconcileHandler;
-    const onTimeout = (error: Error): void => this.markOverdue(id, error);
+    const onTimeout = (error: Error): void => this.markOverdue(key, error);
     const result = await this.handlerCaller.call(method, record, context, onTimeout);
-    const current = this.findUnchanged(id, record);
+    const current = this.findUnchanged(key, record);
     if (result === null || current === null) return null;
-    this.resultWriter.add(id, kind.generationOf(current), kind.writesFor(current, result));
-    await this.resultWriter.send(id);
+    this.resultWriter.add(key, kind.generationOf(current), kind.writesFor(current, result));
+    await this.resultWriter.send(key);
     return result;
   }
 
-  private scheduleNextCall(id: string, priority: Priority, result: ReconcileResult): void {
+  private scheduleNextCall(key: string, priority: Priority, result: ReconcileResult): void {
     const { resyncMs = resyncMsDefault } = this.definition.options;
     const { requeueAfterMs = Infinity } = result;
-    this.failing.delete(id);
-    if (requeueAfterMs <= resyncMs) this.delayQueue.set(id, priority, requeueAfterMs);
-    else this.delayQueue.set(id, 'routine', this.withJitter(resyncMs));
+    this.failing.delete(key);
+    if (requeueAfterMs <= resyncMs) this.delayQueue.set(key, priority, requeueAfterMs);
+    else this.delayQueue.set(key, 'routine', this.withJitter(resyncMs));
   }
 
-  private scheduleRetry(id: string, priority: Priority): void {
-    const failure = this.failing.get(id);
+  private scheduleRetry(key: string, priority: Priority): void {
+    const failure = this.failing.get(key);
     if (failure === undefined) return;
     const delayMs = this.retryDelayMs(failure);
     const wokenDelayMs = failure.wakes < immediateWakesMax ? 0 : Math.min(delayMs, wokenRetryMsMax);
     failure.wakeableAt = this.context.core.clock.monotonic() + wokenDelayMs;
-    this.delayQueue.set(id, priority, delayMs);
+    this.delayQueue.set(key, priority, delayMs);
   }
 
-  private recordFailure(id: string, seen: RecordBody | null, thrown: unknown): void {
-    const previous = this.failing.get(id);
+  private recordFailure(key: string, seen: RecordBody | null, thrown: unknown): void {
+    const previous = this.failing.get(key);
     const failures = (previous?.failures ?? 0) + 1;
     const wakes = previous?.isWoken === true ? previous.wakes + 1 : 0;
-    const failure = { id, error: toError(thrown), failures, wakes, wakeableAt: 0, isWoken: false };
-    this.failing.set(id, failure);
+    const failure = { key, error: toError(thrown), failures, wakes, wakeableAt: 0, isWoken: false };
+    this.failing.set(key, failure);
     const hasLostRace = isConflict(thrown) || isRuleViolation(thrown, 'capacity');
     if (hasLostRace && failures <= quietRacesMax) return;
     if (this.waitsForChildren(failure)) {
-      if (seen !== null) this.errorWriter.clear(id, seen);
+      if (seen !== null) this.errorWriter.clear(key, seen);
       return;
     }
     if (seen !== null) this.errorWriter.store(seen, failure);
-    this.definition.report(failure.error, id);
+    this.definition.report(failure.error, this.keys.nameOf(key));
   }
 
-  private waitsForChildren({ id, error }: FailingRecord): boolean {
-    return this.resultWriter.hasUnsent(id) && isRuleViolation(error, 'removed-without-dependents');
+  private waitsForChildren({ key, error }: Failure): boolean {
+    return this.resultWriter.hasUnsent(key) && isRuleViolation(error, 'removed-without-dependents');
   }
 
-  private retryDelayMs(failure: FailingRecord): number {
+  private retryDelayMs(failure: Failure): number {
     const maxMs = this.waitsForChildren(failure) ? childrenRetryMsMax : retryMsMax;
     return this.withJitter(Math.min(retryMsMin * 2 ** (failure.failures - 1), maxMs));
   }

@@ -1,25 +1,26 @@
-import type { RecordBody } from '@metad/contract';
+import { ALL_NAMESPACES, type RecordBody } from '@metad/contract';
 import { canonicalJson, isObject } from '@metad/foundation';
 import { fullIdOf, kindOf } from '../compat/record-identity.js';
 import { copyRecord } from '../copy.js';
 import type { KindName } from '../kinds/any-kind.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
-import { createCacheView, createCopier } from './cache-view.js';
+import { createCacheView, createCopier, type Indexes, type ReadableCache } from './cache-view.js';
 import { nameOfKind } from './check-reconciler.js';
 import { LookupTracker } from './lookup-tracker.js';
+import { indexesByNamespace, viewOfNamespace } from './namespace-view.js';
 import type {
   KindReference,
   ReconcilerCache,
   ReconcilerOptions,
   ReconcilerWatch,
 } from './reconciler-types.js';
+import type { RecordKeys } from './record-keys.js';
 
 type Changed = RecordBody | null;
 
-const indexEntry = (index: string, value: string): string => JSON.stringify([index, value]);
-
-type Indexes = NonNullable<CacheOptions<RecordBody>['indexes']>;
+const indexEntry = (namespace: string, index: string, value: string): string =>
+  JSON.stringify([namespace, index, value]);
 
 const withCopiedRecords = (indexes: Indexes): Indexes =>
   Object.fromEntries(
@@ -41,8 +42,8 @@ function changesOnlyLastError(record: Changed, before: Changed): boolean {
 interface CacheListener {
   /** Called when a record of the reconciled kind has changed. */
   onChange(record: Changed, before: Changed): void;
-  /** Called with each id that the `map` of a watch returns. */
-  onMapped(id: string): void;
+  /** Called with the key of each record that the `map` of a watch returns. */
+  onMapped(key: string): void;
   onError(error: unknown): void;
   isReconciled(kind: KindReference): Promise<boolean>;
 }
@@ -63,10 +64,12 @@ export class ReconcilerCaches {
   constructor(
     client: MetadClient,
     private readonly reconciledKind: string,
+    private readonly keys: RecordKeys,
     { watches = [], indexes, freeze = false }: ReconcilerOptions,
     private readonly listener: CacheListener,
   ) {
     this.isFrozen = freeze;
+    const source = keys.spansNamespaces ? client.in(ALL_NAMESPACES) : client;
     for (const kind of new Set([reconciledKind, ...watches.map((one) => nameOfKind(one.kind))])) {
       const watchesOfKind = watches.filter((watch) => nameOfKind(watch.kind) === kind);
       const ownIndexes = { ...(kind === reconciledKind && indexes) };
@@ -74,10 +77,11 @@ export class ReconcilerCaches {
         (all, watch) => ({ ...all, ...watch.indexes }),
         ownIndexes,
       );
+      const safeIndexes = freeze ? allIndexes : withCopiedRecords(allIndexes);
       const options: CacheOptions<RecordBody> = {
         consistency: 'linearizable',
         freeze,
-        indexes: freeze ? allIndexes : withCopiedRecords(allIndexes),
+        indexes: keys.spansNamespaces ? indexesByNamespace(safeIndexes) : safeIndexes,
         onChange: (record, before) => {
           if (!this.isReporting) return;
           if (kind === reconciledKind) listener.onChange(record, before);
@@ -89,8 +93,8 @@ export class ReconcilerCaches {
         },
         onError: (error) => listener.onError(error),
       };
-      if (kind === reconciledKind) this.reconciledIndexes = options.indexes;
-      const cache: unknown = client.cache(kind as KindName, options);
+      if (kind === reconciledKind) this.reconciledIndexes = safeIndexes;
+      const cache: unknown = source.cache(kind as KindName, options);
       this.byKind.set(kind, cache as RecordCache<RecordBody>);
     }
     this.reconciled = this.get(reconciledKind);
@@ -104,10 +108,19 @@ export class ReconcilerCaches {
     return this.isReporting && this.all().every((cache) => cache.isConnected);
   }
 
+  /** Returns the cached record of the reconciled kind. */
+  find(key: string): RecordBody | null {
+    return this.reconciled.get(this.keys.idOf(key), this.keys.namespaceOf(key));
+  }
+
   /** Returns the function `cache` for one call, which gets the same copy of a record every time. */
-  createViews(): (kind: KindReference) => ReconcilerCache {
+  createViews(namespace: string): (kind: KindReference) => ReconcilerCache {
     const copy = this.isFrozen ? null : createCopier();
-    return (kind) => createCacheView(this.get(kind), copy);
+    return (kind) => createCacheView(this.narrow(this.get(kind), namespace), copy);
+  }
+
+  private narrow(cache: ReadableCache, namespace: string): ReadableCache {
+    return this.keys.spansNamespaces ? viewOfNamespace(cache, namespace) : cache;
   }
 
   private get(kind: KindReference): RecordCache<RecordBody> {
@@ -142,7 +155,9 @@ export class ReconcilerCaches {
   private indexEntriesOf(record: RecordBody): string[] {
     return Object.entries(this.reconciledIndexes ?? {}).flatMap(([index, valuesOf]) => {
       try {
-        return [valuesOf(record) ?? []].flat().map((value) => indexEntry(index, value));
+        return [valuesOf(record) ?? []]
+          .flat()
+          .map((value) => indexEntry(record.namespace, index, value));
       } catch {
         // The cache has reported this error.
         return [];
@@ -169,13 +184,14 @@ export class ReconcilerCaches {
   }
 
   private map(watch: ReconcilerWatch, record: Changed, before: Changed): void {
+    const { namespace } = (record ?? before) as RecordBody;
     const invalid = (): Error =>
       new TypeError(
         `the map of ${nameOfKind(watch.kind)} must return an array of ids or of ${this.reconciledKind} records`,
       );
     const copy = this.isFrozen ? null : createCopier();
-    const view = createCacheView(this.reconciled, copy, (index, value) =>
-      this.lookupTracker.add(indexEntry(index, value)),
+    const view = createCacheView(this.narrow(this.reconciled, namespace), copy, (index, value) =>
+      this.lookupTracker.add(indexEntry(namespace, index, value)),
     );
     try {
       const given = (one: Changed): Changed => (one && copy ? copy(one) : one);
@@ -184,7 +200,12 @@ export class ReconcilerCaches {
       for (const item of ids as Iterable<RecordBody | string>) {
         const id = isObject(item) && kindOf(item) === this.reconciledKind ? fullIdOf(item) : item;
         if (typeof id !== 'string') throw invalid();
-        this.listener.onMapped(id);
+        if (this.keys.spansNamespaces && typeof item !== 'string' && item.namespace !== namespace) {
+          throw new TypeError(
+            `the map of ${nameOfKind(watch.kind)} returned a record of the namespace ${item.namespace} for a change in ${namespace}; a change wakes only records of its own namespace`,
+          );
+        }
+        this.listener.onMapped(this.keys.join(namespace, id));
       }
     } catch (error) {
       this.listener.onError(error);

@@ -20,6 +20,7 @@ import type {
   ReconcilerStatus,
   RunningReconciler,
 } from './reconciler-types.js';
+import { formatRecordName, type RecordName } from './record-keys.js';
 
 /** The real time between two checks of `idle()`. */
 const idlePollMs = 2;
@@ -86,13 +87,18 @@ export class ReconcilerInstance implements RunningReconciler {
     await this.election?.close();
   }
 
-  /** Of two reconcilers that share an election but not a kind, one would never work. */
+  /** Of two reconcilers that share an election but not their records, one would never work. */
   private checkNameAgainst({ context, kind, options }: ReconcilerInstance): void {
     if (context.client.namespace !== this.context.client.namespace) return;
     requireArgument(
       options.name !== this.options.name || nameOfKind(kind) === nameOfKind(this.kind),
       'name',
       `is already used by a reconciler of ${nameOfKind(kind)}`,
+    );
+    requireArgument(
+      options.name !== this.options.name || options.over === this.options.over,
+      'name',
+      `is already used by a reconciler ${options.over === undefined ? 'without' : 'with'} the option over`,
     );
   }
 
@@ -156,9 +162,11 @@ export class ReconcilerInstance implements RunningReconciler {
     return declaration.reconciled === true;
   }
 
-  private report(thrown: unknown, id?: string): void {
+  private report(thrown: unknown, record?: RecordName): void {
     const { name, onError } = this.options;
-    const subject = id === undefined ? `reconciler ${name}` : `reconciler ${name}: ${id}`;
-    reportError(subject, thrown, onError && ((error) => onError(error, id)));
+    const { id, namespace } = record ?? {};
+    const subject = `reconciler ${name}${record === undefined ? '' : `: ${formatRecordName(record)}`}`;
+    const names = namespace === undefined ? [id] : [id, namespace];
+    reportError(subject, thrown, onError && ((error) => onError(error, ...names)));
   }
 }

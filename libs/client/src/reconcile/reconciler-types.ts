@@ -4,6 +4,7 @@ import type { RecordBody } from '@metad/contract';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
 import type { RecordOfKind } from '../kinds/catalog.js';
 import type { KindFinalizer, KindPutData, KindRecord } from '../kinds/handle-types.js';
+import type { MetadClient } from '../metad-client.js';
 import type { CheckStep } from '../transaction/transaction-types.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
 
@@ -59,9 +60,17 @@ export interface ReconcilerOptions<
 > {
   /** The name of the election. Of all instances with this name in a namespace, one works. */
   readonly name: string;
+  /**
+   * Reconciles the records of all namespaces. The election stays in the client's namespace. Caches,
+   * watches and results act in the namespace of each record. Default: only the client's namespace.
+   */
+  readonly over?: '_all' | undefined;
   /** The kind's finalizer whose cleanup the handler's `finalize` performs. */
   readonly finalizer?: (Kind extends AnyKindDeclaration ? KindFinalizer<Kind> : string) | undefined;
-  /** Maximum number of calls that run at the same time and have not timed out. Default 8. */
+  /**
+   * Maximum number of calls that run at the same time and have not timed out. With `over`, one
+   * namespace gets at most half of them, rounded up. Default 8.
+   */
   readonly concurrency?: number | undefined;
   /** The time to live of the leadership, as in `elect`. */
   readonly ttlMs?: number | undefined;
@@ -84,8 +93,11 @@ export interface ReconcilerOptions<
   readonly watches?:
     | readonly []
     | { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
-  /** Receives errors, each with the id of its record if it has one. Default: a process warning. */
-  readonly onError?: ((error: Error, id?: string) => void) | undefined;
+  /**
+   * Receives errors, each with the id of its record if it has one, and with `over` also with the
+   * record's namespace. Default: a process warning.
+   */
+  readonly onError?: ((error: Error, id?: string, namespace?: string) => void) | undefined;
 }
 
 export interface ReconcileContext<
@@ -100,6 +112,15 @@ export interface ReconcileContext<
   readonly unchanged: CheckStep;
   /** Returns the cache of the reconciled kind or of a watched kind. Its records are copied or frozen. */
   readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
+}
+
+/** The context that a handler receives. A handler that needs no client can declare `ReconcileContext`. */
+export interface ReconcileContextWithClient<
+  Cached = KindReference,
+  K extends KindDeclaration = KindDeclaration,
+> extends ReconcileContext<Cached, K> {
+  /** The reconciler's client, in the namespace of the call's record. */
+  readonly client: MetadClient<K>;
 }
 
 export interface ReconcileResult<Kind = string, K extends KindDeclaration = KindDeclaration> {
@@ -121,11 +142,12 @@ export interface ReconcileHandler<
   K extends KindDeclaration = KindDeclaration,
   Reconciled = HandlerResult<Kind, K>,
   Finalized = HandlerResult<Kind, K>,
+  Context = ReconcileContext<Cached, K>,
 > {
   /** Makes the outside world match a record. */
-  reconcile(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Reconciled;
+  reconcile(record: RecordFor<Kind, K>, context: Context): Reconciled;
   /** Cleans up after a record that is being deleted. `reconcile` may never have seen the record. */
-  finalize?(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Finalized;
+  finalize?(record: RecordFor<Kind, K>, context: Context): Finalized;
 }
 
 /** The paths of the members of `Given`, at any depth, that `Declared` lacks. */
@@ -158,12 +180,21 @@ export type KnownMembersOnly<Result, Kind, K extends KindDeclaration = KindDecla
 export type HandlerArgument<Kind, Cached, K extends KindDeclaration, Reconciled, Finalized> = [
   Kind,
 ] extends [KindReference]
-  ? ReconcileHandler<Kind, Cached, K, Reconciled, Finalized> &
+  ? ReconcileHandler<
+      Kind,
+      Cached,
+      K,
+      Reconciled,
+      Finalized,
+      ReconcileContextWithClient<Cached, K>
+    > &
       KnownMembersOnly<Reconciled | Finalized, Kind, K>
   : never;
 
 export interface FailingRecord {
   readonly id: string;
+  /** Present only in a reconciler with `over`. */
+  readonly namespace?: string | undefined;
   /** The error of the latest attempt. */
   readonly error: Error;
   /** Number of consecutive failures since the record last changed. */

@@ -3,6 +3,7 @@ import { uuidV7 } from '../call/uuid-v7.js';
 import type { CoordinationContext } from '../coordination/context.js';
 import { isTransient } from '../coordination/errors.js';
 import type { ReconciledKind, ResultWrite } from './reconciled-kind.js';
+import type { RecordKeys } from './record-keys.js';
 
 /** The writes for one generation of a record. */
 interface Progress {
@@ -28,27 +29,28 @@ export class ResultWriter {
   constructor(
     private readonly context: CoordinationContext,
     private readonly kind: ReconciledKind,
+    private readonly keys: RecordKeys,
     private readonly signal: AbortSignal,
   ) {}
 
   /** Returns true if a write has failed, and must be repeated before the record's next call. */
-  hasUnsent(id: string): boolean {
-    return (this.progress.get(id)?.unsent.length ?? 0) > 0;
+  hasUnsent(key: string): boolean {
+    return (this.progress.get(key)?.unsent.length ?? 0) > 0;
   }
 
   /** Returns true if the record's version is the result of the latest status write. */
-  hasWritten(id: string, record: RecordBody): boolean {
-    return this.progress.get(id)?.version === record.version;
+  hasWritten(key: string, record: RecordBody): boolean {
+    return this.progress.get(key)?.version === record.version;
   }
 
   /** Returns true if the cache did not show an acknowledged write when `observe` was last called. */
-  isAheadOfCache(id: string): boolean {
-    return this.progress.get(id)?.unsent.length === 0;
+  isAheadOfCache(key: string): boolean {
+    return this.progress.get(key)?.unsent.length === 0;
   }
 
   /** Forgets the writes that the cached record shows or makes obsolete. */
-  observe(id: string, cached: RecordBody | null): void {
-    const progress = this.progress.get(id);
+  observe(key: string, cached: RecordBody | null): void {
+    const progress = this.progress.get(key);
     if (progress === undefined) return;
     const { generation, unsent, version, isFinalized } = progress;
     const isDone =
@@ -56,20 +58,21 @@ export class ResultWriter {
       this.kind.generationOf(cached) !== generation ||
       this.kind.methodFor(cached) === null ||
       (unsent.length === 0 && !isFinalized && cached.version >= version);
-    if (isDone) this.progress.delete(id);
+    if (isDone) this.progress.delete(key);
   }
 
-  add(id: string, generation: unknown, unsent: ResultWrite[]): void {
-    this.progress.set(id, { generation, unsent, commandId: null, version: 0, isFinalized: false });
+  add(key: string, generation: unknown, unsent: ResultWrite[]): void {
+    this.progress.set(key, { generation, unsent, commandId: null, version: 0, isFinalized: false });
   }
 
   /**
    * Sends the record's unsent writes. After an error, a write stays unsent if it is a finalization
    * or the error is transient. A conflict is no error, because its cause queues the record again.
    */
-  async send(id: string): Promise<void> {
-    const { client, core } = this.context;
-    const progress = this.progress.get(id);
+  async send(key: string): Promise<void> {
+    const { core } = this.context;
+    const client = this.keys.clientFor(key);
+    const progress = this.progress.get(key);
     if (progress === undefined) return;
     for (const { command, data, expect, isFinalization } of [...progress.unsent]) {
       const commandId = (progress.commandId ??= uuidV7(core.clock.now()));

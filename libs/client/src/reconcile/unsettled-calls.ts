@@ -2,8 +2,8 @@ import type { ClientCore } from '../client-core.js';
 
 interface UnsettledCall {
   readonly scope: string;
-  readonly id: string;
-  onSettled?: (id: string) => void;
+  readonly key: string;
+  onSettled?: (key: string) => void;
 }
 
 const callsByClient = new WeakMap<ClientCore, Set<UnsettledCall>>();
@@ -24,19 +24,19 @@ export class UnsettledCalls {
   }
 
   /** Registers a call, and returns the function that reports its end. */
-  add(id: string): () => void {
-    const call: UnsettledCall = { scope: this.scope, id };
+  add(key: string): () => void {
+    const call: UnsettledCall = { scope: this.scope, key };
     this.calls.add(call);
     return () => {
       this.calls.delete(call);
-      call.onSettled?.(id);
+      call.onSettled?.(key);
     };
   }
 
-  /** Returns the record ids of the current calls. `onSettled` replaces their earlier listener. */
-  inherit(onSettled: (id: string) => void): string[] {
+  /** Returns the record keys of the current calls. `onSettled` replaces their earlier listener. */
+  inherit(onSettled: (key: string) => void): string[] {
     const calls = [...this.calls].filter(({ scope }) => scope === this.scope);
     for (const call of calls) call.onSettled = onSettled;
-    return calls.map(({ id }) => id);
+    return calls.map(({ key }) => key);
   }
 }

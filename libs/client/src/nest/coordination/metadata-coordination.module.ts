@@ -8,6 +8,7 @@ import {
 import { DiscoveryModule, DiscoveryService, MetadataScanner } from '@nestjs/core';
 import { describeProvider } from '@metad/foundation';
 import type { MetadClient } from '../../metad-client.js';
+import { formatRecordName } from '../../reconcile/record-keys.js';
 import { METADATA_CLIENT } from '../metadata-client.module.js';
 import { handlerStartersOf, type RunningHandler } from './decorators.js';
 import { ReconcilerRegistry } from './reconciler-registry.js';
@@ -16,7 +17,9 @@ import { reconcilerStarterOf } from './reconciler.decorator.js';
 /** A decorated method or class. */
 interface Decorated {
   readonly name: string;
-  readonly start: (onError: (error: Error, id?: string) => void) => RunningHandler;
+  readonly start: (
+    onError: (error: Error, id?: string, namespace?: string) => void,
+  ) => RunningHandler;
 }
 
 /**
@@ -41,8 +44,11 @@ export class MetadataCoordinationModule implements OnApplicationBootstrap, OnMod
   async onApplicationBootstrap(): Promise<void> {
     for (const { name, start, isSingleton } of this.findDecorated()) {
       const logger = new Logger(name);
-      const logError = ({ message, stack }: Error, id?: string): void =>
-        logger.error(id === undefined ? message : `${id}: ${message}`, stack);
+      const logError = ({ message, stack }: Error, id?: string, namespace?: string): void =>
+        logger.error(
+          id === undefined ? message : `${formatRecordName({ id, namespace })}: ${message}`,
+          stack,
+        );
       try {
         if (!isSingleton) throw new Error('the class must not be request-scoped or transient');
         this.running.push(start(logError));
