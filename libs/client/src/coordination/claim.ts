@@ -102,7 +102,13 @@ async function claim(
       // A reply that arrives late leaves too little time for the first renewal. Repeating the claim
       // starts the time to live again, and returns a new fence if the first claim has expired.
       if (fence !== undefined && usableMs(core.clock, sentAt, ttlMs) > ttlMs / 2) {
-        const lease = new Lease(core.clock, { key, owner, fence, ttlMs }, sentAt, release);
+        const lease = new Lease(
+          core.clock,
+          context.client.namespace,
+          { key, owner, fence, ttlMs },
+          sentAt,
+          release,
+        );
         void lease.ended.then(core.onClose(() => lease.lose('the client is closed')));
         return lease;
       }

@@ -1,4 +1,5 @@
 import type { Clock } from '@metad/foundation';
+import { bindStep } from '../kinds/kind-steps.js';
 import type { CheckStep } from '../transaction/transaction-types.js';
 import { abortError } from './errors.js';
 
@@ -74,6 +75,7 @@ export class Lease implements Claim {
 
   constructor(
     private readonly clock: Clock,
+    private readonly namespace: string,
     claim: Claim,
     /** The time at which the latest acknowledged claim or renewal was first sent. */
     public sentAt: Instant,
@@ -111,11 +113,12 @@ export class Lease implements Claim {
   /** A step that fails unless the cluster still has this claim. */
   get held(): CheckStep {
     const { key, owner, fence } = this;
-    return {
+    const step: CheckStep = {
       command: 'check',
       data: { kind: '_lock', id: describeKey(key) },
       expect: { owner, fence },
     };
+    return bindStep(step, this.namespace, 'is `held`, which checks a lock');
   }
 
   /** Aborts the signal because the claim can no longer be relied on. */

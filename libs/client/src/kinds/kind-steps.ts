@@ -20,16 +20,22 @@ import type {
 import { findCommand, toKeyFields, type KindNames, type RecordUpdate } from './kind-names.js';
 import { limitToKnownFields } from './known-fields.js';
 
-/** The namespace of the handle that built each step. The protocol's steps have no namespace. */
-const stepNamespaces = new WeakMap<object, string>();
+/** The namespace for which each step was built. The protocol's steps have no namespace. */
+const stepOrigins = new WeakMap<object, { readonly namespace: string; readonly origin: string }>();
 
-/** Throws INVALID_ARGUMENT for a step that would act on another namespace than its handle's. */
+/** Restricts a step to a namespace. `origin` begins the error's reason, as in `checks a lock`. */
+export function bindStep<Step extends object>(step: Step, namespace: string, origin: string): Step {
+  stepOrigins.set(step, { namespace, origin });
+  return step;
+}
+
+/** Throws INVALID_ARGUMENT for a step that would act on another namespace than it was built for. */
 export function checkStepNamespaces(steps: unknown, namespace: string): void {
   if (!Array.isArray(steps)) return;
   for (const [at, step] of (steps as object[]).entries()) {
-    const intended = stepNamespaces.get(step) ?? namespace;
-    if (intended === namespace) continue;
-    const reason = `was built by a handle of the namespace ${intended}, but would run in ${namespace}`;
+    const intended = stepOrigins.get(step);
+    if (intended === undefined || intended.namespace === namespace) continue;
+    const reason = `${intended.origin} of the namespace ${intended.namespace}, but would run in ${namespace}`;
     throw invalidFieldError(`steps.${at}`, reason);
   }
 }
@@ -122,7 +128,6 @@ export class KindSteps<K extends AnyKindDeclaration> {
   }
 
   private inNamespace<Step extends object>(step: Step): Step {
-    stepNamespaces.set(step, this.namespace);
-    return step;
+    return bindStep(step, this.namespace, 'was built by a handle');
   }
 }

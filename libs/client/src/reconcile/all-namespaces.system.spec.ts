@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import type { MetadClient } from '../index.js';
-import { MemoryMetad } from '../testing/index.js';
+import { MetadClient } from '../index.js';
+import { ManualClock, MemoryMetad } from '../testing/index.js';
 
 const text = { type: 'text', optional: true };
 const status = { type: 'object', optional: true, fields: { address: text } };
@@ -17,6 +17,7 @@ const kinds = [
 
 let memory: MemoryMetad;
 let fleet: MetadClient;
+let clients: MetadClient[];
 let calls: string[];
 let errors: unknown[][];
 let gates: (() => void)[];
@@ -50,14 +51,36 @@ const until = async (holds) => {
   while (!(await holds())) await new Promise((resolve) => setTimeout(resolve, 2));
 };
 
+/** Returns a client whose requests a test can list, and whose patches it can delay. */
+async function connect(options = {}) {
+  const { connection, clock }: any = memory.wire;
+  const publish = connection.publish.bind(connection);
+  const link = { subjects: [] as string[], delayed: null as (() => void)[] | null };
+  connection.publish = (subject, payload, publishOptions) => {
+    const send = () => publish(subject, payload, publishOptions);
+    link.subjects.push(subject);
+    if (link.delayed && subject.includes('PatchDatabase')) link.delayed.push(send);
+    else send();
+  };
+  const client = await MetadClient.over(connection, {
+    namespace: 'fleet',
+    kinds,
+    clock,
+    routing: 'any',
+    ...options,
+  });
+  clients.push(client);
+  return Object.assign(link, { client });
+}
+
 beforeEach(async () => {
   memory = new MemoryMetad({ kinds, partitions: 2 });
   fleet = await memory.client('fleet');
-  [calls, errors, gates] = [[], [], []];
+  [clients, calls, errors, gates] = [[], [], [], []];
 });
 
 afterEach(async () => {
-  const closed = memory.close();
+  const closed = Promise.all(clients.map((client) => client.close())).then(() => memory.close());
   for (const open of gates) open();
   await closed;
 });
@@ -78,7 +101,10 @@ describe('a reconciler over all namespaces', () => {
     await reconciler.idle();
     for (const namespace of ['acme', 'globex', 'fleet']) {
       const data = await read(namespace, 'db');
-      expect(data).toMatchObject({ status: { address: namespace }, observedGeneration: data.generation });
+      expect(data).toMatchObject({
+        status: { address: namespace },
+        observedGeneration: data.generation,
+      });
       expect(data.lastError).toBeUndefined();
     }
     expect((await read('broken', 'db')).lastError.message).toBe('boom');
@@ -181,10 +207,102 @@ describe('a reconciler over all namespaces', () => {
     expect(stored.filter(({ lastError }) => lastError).length).toBeLessThan(200);
   });
 
+  it('sends as much for many namespaces as for one, at its start and while it is idle', async () => {
+    const countRequests = async () => {
+      const { client, subjects } = await connect();
+      const reconciler = start(undefined, {
+        client,
+        resyncMs: 10_000,
+        watches: [{ kind: 'cell', map: () => [] }],
+      });
+      await until(() => reconciler.status().isLeader);
+      await reconciler.idle();
+      const watches = subjects.filter((subject) => subject.includes('.watch.')).length;
+      subjects.length = 0;
+      await memory.advance(60_000);
+      await reconciler.idle();
+      const commands = subjects.filter((subject) => subject.includes('.cmd.')).length;
+      await client.close();
+      return { watches, commands };
+    };
+    await put('customer0', 'db');
+    const ofOne = await countRequests();
+    for (let at = 1; at < 30; at += 1) await put(`customer${at}`, 'db');
+    expect(await countRequests()).toEqual(ofOne);
+    expect(Math.min(ofOne.watches, ofOne.commands)).toBeGreaterThan(0);
+  });
+
   it('refuses a client of _all, another value of over, and a name that is in use without it', () => {
     expect(() => start(undefined, { client: fleet.in('_all') })).toThrow(/option over: '_all'/);
     expect(() => start(undefined, { over: 'acme' })).toThrow("over must be '_all'");
     start(undefined, { over: undefined });
     expect(() => start()).toThrow('name is already used by a reconciler without the option over');
+  });
+});
+
+describe('fencing across namespaces', () => {
+  /** Elects another leader. The former one has its own clock, and is thus like a paused process. */
+  async function replaceLeader() {
+    await memory.advance(20_000);
+    const next = start(({ data }) => ({ status: { address: `next ${data.cell}` } }));
+    await until(() => next.status().isLeader);
+    await next.idle();
+  }
+
+  it('discards the result of a call that outlasts its leadership', async () => {
+    await put('acme', 'db', { cell: 'eu' });
+    const clock = new ManualClock();
+    const former = await connect({ clock });
+    const reconciler = start(() => hang().then(() => ({ status: { address: 'former' } })), {
+      client: former.client,
+    });
+    await until(() => calls.length === 1);
+    await replaceLeader();
+    former.delayed = [];
+    await clock.advance(20_000);
+    gates[0]!();
+    await reconciler.close();
+    expect(former.delayed).toEqual([]);
+    expect((await read('acme', 'db')).status).toEqual({ address: 'next eu' });
+  });
+
+  it('rejects a late result and a late step unchanged of an earlier generation', async () => {
+    await put('acme', 'db', { cell: 'eu' });
+    const former = await connect({ clock: new ManualClock() });
+    former.delayed = [];
+    let late;
+    const reconcile = (_record, context) => {
+      late ??= context;
+      return { status: { address: 'former' } };
+    };
+    start(reconcile, { client: former.client });
+    await until(() => former.delayed!.length === 1);
+    await put('acme', 'db', { cell: 'us' });
+    await replaceLeader();
+    former.delayed[0]!();
+    await expect(late.client.transaction([late.unchanged])).rejects.toMatchObject({
+      code: 'PRECONDITION_FAILED',
+    });
+    expect((await read('acme', 'db')).status).toEqual({ address: 'next us' });
+  });
+
+  it('refuses the steps held and unchanged in another namespace', async () => {
+    const write = { command: 'PutCell', data: { name: 'eu' } };
+    const lock = await fleet.lock('billing');
+    for (const method of ['transaction', 'batch']) {
+      await expect(fleet.in('acme')[method]([lock.held, write])).rejects.toMatchObject({
+        code: 'INVALID_ARGUMENT',
+        message: expect.stringMatching(/`held`.* namespace fleet, but would run in acme/),
+      });
+    }
+    await fleet.transaction([lock.held, write]);
+
+    await put('acme', 'db');
+    await put('globex', 'db');
+    const seed = (_record, { client, unchanged }) =>
+      client.in('acme').transaction([unchanged, write]);
+    await start(seed, { client: fleet.in('globex'), over: undefined }).idle();
+    expect(errors[0]?.[0]).toMatch(/`unchanged`.* namespace globex, but would run in acme/);
+    expect(await fleet.in('acme').find('GetCell', { name: 'eu' })).toBeNull();
   });
 });

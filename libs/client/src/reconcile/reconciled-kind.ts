@@ -6,6 +6,7 @@ import {
   type KindDeclaration,
 } from '@metad/kinds';
 import { findCommand, kindNamesOf, toKeyFields, type KindNames } from '../kinds/kind-names.js';
+import { bindStep } from '../kinds/kind-steps.js';
 import type { CheckStep } from '../transaction/transaction-types.js';
 import { requireArgument } from './check-reconciler.js';
 import type { ReconcileResult, ReconcilerOptions } from './reconciler-types.js';
@@ -89,7 +90,9 @@ export class ReconciledKind {
   }
 
   unchangedStep(id: string, record: RecordBody): CheckStep {
-    return { command: 'check', data: { kind: this.name, id }, expect: this.precondition(record) };
+    const expect = this.precondition(record);
+    const step: CheckStep = { command: 'check', data: { kind: this.name, id }, expect };
+    return bindStep(step, record.namespace, 'is `unchanged`, which checks a record');
   }
 
   writesFor(record: RecordBody, { status, requeueAfterMs }: ReconcileResult): ResultWrite[] {

@@ -4,6 +4,7 @@ import { Controller, Inject, Injectable, Logger, Scope } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { eventually } from '../../../../../test/fixtures/eventually.js';
+import type { ReconcileContextWithClient } from '../../index.js';
 import type { MetadClient } from '../../metad-client.js';
 import { MemoryMetad } from '../../testing/index.js';
 import { InjectMetadataClient, MetadataClientModule } from '../index.js';
@@ -74,6 +75,21 @@ describe('@Reconciler', () => {
     }
   }
   const namespace = { provide: 'NAMESPACE', useValue: 'test' };
+
+  it('runs over all namespaces, and logs the namespace of an error', async () => {
+    @Reconciler('tenant', { name: 'provision', over: '_all' })
+    class Provisioner {
+      reconcile(_record, context: ReconcileContextWithClient) {
+        throw new Error(`boom in ${context.client.namespace}`);
+      }
+    }
+    const logged = jest.spyOn(Logger.prototype, 'error').mockImplementation(() => {});
+    const application = await start([Provisioner]);
+    await client.in('acme').command('PlaceTenant', { tenantId: 'a', cell: 'c' });
+    await application.get(ReconcilerRegistry).get(Provisioner).idle();
+    expect(logged).toHaveBeenCalledWith('a in acme: boom in acme', expect.any(String));
+    expect(await client.leader('provision')).not.toBeNull();
+  });
 
   it('runs a provider until the shutdown, and logs its errors', async () => {
     const logged = jest.spyOn(Logger.prototype, 'error').mockImplementation(() => {});
