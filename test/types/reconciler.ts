@@ -1,5 +1,11 @@
 // Checks the types of reconcilers. This file is compiled but never run.
-import type { KindRecord, MetadClient, ReconcileContext, ReconcileResult } from '@metad/client';
+import type {
+  KindRecord,
+  MetadClient,
+  ReconcileContext,
+  ReconcileContextWithClient,
+  ReconcileResult,
+} from '@metad/client';
 import { Reconciler } from '@metad/client/nest/coordination';
 import { defineKind } from '@metad/kinds/custom';
 import { MachineKind, ReservationKind, WorkloadKind } from './control-plane-kinds.js';
@@ -150,3 +156,21 @@ export class Provisioner {
 export class OfAnotherKind {
   reconcile(_machine: KindRecord<typeof MachineKind>): void {}
 }
+
+@Reconciler(WorkloadKind, { name, over: '_all' })
+export class OverAllNamespaces {
+  async reconcile(
+    { id }: KindRecord<typeof WorkloadKind>,
+    { client }: ReconcileContextWithClient,
+  ): Promise<void> {
+    await client.kind(MachineKind).find(id);
+  }
+}
+
+metad.reconcile(
+  WorkloadKind,
+  { name, over: '_all' },
+  { reconcile: async (_, { client, unchanged }) => void (await client.batch([unchanged])) },
+);
+// @ts-expect-error There are no prefixes.
+metad.reconcile(WorkloadKind, { name, over: 'customer-*' }, { reconcile() {} });
