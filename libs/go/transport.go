@@ -57,6 +57,7 @@ func newTransport(conn *nats.Conn, namespace string) *transport {
 	if t.inboxPrefix == "" {
 		t.inboxPrefix = nats.InboxPrefix + namespace
 	}
+	t.inboxPrefix = strings.Replace(t.inboxPrefix, ".{namespace}", "."+namespace, 1)
 	t.replyInbox = t.inboxPrefix + "." + newToken()
 	t.watchInbox = t.inboxPrefix + "." + newToken()
 	previous := conn.ErrorHandler()

@@ -29,6 +29,9 @@ import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
 import { SendWindows } from './call/send-windows.js';
 
+/** The key of the client's internal method that reports a warning. */
+export const WARN_ONCE = Symbol('warn once');
+
 export const timeoutMsDefault = 10_000;
 const attemptTimeoutMsDefault = 2_500;
 /** A client reports at most this many different warnings. */

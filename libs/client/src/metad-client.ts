@@ -3,6 +3,7 @@ import {
   isExplicitRenewal,
   MetadError,
   requireValidName,
+  type CommandWarning,
   type QueryReply,
   type AdminOperations,
   type JobReply,
@@ -29,7 +30,7 @@ import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
 import { waitForJob } from './call/wait-for-job.js';
-import { ClientCore, timeoutMsDefault } from './client-core.js';
+import { ClientCore, timeoutMsDefault, WARN_ONCE } from './client-core.js';
 import type {
   ClientOptions,
   CommandOptions,
@@ -88,6 +89,7 @@ import { isParsedDeclaration, kindNamesOf } from './kinds/kind-names.js';
 import { checkStepNamespaces } from './kinds/kind-steps.js';
 import { sendCommand } from './kinds/known-fields.js';
 import { updateRecord } from './kinds/update-record.js';
+import { requireNamespace } from './namespace-name.js';
 import { ReconcilerInstance } from './reconcile/reconciler-instance.js';
 import type {
   HandlerArgument,
@@ -165,10 +167,10 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   /**
    * Returns a client for another namespace. Both clients share one read-your-writes session. Pass
-   * `_all` to read from all namespaces.
+   * `_all` to read from all namespaces. Throws INVALID_ARGUMENT if the name is invalid or missing.
    */
   in(namespace: string): MetadClient<K> {
-    return new MetadClient(this.core, namespace, this.session, this.closeConnection);
+    return new MetadClient(this.core, requireNamespace(namespace), this.session, this.closeConnection);
   }
 
   /**
@@ -339,8 +341,13 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   watch(filter: RecordFilter = {}, options: WatchOptions = {}): Watch {
     this.core.warnOfUnknownOptions('watch', options);
     const normalized = this.core.requestSerializer.normalizeFilter('watch', filter);
-    const transport = createWatchTransport(this.core, this.namespace, normalized);
+    const transport = createWatchTransport(this.core, requireNamespace(this.namespace), normalized);
     return new Watch(transport, normalized, options);
+  }
+
+  /** Reports a warning once. Only the Nest modules use it. */
+  [WARN_ONCE](warning: CommandWarning): void {
+    this.core.warnOnce(warning, warning.message);
   }
 
   /** Sends one request on the namespace's watch subject. Only read models use it. */
@@ -364,7 +371,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     };
     this.core.warnOfUnknownOptions('cache', options);
     checkMaxStaleMs(options.maxStaleMs);
-    const { core, namespace } = this;
+    const { core } = this;
+    const namespace = requireNamespace(this.namespace);
     const { maxStaleMs, persist } = options;
     const reader = NamedReader.create(core, namespace, kind, options);
     // A confirmation stays valid after a reload, so the new snapshot must have the confirmed
@@ -419,7 +427,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     options: WaitForReadersOptions = {},
   ): Promise<ReaderWaitReply> {
     this.core.warnOfUnknownOptions('waitForReaders', options);
-    return waitForReaders(this.core, this.namespace, kind, options);
+    return waitForReaders(this.core, requireNamespace(this.namespace), kind, options);
   }
 
   /** Returns a router that resolves keys from a local copy of a shard map. Await `ready()` first. */
@@ -621,7 +629,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   }
 
   private commandCall(name: string, data: Fields, options: CommandOptions): SerializedRequest {
-    const { core, namespace } = this;
+    const { core } = this;
+    const namespace = requireNamespace(this.namespace);
     core.warnOfUnknownOptions('command', options, namespace);
     const { expect, knownFields, deadline, dryRun, wait, brief = false, ifExists } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
@@ -691,7 +700,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   }
 
   private queryCall(name: string, params: Fields, options: QueryOptions): SerializedRequest {
-    const { core, namespace } = this;
+    const { core } = this;
+    const namespace = requireNamespace(this.namespace);
     core.warnOfUnknownOptions('query', options, namespace);
     const { maxLagMs, limit, cursor, consistency } = options;
     const revealed = (options as { [REVEALED_KIND]?: string })[REVEALED_KIND];

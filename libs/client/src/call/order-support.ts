@@ -20,7 +20,7 @@ const freshMs = 60_000;
 /** The time between two questions, if the first got no answer. */
 const pauseMs = 100;
 /** Beyond this number, the client forgets the oldest answer. */
-const namespacesMax = 4_096;
+const namespacesMax = 16_384;
 
 interface Answer {
   readonly featureLevel: number;

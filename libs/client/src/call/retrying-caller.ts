@@ -365,9 +365,9 @@ export class RetryingCaller {
     const leftMs = progress.dueAt - clock.monotonic();
     const timeoutMs = Math.max(1, Math.min(this.options.attemptTimeoutMs + parkedMsMax, leftMs));
     if (partition === null) {
-      const { subject, namespace } = call;
-      const answer = requester.request(subject, payload, timeoutMs, namespace, mayBeParked);
-      return rejectOnAbort(answer, call.signal);
+      const { subject, namespace, signal } = call;
+      const answer = requester.request(subject, payload, timeoutMs, namespace, mayBeParked, signal);
+      return rejectOnAbort(answer, signal);
     }
     const leader = this.leaderSubjectsOf(partition)[call.kind];
     const answer =

@@ -1,5 +1,5 @@
 import { ManualClock } from '../testing/index.js';
-import { SendWindow } from './send-windows.js';
+import { SendWindow, SendWindows } from './send-windows.js';
 
 it.each([
   [100, 72],
@@ -10,4 +10,54 @@ it.each([
     void window.enqueue(async () => window.enter(), 60_000);
   for (let ended = 0; ended < 64; ended += 1) window.leave(false, tookMs);
   expect(200 - 64 - window.waitingCount).toBe(size);
+});
+
+describe('the windows of several keys', () => {
+  const burst = 1_024;
+  let clock, windows, started: string[];
+  beforeEach(() => {
+    clock = new ManualClock();
+    windows = new SendWindows(clock);
+    started = [];
+  });
+  function send(key, count) {
+    const window = windows.find(key, burst);
+    const start = async () => (window.enter(), started.push(key));
+    for (let calls = 0; calls < count; calls += 1) void window.enqueue(start, null);
+    return window;
+  }
+
+  it('share a limit, and take turns below it', () => {
+    const [first] = ['a', 'b', 'c', 'd'].map((key) => send(key, 512));
+    send('many', 100);
+    send('one', 1);
+    expect([started.splice(0).length, windows.waitingCount]).toEqual([2_048, 101]);
+    for (let ended = 0; ended < 3; ended += 1) first.leave(false, 1);
+    expect(started).toEqual(['many', 'one', 'many']);
+  });
+
+  it('give the room of a refused attempt to another key at once', () => {
+    const [refused] = ['a', 'b', 'c', 'd'].map((key) => send(key, 600));
+    send('other', 1);
+    started = [];
+    refused.leave(true, 1);
+    expect(started).toEqual(['other']);
+  });
+
+  it('leave room beside a key whose window has grown and then gets no replies', () => {
+    const grown = send('a', 20_000);
+    for (let ended = 0; ended < 15_000; ended += 1) grown.leave(false, 1);
+    send('other', 1);
+    expect(started.at(-1)).toBe('other');
+  });
+
+  it('are not examined for each new key, and are removed when they have expired', async () => {
+    let readings = 0;
+    windows = new SendWindows({ monotonic: () => ((readings += 1), clock.monotonic()) } as never);
+    for (let key = 0; key < 1_000; key += 1) windows.find(`${key}`, burst);
+    expect(readings).toBeLessThan(5_000);
+    await clock.advance(10_000);
+    windows.find('another', 0);
+    expect(windows.byKey.size).toBe(0);
+  });
 });

@@ -6,7 +6,11 @@ import { AttemptDurations } from './attempt-durations.js';
 const sizeMin = 64;
 /** A client with this many requests in flight opens a window of `size` without waiting for a refusal. */
 const BURST = { inFlightMin: 1_024, size: 512 };
-/** A refused attempt counts as in flight for this much longer, which limits the rate of refusals. */
+/** All windows together allow this many attempts in flight. */
+const totalMax = 2_048;
+/** A window grows no further, so that a key whose attempts get no reply leaves room for the others. */
+const sizeMax = 1_536;
+/** A refused attempt counts in its own window for this much longer, which limits the rate of refusals. */
 const refusedPauseMs = 250;
 /** A window grows by one for this many attempts that were not refused, and shrinks by one for each that was. */
 const attemptsPerStep = 8;
@@ -29,9 +33,33 @@ export const isRefusalOfExcess = ({ code, details }: MetadError): boolean =>
   'limit' in details &&
   !LIMITS_WITHOUT_EXCESS.has(details['limit']);
 
-/** Limits the attempts in flight. Further attempts wait in order. */
-export class SendWindow {
+/** Limits the sum of the attempts of all windows. The windows that wait for room take turns, one attempt each. */
+export class SharedWindow {
   readonly durations = new AttemptDurations();
+  inFlight = 0;
+  waitingCount = 0;
+  private readonly turns = new Set<SendWindow>();
+
+  get hasRoom(): boolean {
+    return this.inFlight < totalMax;
+  }
+
+  /** Gives a window its turn after those that wait already, and starts all attempts that have room. */
+  schedule(window: SendWindow): void {
+    if (window.isReady) this.turns.add(window);
+    if (!this.hasRoom) return;
+    for (const next of this.turns) {
+      this.turns.delete(next);
+      if (next.isReady) next.startFirst();
+      if (next.isReady) this.turns.add(next);
+      if (!this.hasRoom) return;
+    }
+  }
+}
+
+/** Limits the attempts in flight of one key. Further attempts wait in order. */
+export class SendWindow {
+  private ownDurations: AttemptDurations | null = null;
   private inFlight = 0;
   private refusedAt: number;
   private readonly waiting = new Set<() => void>();
@@ -39,8 +67,19 @@ export class SendWindow {
   constructor(
     private readonly clock: Clock,
     private size: number,
+    private readonly shared = new SharedWindow(),
   ) {
     this.refusedAt = clock.monotonic();
+  }
+
+  /** A window that has never been full has made too few attempts for an estimate of its own. */
+  get durations(): AttemptDurations {
+    return this.ownDurations ?? this.shared.durations;
+  }
+
+  /** True if a call waits, and this window has room for it. */
+  get isReady(): boolean {
+    return this.waiting.size > 0 && this.inFlight < this.size;
   }
 
   get waitingCount(): number {
@@ -52,7 +91,7 @@ export class SendWindow {
   }
 
   /**
-   * Calls `send` when the window has room and no earlier call waits, and resolves with its result.
+   * Calls `send` when this window and the shared one have room and no earlier call waits, and resolves with its result.
    * Resolves with null instead after `waitMs`, unless that is null, or when the signal is aborted.
    *
    * `send` is called synchronously, because a later call could overtake one that awaited its permission.
@@ -62,10 +101,12 @@ export class SendWindow {
     waitMs: number | null,
     signal?: AbortSignal,
   ): Promise<T | null> {
-    if (this.waiting.size === 0 && this.inFlight < this.size) return Promise.resolve(send());
+    if (this.waiting.size === 0 && this.inFlight < this.size && this.shared.hasRoom)
+      return Promise.resolve(send());
     return new Promise((resolve) => {
       const end = (maySend: boolean): void => {
         this.waiting.delete(start);
+        this.shared.waitingCount -= 1;
         cancelTimer?.();
         signal?.removeEventListener('abort', giveUp);
         resolve(maySend ? send() : null);
@@ -75,50 +116,60 @@ export class SendWindow {
       const cancelTimer = waitMs === null ? null : this.clock.after(Math.ceil(waitMs), giveUp);
       signal?.addEventListener('abort', giveUp);
       this.waiting.add(start);
+      this.shared.waitingCount += 1;
+      this.shared.schedule(this);
     });
+  }
+
+  /** Only the shared window calls this method. */
+  startFirst(): void {
+    const [start] = this.waiting;
+    start?.();
   }
 
   /** Counts an attempt as in flight until `leave` is called. Only the `send` of `enqueue` calls this method. */
   enter(): void {
     this.inFlight += 1;
+    this.shared.inFlight += 1;
+    if (this.inFlight >= this.size) this.ownDurations ??= new AttemptDurations();
   }
 
   leave(wasRefused: boolean, tookMs: number): void {
+    this.shared.inFlight -= 1;
     if (wasRefused) {
       this.size = Math.max(sizeMin, this.size - 1);
       this.refusedAt = this.clock.monotonic();
       this.clock.after(refusedPauseMs, () => this.freeRoom());
+      this.shared.schedule(this);
     } else {
-      if (this.waiting.size > 0 && tookMs < slowAttemptMs) this.size += 1 / attemptsPerStep;
+      if (this.waiting.size > 0 && tookMs < slowAttemptMs)
+        this.size = Math.min(sizeMax, this.size + 1 / attemptsPerStep);
       this.freeRoom();
     }
   }
 
   private freeRoom(): void {
     this.inFlight -= 1;
-    for (const start of this.waiting) {
-      if (this.inFlight >= this.size) return;
-      start();
-    }
+    this.shared.schedule(this);
   }
 }
 
 /**
  * Lets a client send less while it is being refused. After a refusal, or in a large burst, the
  * calls with the same key share a window, and wait in the client instead of
- * costing a node time. Other calls are not affected.
+ * costing a node time. Other calls are not affected, unless the sum over all windows reaches its limit.
  */
 export class SendWindows {
   private readonly byKey = new Map<string, SendWindow>();
+  private readonly shared = new SharedWindow();
+  private sweptAt = -Infinity;
   /** The number of attempts that `runInTurn` has started and that have not ended. */
   private running = 0;
 
   constructor(private readonly clock: Clock) {}
 
   get waitingCount(): number {
-    let count = 0;
-    for (const window of this.byKey.values()) count += window.waitingCount;
-    return count;
+    return this.shared.waitingCount;
   }
 
   /**
@@ -126,9 +177,11 @@ export class SendWindows {
    * requests with any key, is so high that the client is sending a burst.
    */
   find(key: string, inFlight: number): SendWindow | undefined {
+    if (this.byKey.size > 0) {
+      this.sweep();
+      if (this.byKey.get(key)?.isExpired === true) this.byKey.delete(key);
+    }
     if (inFlight >= BURST.inFlightMin) this.open(key, BURST.size);
-    if (this.byKey.size === 0) return undefined;
-    if (this.byKey.get(key)?.isExpired === true) this.byKey.delete(key);
     return this.byKey.get(key);
   }
 
@@ -152,8 +205,14 @@ export class SendWindows {
   }
 
   open(key: string, size = sizeMin): void {
-    if (this.byKey.has(key)) return;
-    for (const [other, window] of this.byKey) if (window.isExpired) this.byKey.delete(other);
-    this.byKey.set(key, new SendWindow(this.clock, size));
+    if (!this.byKey.has(key)) this.byKey.set(key, new SendWindow(this.clock, size, this.shared));
+  }
+
+  /** Removes the expired windows, at most once in `keptMs`. */
+  private sweep(): void {
+    const now = this.clock.monotonic();
+    if (now - this.sweptAt < keptMs) return;
+    this.sweptAt = now;
+    for (const [key, window] of this.byKey) if (window.isExpired) this.byKey.delete(key);
   }
 }

@@ -5,6 +5,7 @@ import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
 import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import { commandsOf, queriesOf, type BusCommandOptions, type BusQueryOptions } from './classes.js';
+import { clientForRequest } from './client-for-request.js';
 import * as commands from './commands.js';
 import * as queries from './queries.js';
 import { Transaction } from './transaction.js';
@@ -23,8 +24,7 @@ const handlerBy =
       constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
       execute({ data, options }: BusRequest): Promise<unknown> {
-        const { namespace } = options;
-        const client = namespace === undefined ? this.client : this.client.in(namespace);
+        const client = clientForRequest(this.client, way, name, options);
         return way === 'command'
           ? client.command(name, data, options)
           : client.query(name, data, options);
@@ -40,7 +40,10 @@ class TransactionHandler {
   constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
   execute({ steps, options }: Transaction): Promise<unknown> {
-    return this.client.in(options.namespace ?? this.client.namespace).transaction(steps, options);
+    // Earlier releases read null as the client's namespace, but only in a transaction.
+    const override = options.namespace === null ? { namespace: undefined } : options;
+    const client = clientForRequest(this.client, 'command', 'Transaction', override);
+    return client.transaction(steps, options);
   }
 }
 

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { merge, Subject, type Observable } from 'rxjs';
 import type { ChangeMessage } from '../watch/watch-types.js';
 import { eventArgumentsOf, type EventConstructor } from './event-arguments.js';
@@ -7,6 +8,9 @@ import * as builtInEvents from './events.js';
 type Saga = (events: Observable<unknown>) => unknown;
 
 const builtInEventClasses = new Map<string, unknown>(Object.entries(builtInEvents));
+
+/** While a saga reacts to an event from outside the client's namespace, this holds the event's namespace. */
+export const foreignSagaEvent = new AsyncLocalStorage<string>();
 
 export const hasEventClass = ({ type }: ChangeMessage): boolean => standardEventClasses.has(type);
 
@@ -19,7 +23,8 @@ export class SagaInput {
   /** Resolves when `CqrsModule` has started the saga. Earlier events would be lost. */
   readonly started: Promise<void>;
 
-  constructor(provider: object, property: string) {
+  /** `homeNamespace` receives the commands that name no namespace. */
+  constructor(provider: object, property: string, private readonly homeNamespace: string | undefined) {
     const sagas = provider as Record<string, Saga>;
     const saga = Reflect.get(provider, property) as Saga;
     this.started = new Promise((resolve) => {
@@ -36,6 +41,9 @@ export class SagaInput {
     const type = builtInEventClasses.get(change.type) ?? standardEventClasses.get(change.type);
     if (type === undefined) return;
     const event = type as EventConstructor;
-    this.events.next(new event(...eventArgumentsOf(change, false, event)));
+    const deliver = (): void => this.events.next(new event(...eventArgumentsOf(change, false, event)));
+    // Before Node 24, the first use of the storage slows down all promises of the process.
+    if (change.namespace === this.homeNamespace) deliver();
+    else foreignSagaEvent.run(change.namespace, deliver);
   }
 }

@@ -32,6 +32,7 @@ export class SubscriptionRegistry implements OnModuleInit {
   private readonly registrations: Registration[] = [];
   private readonly sagaStarts: Promise<void>[] = [];
   private readonly sagaCommands = new SagaCommands(systemClock);
+  private homeNamespace: string | undefined;
   private stopping: Promise<void> | null = null;
 
   constructor(
@@ -44,6 +45,7 @@ export class SubscriptionRegistry implements OnModuleInit {
     client: MetadClient,
     options: EventSubscriptionOptions,
   ): EventSubscription {
+    this.homeNamespace = client.namespace;
     const { namespace = client.namespace } = options;
     const watched = options.namespace === undefined ? client : client.in(namespace);
     const watch = (from: string, signal: AbortSignal) =>
@@ -88,7 +90,7 @@ export class SubscriptionRegistry implements OnModuleInit {
         }
       }
       for (const property of consumer.sagas) {
-        const input = new SagaInput(consumer.instance, property);
+        const input = new SagaInput(consumer.instance, property, this.homeNamespace);
         this.sagaStarts.push(input.started);
         for (const { sagas } of chooseOnePerNamespace(owners)) sagas.push(input);
       }

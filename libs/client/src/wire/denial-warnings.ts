@@ -5,12 +5,19 @@ import type { CommandWarning } from '@metad/contract';
 
 type Warn = (warning: CommandWarning, key: string) => void;
 
+/** Further namespaces get no warning of their own, which would use up the client's limit on warnings. */
+const deniedNamespacesMax = 16;
+
 /** Reports each cause once. An inbox has a random name, so its subject cannot be the key. */
 export class DenialWarnings {
+  private readonly deniedNamespaces = new Set<string>();
+
   constructor(private readonly warnOnce: Warn) {}
 
   /** `subject` is an inbox for replies or for the messages of a watch. */
   subscriptionDenied(subject: string, namespace: string): void {
+    if (this.deniedNamespaces.size >= deniedNamespacesMax) return;
+    this.deniedNamespaces.add(namespace);
     this.warn(
       `inbox ${namespace}`,
       `the broker denied the subscription to ${subject}, so calls get no reply and watches and caches no message; set the client's option inboxPrefix to a prefix that its NATS user may subscribe to`,

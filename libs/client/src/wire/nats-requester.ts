@@ -1,7 +1,7 @@
 import { splitJsonArray } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { readReply } from './reply.js';
-import { ReplyInboxes, type DeniedInboxListener, type ReplyInboxOptions } from './reply-inboxes.js';
+import { ReplyInboxes, type DeniedInboxListener, type Inbox, type ReplyInboxOptions } from './reply-inboxes.js';
 import { RequestBatcher } from './request-batcher.js';
 import type { WireConnection, NatsMessageHeaders, WireMessage } from './wire-connection.js';
 
@@ -47,6 +47,18 @@ interface Sent {
    * sends a probe to that subject to check that the leader is alive.
    */
   readonly isToLeader: boolean;
+  /** The inbox that stays open for the reply. Null until the message is published. */
+  inbox: Inbox | null;
+}
+
+/** A request that waits for an inbox. */
+interface WaitingRequest extends Pending {
+  readonly subject: string;
+  readonly payload: Uint8Array | string;
+  readonly namespace: string;
+  readonly signal: AbortSignal | undefined;
+  /** After this time the request is not sent, because too little of its timeout would be left. */
+  readonly sendBy: number;
 }
 
 export interface RequesterOptions extends ReplyInboxOptions {
@@ -98,6 +110,9 @@ export class NatsRequester {
   private readonly sent = new Map<string, Sent>();
   private readonly queues = new Map<string, RequestBatcher<BatchedRequest>>();
   private readonly queuesToFlush: RequestBatcher<BatchedRequest>[] = [];
+  /** In the order of their calls, so that busy namespaces cannot keep the inboxes to themselves. */
+  private readonly waitingForInbox = new Set<WaitingRequest>();
+  private isSendingWaiting = false;
   private pending = 0;
   private gone = { subject: '', at: 0 };
   /** The time of the last liveness probe, by leader subject. */
@@ -133,7 +148,8 @@ export class NatsRequester {
   /**
    * Sends a request and resolves with the reply, a timeout or a delivery failure. The promise never
    * rejects. The timeout is accurate to 50 ms, or to 300 ms if the request may be parked in a
-   * lock's queue. `namespace` selects the subject prefix on which the reply is received.
+   * lock's queue. `namespace` selects the subject prefix on which the reply is received. A request
+   * that has to wait for an inbox is not sent once `signal` is aborted.
    */
   request(
     subject: string,
@@ -141,8 +157,49 @@ export class NatsRequester {
     timeoutMs: number,
     namespace?: string,
     mayBeParked = false,
+    signal?: AbortSignal,
   ): Promise<RequestOutcome> {
-    return this.ask(subject, payload, timeoutMs, false, mayBeParked, namespace);
+    if (namespace === undefined || mayBeParked || !this.mustWaitForInbox(namespace))
+      return this.ask(subject, payload, timeoutMs, false, mayBeParked, namespace);
+    const refusal = this.refusal();
+    if (refusal !== null) return Promise.resolve(refusal);
+    return new Promise((resolve) => {
+      this.pending += 1;
+      const now = this.clock.monotonic();
+      const [sendBy, dueAt] = [now + timeoutMs / 2, now + timeoutMs];
+      const request = { subject, payload, namespace, signal, sendBy, dueAt, mayBeParked, resolve };
+      this.waitingForInbox.add(request);
+      this.scheduleSweep(sweepMs);
+    });
+  }
+
+  private mustWaitForInbox(namespace: string): boolean {
+    if (this.inboxes.isHome(namespace)) return false;
+    return this.waitingForInbox.size > 0 || !this.inboxes.hasRoomFor(namespace);
+  }
+
+  /** Sends the requests that wait for an inbox, up to the first one for which there is no room. */
+  private sendWaiting(): void {
+    // A failed publish releases its inbox, and would call this method recursively.
+    if (this.waitingForInbox.size === 0 || this.isSendingWaiting) return;
+    this.isSendingWaiting = true;
+    const at = this.clock.monotonic();
+    for (const request of this.waitingForInbox) {
+      const { subject, payload, namespace, signal, sendBy } = request;
+      if (at > sendBy || signal?.aborted === true) this.endWaiting(request, 'full');
+      else if (this.inboxes.hasRoomFor(namespace)) {
+        this.waitingForInbox.delete(request);
+        const requests = [request];
+        const sent = { subject, at, requests, queue: null, isToLeader: false, inbox: null };
+        this.publish(subject, payload, sent, namespace);
+      } else break;
+    }
+    this.isSendingWaiting = false;
+  }
+
+  private endWaiting(request: WaitingRequest, reason: UnsentReason): void {
+    this.waitingForInbox.delete(request);
+    this.end(request, unsent(reason));
   }
 
   /**
@@ -174,7 +231,8 @@ export class NatsRequester {
       this.pending += 1;
       const at = this.clock.monotonic();
       const requests = [{ dueAt: at + timeoutMs, mayBeParked, resolve }];
-      this.publish(subject, payload, { subject, at, requests, queue: null, isToLeader }, namespace);
+      const sent = { subject, at, requests, queue: null, isToLeader, inbox: null };
+      this.publish(subject, payload, sent, namespace);
     });
   }
 
@@ -210,6 +268,7 @@ export class NatsRequester {
 
   /** Ends all pending requests after a disconnect, because their replies will not arrive. */
   interrupt(): void {
+    for (const request of this.waitingForInbox) this.endWaiting(request, 'disconnected');
     for (const subject of this.queues.keys()) this.clearQueue(subject, 'disconnected');
     for (const [token, sent] of this.sent) this.endAll(token, sent, TIMEOUT);
   }
@@ -240,6 +299,7 @@ export class NatsRequester {
           requests,
           queue: made,
           isToLeader: true,
+          inbox: null,
         });
       },
       () => this.connection.info?.max_payload ?? Infinity,
@@ -270,6 +330,7 @@ export class NatsRequester {
     const token = this.sequence.toString(36);
     this.sent.set(token, sent);
     try {
+      sent.inbox = this.inboxes.acquire(namespace, isParkable(sent));
       const reply = this.inboxes.subjectOf(token, namespace);
       this.connection.publish(subject, payload, { reply, ...this.headers });
       this.scheduleSweep(sweepDelayMsFor(sent));
@@ -362,6 +423,7 @@ export class NatsRequester {
         requests: [],
         queue: null,
         isToLeader: false,
+        inbox: null,
       });
     }
   }
@@ -394,9 +456,11 @@ export class NatsRequester {
     resolve(outcome);
   }
 
-  private forget(token: string, { queue }: Sent, answerBytes: number | null = null): void {
+  private forget(token: string, sent: Sent, answerBytes: number | null = null): void {
     this.sent.delete(token);
-    queue?.ended(answerBytes);
+    if (sent.inbox !== null) this.inboxes.release(sent.inbox, isParkable(sent));
+    sent.queue?.ended(answerBytes);
+    this.sendWaiting();
   }
 
   private scheduleSweep(delayMs: number): void {
@@ -409,6 +473,10 @@ export class NatsRequester {
   private readonly sweep = (): void => {
     this.cancelSweep = null;
     const now = this.clock.monotonic();
+    for (const request of this.waitingForInbox)
+      if (now > request.sendBy) this.endWaiting(request, 'full');
+    this.sendWaiting();
+    if (this.waitingForInbox.size > 0) this.scheduleSweep(sweepMs);
     const doubtful = new Set<string>();
     for (const [token, sent] of this.sent) {
       const isOld = now - sent.at >= probeAfterMs;

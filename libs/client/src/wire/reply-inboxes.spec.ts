@@ -17,17 +17,21 @@ const connection = {
 function inboxes(options: ReplyInboxOptions) {
   const replies: string[] = [];
   const made = new ReplyInboxes(connection, 'me', options, (token) => replies.push(token));
-  return { made, replies };
+  const ask = (token: string, namespace?: string) => {
+    made.release(made.acquire(namespace));
+    return made.subjectOf(token, namespace);
+  };
+  return { made, ask, replies };
 }
 
 describe('the reply inbox', () => {
   it('has one prefix per namespace, and is opened by the first request', () => {
-    const { made, replies } = inboxes({ namespace: 'prod' });
+    const { made, ask, replies } = inboxes({ namespace: 'prod' });
     expect(open.size).toBe(0);
     const subjects = [
-      made.subjectOf('1'),
-      made.subjectOf('2', 'test'),
-      made.subjectOf('3', 'prod'),
+      ask('1'),
+      ask('2', 'test'),
+      ask('3', 'prod'),
     ];
     expect(subjects).toEqual(['_INBOX.prod.me.1', '_INBOX.test.me.2', '_INBOX.prod.me.3']);
     expect([...open.keys()]).toEqual(['_INBOX.prod.me.*', '_INBOX.test.me.*']);
@@ -38,8 +42,8 @@ describe('the reply inbox', () => {
   });
 
   it('is shared by all namespaces if the prefix has no namespace placeholder', () => {
-    const { made } = inboxes({ inboxPrefix: '_INBOX.ops' });
-    expect([made.subjectOf('1', 'prod'), made.subjectOf('2', 'test')]).toEqual([
+    const { ask } = inboxes({ inboxPrefix: '_INBOX.ops' });
+    expect([ask('1', 'prod'), ask('2', 'test')]).toEqual([
       '_INBOX.ops.me.1',
       '_INBOX.ops.me.2',
     ]);
@@ -47,20 +51,20 @@ describe('the reply inbox', () => {
   });
 
   it('is subscribed again after the broker denied it', () => {
-    const { made } = inboxes({});
-    made.subjectOf('1', 'prod');
+    const { ask } = inboxes({});
+    ask('1', 'prod');
     const [[subject, refuse]] = [...open] as [[string, (error: Error) => void]];
     open.clear();
     refuse(new Error('permissions violation'));
-    made.subjectOf('2', 'prod');
+    ask('2', 'prod');
     expect([...open.keys()]).toEqual([subject]);
   });
 
   it('is closed, least recently used first, when there are too many', () => {
-    const { made } = inboxes({});
-    for (let at = 0; at < 1_024; at += 1) made.subjectOf('1', `n${at}`);
-    made.subjectOf('1', 'n0');
-    made.subjectOf('1', 'more');
+    const { ask } = inboxes({});
+    for (let at = 0; at < 1_024; at += 1) ask('1', `n${at}`);
+    ask('1', 'n0');
+    ask('1', 'more');
     expect(open.size).toBe(1_024);
     expect([open.has('_INBOX.n0.me.*'), open.has('_INBOX.n1.me.*')]).toEqual([true, false]);
   });

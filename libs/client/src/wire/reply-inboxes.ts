@@ -32,22 +32,32 @@ export function defaultInboxPrefix(): string {
   return isInboxPrefixOfAllNamespaces(prefix) ? prefix : INBOX_PREFIX;
 }
 
-interface Inbox {
+export interface Inbox {
+  /** The namespace whose replies arrive here, or `*` for all. */
+  readonly scope: string;
   readonly subscription: NatsSubscription;
+  /** The number of messages whose replies are still expected. */
+  unanswered: number;
 }
 
 /**
- * Maximum number of open NATS reply subscriptions. At the limit, the client closes the least
- * recently used subscription, and subscribes again when a request needs it.
+ * Maximum number of open NATS reply subscriptions. At the limit, the client closes the one that has
+ * been idle the longest. If none is idle, requests wait.
  */
 const openedMax = 1_024;
 
-/** Manages the subscriptions that receive replies: one wildcard inbox, or one per namespace. */
+/** Manages the subscriptions that receive replies: one for all namespaces, or one per namespace. */
 export class ReplyInboxes {
-  /** Open inboxes by namespace, least recently used first. */
   private readonly opened = new Map<string, Inbox>();
+  /** The inboxes that may be closed, least recently used first. */
+  private readonly idle = new Set<Inbox>();
+  /** Each parked request raises the limit, because it would keep other requests waiting for seconds. */
+  private parked = 0;
   private readonly prefix: string;
+  private readonly isOfAllNamespaces: boolean;
   private readonly namespace: string;
+  /** The scope of the inbox for the client's own namespace and for partition leaders, which stays open. */
+  private readonly homeScope: string;
 
   /**
    * `name` must be a single subject token that is unique on the broker. `onReply` receives each
@@ -61,30 +71,42 @@ export class ReplyInboxes {
     private readonly onDenied?: DeniedInboxListener,
   ) {
     this.prefix = inboxPrefix;
+    this.isOfAllNamespaces = isInboxPrefixOfAllNamespaces(inboxPrefix);
     this.namespace = namespace;
+    this.homeScope = this.isOfAllNamespaces ? '*' : namespace;
   }
 
-  /** Returns the reply subject for a request, opening the inbox if necessary. */
-  subjectOf(token: string, about: string = this.namespace): string {
-    const { opened } = this;
-    const namespace = this.scopeOf(about);
-    const inbox = opened.get(namespace) ?? this.open(namespace);
-    if (opened.size > 1) {
-      opened.delete(namespace);
-      opened.set(namespace, inbox);
-    }
-    return this.subjectIn(about, token);
-  }
-
-  /** Returns the namespace of the subscription that receives the replies about a namespace. */
-  private scopeOf(about: string): string {
-    // The wildcard matches one token, and metactl reveals secrets below `<namespace>.reveal`.
-    if (isInboxPrefixOfAllNamespaces(this.prefix)) return about.includes('.') ? about : '*';
-    return hasNamespacePlaceholder(this.prefix) ? about : this.namespace;
-  }
-
-  private subjectIn(namespace: string, token: string): string {
+  /** Returns the reply subject for a request to a namespace. */
+  subjectOf(token: string, namespace: string = this.namespace): string {
     return `${replyInboxPrefixForNamespace(this.prefix, namespace)}.${this.name}.${token}`;
+  }
+
+  /** Returns true if the replies of a namespace arrive in the inbox for which no request waits. */
+  isHome(namespace: string = this.namespace): boolean {
+    return this.scopeOf(namespace) === this.homeScope;
+  }
+
+  /** Returns true if `acquire` would stay within the limit. */
+  hasRoomFor(namespace: string): boolean {
+    return !this.isFull || this.idle.size > 0 || this.opened.has(this.scopeOf(namespace));
+  }
+
+  /** Opens the inbox of a namespace if necessary, and keeps it open until `release` is called. */
+  acquire(namespace: string = this.namespace, mayBeParked = false): Inbox {
+    const scope = this.scopeOf(namespace);
+    const inbox = this.opened.get(scope) ?? this.open(scope);
+    if (mayBeParked) this.parked += 1;
+    inbox.unanswered += 1;
+    if (scope !== this.homeScope) this.idle.delete(inbox);
+    return inbox;
+  }
+
+  release(inbox: Inbox, mayBeParked = false): void {
+    const { scope } = inbox;
+    if (mayBeParked) this.parked -= 1;
+    inbox.unanswered -= 1;
+    if (inbox.unanswered > 0 || scope === this.homeScope) return;
+    if (this.opened.get(scope) === inbox) this.idle.add(inbox);
   }
 
   close(): void {
@@ -92,24 +114,40 @@ export class ReplyInboxes {
     for (const { subscription } of this.opened.values()) subscription.unsubscribe();
   }
 
-  private open(namespace: string): Inbox {
-    const [oldest] = this.opened;
-    if (oldest !== undefined && this.opened.size >= openedMax) {
-      oldest[1].subscription.unsubscribe();
-      this.opened.delete(oldest[0]);
+  private get isFull(): boolean {
+    return this.opened.size >= openedMax + this.parked;
+  }
+
+  private scopeOf(namespace: string): string {
+    // The wildcard matches one token, and metactl reveals secrets below `<namespace>.reveal`.
+    if (this.isOfAllNamespaces) return namespace.includes('.') ? namespace : '*';
+    return hasNamespacePlaceholder(this.prefix) ? namespace : this.homeScope;
+  }
+
+  private open(scope: string): Inbox {
+    for (const oldest of this.idle) {
+      if (!this.isFull) break;
+      oldest.subscription.unsubscribe();
+      this.forget(oldest.scope);
     }
-    const subject = this.subjectIn(namespace, '*');
+    const subject = this.subjectOf('*', scope);
     const subscription = this.connection.subscribe(subject, {
       callback: (error, message) => {
         if (!error) return this.onReply(lastTokenOf(message.subject), message);
         // The broker denied the subscription. The next request subscribes again.
-        this.opened.delete(namespace);
-        this.onDenied?.(subject, namespace);
+        this.forget(scope);
+        this.onDenied?.(subject, scope);
       },
     });
-    const inbox = { subscription };
-    this.opened.set(namespace, inbox);
+    const inbox = { scope, subscription, unanswered: 0 };
+    this.opened.set(scope, inbox);
     return inbox;
+  }
+
+  private forget(scope: string): void {
+    const inbox = this.opened.get(scope);
+    if (inbox !== undefined) this.idle.delete(inbox);
+    this.opened.delete(scope);
   }
 }
 
