@@ -12,7 +12,8 @@
 // from its file while the broker is down.
 //
 // Replies arrive below "_INBOX.<namespace>", which the usual broker roles allow. If the connection
-// has a nats.CustomInboxPrefix, the client uses that prefix instead.
+// has a nats.CustomInboxPrefix, the client uses that prefix instead, with its namespace in place of
+// "{namespace}". A login for all namespaces has the prefix "_INBOX.{namespace}.<user>".
 //
 // # Errors
 //
