@@ -9,6 +9,7 @@ import { idleJobs, kindChange } from './control-plane/kind-change.js';
 import { moves } from './control-plane/moves.js';
 import { ruleCost } from './control-plane/rule-cost.js';
 import { reconciler } from './control-plane/reconciler.js';
+import { customers } from './customers/customers.js';
 import { fleet } from './fleet/fleet.js';
 import { instructions } from './instructions/instructions.js';
 import { ensureFolder } from './load/system-under-test.js';
@@ -98,6 +99,8 @@ const usage = `usage: npm run bench -- <what> [options]
   placement               memory and CPU per node: six nodes with three replicas against three nodes
   members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
+  customers               10,000 gathered namespaces beside one spread namespace: CPU time of creations,
+                          a call to each at once, and the log entries of an idle back end
   overload [operation]    200, 2,000 and 20,000 callers, with this client and that of 0.6; the
                           operations are writes, transactions, lookups, lists and snapshots;
                           a single operation is not saved
@@ -180,6 +183,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   import: importRecords,
   members,
   tenants,
+  customers,
   overload: (options, operation) =>
     operation ? nothing(overload(options, operation).then(printFigures)) : overload(options, ''),
   coordination,

@@ -868,4 +868,38 @@ export const SECTIONS: readonly Section[] = [
       ],
     ],
   },
+  {
+    what: 'customers',
+    group: 'sizing',
+    title: 'A namespace for each customer',
+    method:
+      'A service creates 50,000 records in one spread namespace and in 10,000 gathered ones, in ten ' +
+      'alternating turns with 256 commands outstanding. Its requests go through any of three nodes, ' +
+      'which have no tables. The first table shows the CPU time per creation, and the ratios compare ' +
+      'the sum of nodes and broker. The service then sends one command to each customer at once. The ' +
+      'idle back end has a reconciler and a read model over `_all`, and is observed for 15 s.',
+    grid: {
+      subjects: [
+        ['spread, one inbox', 'Spread, with the login for all namespaces'],
+        ['gathered, one inbox', 'Gathered, with that login'],
+        ['spread, an inbox for each namespace', 'Spread, without it'],
+        ['gathered, an inbox for each namespace', 'Gathered, without it'],
+      ],
+      figures: [
+        ['nodes', 'Nodes, µs'],
+        ['broker', 'Broker, µs'],
+        ['client', 'Client, µs'],
+      ],
+    },
+    figures: [
+      ['one inbox: ratio', 'Gathered relative to spread, with the login', ''],
+      ['an inbox for each namespace: ratio', 'Gathered relative to spread, without it', ''],
+      ['one inbox: answered', 'Answers to 10,000 calls at once, with the login', ''],
+      ['one inbox: burst', 'Time for these calls', 's'],
+      ['an inbox for each namespace: answered', 'Answers to 10,000 calls at once, without it', ''],
+      ['an inbox for each namespace: burst', 'Time for these calls', 's'],
+      ['idle with one customer', 'Idle back end with one customer', 'log entries/s'],
+      ['idle with all customers', 'Idle back end with 10,000 customers', 'log entries/s'],
+    ],
+  },
 ];
