@@ -211,9 +211,29 @@ function applicationRows(): Row[] {
     sourceConstant(`libs/client/src/${file}.ts`, name);
   return [
     [
+      'Calls in flight once a client is refused or sends a burst',
+      `${count(ofClient('call/send-windows', 'totalMax'))}, and ${count(ofClient('call/send-windows', 'sizeMax'))} of one namespace's commands or of one of its queries`,
+      `Further calls wait, and fail with ${error('OVERLOADED')} if their time ends`,
+    ],
+    [
+      "A client's subscriptions for replies, with one for each namespace",
+      `${count(ofClient('wire/reply-inboxes', 'openedMax'))}, and one for each claim that waits for a lock`,
+      `An idle one is closed. If none is idle, calls wait, and fail with ${error('OVERLOADED')} if their time ends`,
+    ],
+    [
+      'Namespaces for which a client warns of a denied inbox',
+      count(ofClient('wire/denial-warnings', 'deniedNamespacesMax')),
+      'Further ones cause no warning',
+    ],
+    [
       'Concurrent calls of a reconciler (`concurrency`)',
       `${ofClient('reconcile/reconcile-loop', 'concurrencyDefault')} by default; at most ${count(ofClient('reconcile/check-reconciler', 'concurrencyMax'))}`,
       'Further records wait',
+    ],
+    [
+      'Concurrent calls for one namespace in a reconciler with `over`',
+      'Half of `concurrency`, rounded up',
+      'Further records of that namespace wait',
     ],
     [
       'Delay before a reconciler retries a record',
