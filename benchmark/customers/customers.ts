@@ -81,13 +81,19 @@ async function measureBursts(servers: MetadServers, size: Size): Promise<Figure[
     const metad = await connectBackEnd(servers, prefix);
     const startedAt = performance.now();
     const calls = await Promise.allSettled(
-      Array.from({ length: size.customers }, (_, at) => createRecord(metad.in(`c${at}-0`), 'PutWorkload', 't', `r${record}`)),
+      Array.from({ length: size.customers }, (_, at) =>
+        createRecord(metad.in(`c${at}-0`), 'PutWorkload', 't', `r${record}`),
+      ),
     );
     const seconds = Math.round((performance.now() - startedAt) / 100) / 10;
     const answered = calls.filter(({ status }) => status === 'fulfilled').length;
     rows.push(
       { name: `${login}: answered`, unit: 'calls', value: answered },
-      { name: `${login}: attempts without a reply`, unit: 'attempts', value: metad.statistics().timeouts },
+      {
+        name: `${login}: attempts without a reply`,
+        unit: 'attempts',
+        value: metad.statistics().timeouts,
+      },
       { name: `${login}: burst`, unit: 's', value: seconds },
     );
     await metad.close();

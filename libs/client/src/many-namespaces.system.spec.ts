@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from './metad-client.js';
-import { ManualClock, MemoryBroker } from './testing/index.js';
+import { ManualClock, MemoryBroker, MemoryMetad } from './testing/index.js';
 
 const applied = { outcome: 'applied', version: 1, events: [], record: null, position: 'm1.aa.1.5' };
 const assign = { tenantId: 'acme', resourceId: 'db-1', node: 'n1' };
@@ -145,7 +145,12 @@ describe('while every inbox awaits a reply', () => {
   });
 });
 
-describe.each([undefined, null, '', '*', '>', 'a.b', 'a b', 'x'.repeat(65), {}])(
+it('reads an integer as the name of a namespace', async () => {
+  await start();
+  expect([42, 42n].map((id) => client.in(id).namespace)).toEqual(['42', '42']);
+});
+
+describe.each([undefined, null, NaN, '', '*', '>', 'a.b', 'a b', 'x'.repeat(65), {}])(
   'the namespace %p',
   (name: any) => {
     const invalid = expect.objectContaining({ code: 'INVALID_ARGUMENT' });
@@ -153,13 +158,24 @@ describe.each([undefined, null, '', '*', '>', 'a.b', 'a b', 'x'.repeat(65), {}])
     it('is refused by in() of a client and of a handle', async () => {
       await start();
       expect(() => client.in(name)).toThrow(invalid);
-      expect(() => client.kind({ kind: 'cell', key: ['id'], fields: {} }).in(name)).toThrow(invalid);
+      expect(() => client.kind({ kind: 'cell', key: ['id'], fields: {} }).in(name)).toThrow(
+        invalid,
+      );
+    });
+
+    it("is refused by MemoryMetad's erase", async () => {
+      const memory = new MemoryMetad();
+      client = await memory.client('fleet');
+      await expect(memory.erase({ namespace: name })).rejects.toEqual(invalid);
+      await memory.close();
     });
 
     it('in the options fails the calls that would use it, but leaves in() usable', async () => {
       await start({ namespace: name });
       await expect(client.command('AssignResource', assign)).rejects.toEqual(invalid);
       await expect(client.query('ListResources', {})).rejects.toEqual(invalid);
+      const steps = [{ command: 'AssignResource', data: assign }];
+      await expect(client.transaction(steps)).rejects.toEqual(invalid);
       expect(() => client.watch({})).toThrow(invalid);
       expect(requests).toEqual([]);
       expect(client.in('acme').namespace).toBe('acme');

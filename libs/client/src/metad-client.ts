@@ -170,7 +170,12 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    * `_all` to read from all namespaces. Throws INVALID_ARGUMENT if the name is invalid or missing.
    */
   in(namespace: string): MetadClient<K> {
-    return new MetadClient(this.core, requireNamespace(namespace), this.session, this.closeConnection);
+    return new MetadClient(
+      this.core,
+      requireNamespace(namespace),
+      this.session,
+      this.closeConnection,
+    );
   }
 
   /**

@@ -20,7 +20,9 @@ export function clientForRequest(
       message: `${name} is sent to the client's namespace ${client.namespace}, ${cause}`,
     });
   if (way === 'command' && foreignSagaEvent.getStore() !== undefined)
-    warn("although a saga sent it for an event of another namespace; set its option namespace, for example to the event's change.namespace");
+    warn(
+      "although a saga sent it for an event of another namespace; set its option namespace, for example to the event's change.namespace",
+    );
   else if ('namespace' in Object(options))
     warn('because its option namespace is undefined; give a name, or omit the option');
   return client;

@@ -23,7 +23,7 @@ const handlerBy =
     class Sender {
       constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
-      execute({ data, options }: BusRequest): Promise<unknown> {
+      async execute({ data, options }: BusRequest): Promise<unknown> {
         const client = clientForRequest(this.client, way, name, options);
         return way === 'command'
           ? client.command(name, data, options)
@@ -39,7 +39,7 @@ const createQueryHandler = handlerBy('query', QueryHandler);
 class TransactionHandler {
   constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
-  execute({ steps, options }: Transaction): Promise<unknown> {
+  async execute({ steps, options }: Transaction): Promise<unknown> {
     // Earlier releases read null as the client's namespace, but only in a transaction.
     const override = options.namespace === null ? { namespace: undefined } : options;
     const client = clientForRequest(this.client, 'command', 'Transaction', override);

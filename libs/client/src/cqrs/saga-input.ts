@@ -24,7 +24,11 @@ export class SagaInput {
   readonly started: Promise<void>;
 
   /** `homeNamespace` receives the commands that name no namespace. */
-  constructor(provider: object, property: string, private readonly homeNamespace: string | undefined) {
+  constructor(
+    provider: object,
+    property: string,
+    private readonly homeNamespace: string | undefined,
+  ) {
     const sagas = provider as Record<string, Saga>;
     const saga = Reflect.get(provider, property) as Saga;
     this.started = new Promise((resolve) => {
@@ -41,7 +45,8 @@ export class SagaInput {
     const type = builtInEventClasses.get(change.type) ?? standardEventClasses.get(change.type);
     if (type === undefined) return;
     const event = type as EventConstructor;
-    const deliver = (): void => this.events.next(new event(...eventArgumentsOf(change, false, event)));
+    const deliver = (): void =>
+      this.events.next(new event(...eventArgumentsOf(change, false, event)));
     // Before Node 24, the first use of the storage slows down all promises of the process.
     if (change.namespace === this.homeNamespace) deliver();
     else foreignSagaEvent.run(change.namespace, deliver);

@@ -1,7 +1,12 @@
 import { splitJsonArray } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { readReply } from './reply.js';
-import { ReplyInboxes, type DeniedInboxListener, type Inbox, type ReplyInboxOptions } from './reply-inboxes.js';
+import {
+  ReplyInboxes,
+  type DeniedInboxListener,
+  type Inbox,
+  type ReplyInboxOptions,
+} from './reply-inboxes.js';
 import { RequestBatcher } from './request-batcher.js';
 import type { WireConnection, NatsMessageHeaders, WireMessage } from './wire-connection.js';
 

@@ -28,11 +28,7 @@ describe('the reply inbox', () => {
   it('has one prefix per namespace, and is opened by the first request', () => {
     const { made, ask, replies } = inboxes({ namespace: 'prod' });
     expect(open.size).toBe(0);
-    const subjects = [
-      ask('1'),
-      ask('2', 'test'),
-      ask('3', 'prod'),
-    ];
+    const subjects = [ask('1'), ask('2', 'test'), ask('3', 'prod')];
     expect(subjects).toEqual(['_INBOX.prod.me.1', '_INBOX.test.me.2', '_INBOX.prod.me.3']);
     expect([...open.keys()]).toEqual(['_INBOX.prod.me.*', '_INBOX.test.me.*']);
     open.get('_INBOX.test.me.*')?.(null, { subject: '_INBOX.test.me.2' } as WireMessage);
@@ -43,10 +39,7 @@ describe('the reply inbox', () => {
 
   it('is shared by all namespaces if the prefix has no namespace placeholder', () => {
     const { ask } = inboxes({ inboxPrefix: '_INBOX.ops' });
-    expect([ask('1', 'prod'), ask('2', 'test')]).toEqual([
-      '_INBOX.ops.me.1',
-      '_INBOX.ops.me.2',
-    ]);
+    expect([ask('1', 'prod'), ask('2', 'test')]).toEqual(['_INBOX.ops.me.1', '_INBOX.ops.me.2']);
     expect(open.size).toBe(1);
   });
 

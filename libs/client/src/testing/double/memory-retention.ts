@@ -1,4 +1,4 @@
-import { invalidFieldError, requireValidName } from '@metad/contract';
+import { invalidFieldError } from '@metad/contract';
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
@@ -7,6 +7,7 @@ import {
   lockKeyOfRecord,
   requireNoRecords,
 } from '@metad/state-machine';
+import { requireNamespace } from '../../namespace-name.js';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 export function trimHistory(state: MemoryPartitions): void {
@@ -19,7 +20,7 @@ export function eraseHistory(
   state: MemoryPartitions,
   { namespace, kind, id }: { namespace: string; kind?: string; id?: string },
 ): void {
-  requireValidName('namespace', namespace);
+  requireNamespace(namespace);
   if ((kind === undefined) !== (id === undefined))
     throw invalidFieldError('id', 'must be given together with kind');
   const scope =
