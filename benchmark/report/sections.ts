@@ -876,8 +876,8 @@ export const SECTIONS: readonly Section[] = [
       'A service creates 50,000 records in one spread namespace and in 10,000 gathered ones, in ten ' +
       'alternating turns with 256 commands outstanding. Its requests go through any of three nodes, ' +
       'which have no tables. The first table shows the CPU time per creation, and the ratios compare ' +
-      'the sum of nodes and broker. The service then sends one command to each customer at once. The ' +
-      'idle back end has a reconciler and a read model over `_all`, and is observed for 15 s.',
+      'the sum of nodes and broker. The service then sends one command to each customer at once, ' +
+      'with a timeout of 60 s. The idle back end has a reconciler and a read model over `_all`, and is observed for 15 s.',
     grid: {
       subjects: [
         ['spread, one inbox', 'Spread, with the login for all namespaces'],
@@ -895,8 +895,14 @@ export const SECTIONS: readonly Section[] = [
       ['one inbox: ratio', 'Gathered relative to spread, with the login', ''],
       ['an inbox for each namespace: ratio', 'Gathered relative to spread, without it', ''],
       ['one inbox: answered', 'Answers to 10,000 calls at once, with the login', ''],
+      ['one inbox: attempts without a reply', 'Attempts that timed out and were repeated', ''],
       ['one inbox: burst', 'Time for these calls', 's'],
       ['an inbox for each namespace: answered', 'Answers to 10,000 calls at once, without it', ''],
+      [
+        'an inbox for each namespace: attempts without a reply',
+        'Attempts that timed out and were repeated',
+        '',
+      ],
       ['an inbox for each namespace: burst', 'Time for these calls', 's'],
       ['idle with one customer', 'Idle back end with one customer', 'log entries/s'],
       ['idle with all customers', 'Idle back end with 10,000 customers', 'log entries/s'],

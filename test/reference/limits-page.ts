@@ -212,7 +212,7 @@ function applicationRows(): Row[] {
   return [
     [
       'Calls in flight once a client is refused or sends a burst',
-      `${count(ofClient('call/send-windows', 'totalMax'))}, and ${count(ofClient('call/send-windows', 'sizeMax'))} of one namespace's commands or of one of its queries`,
+      `${count(ofClient('call/send-windows', 'totalMin'))}, growing to ${count(ofClient('call/send-windows', 'totalMax'))} while replies are fast; at most ${count(ofClient('call/send-windows', 'sizeMax'))} of one namespace's commands or of one of its queries`,
       `Further calls wait, and fail with ${error('OVERLOADED')} if their time ends`,
     ],
     [

@@ -91,7 +91,7 @@ const call = (namespace, options = {}, resourceId = 'db-1') =>
 describe('a burst of calls to many namespaces', () => {
   it.each([
     ['an inbox for each namespace', {}, 1_024, 1_024],
-    ['the login for all namespaces', { inboxPrefix: ALL }, 1, 3_072],
+    ['the login for all namespaces', { inboxPrefix: ALL }, 1, 2_048],
   ])('is answered without a retry, with %s', async (_, options, inboxesMax, inFlightMax) => {
     await start(options);
     const calls = Promise.all(customers(10_000).map((name) => call(name)));

@@ -28,16 +28,25 @@ describe('the windows of several keys', () => {
   }
 
   it('share a limit, and take turns below it', () => {
-    const [first] = ['a', 'b', 'c', 'd'].map((key) => send(key, 512));
+    const [first] = ['a', 'b'].map((key) => send(key, 512));
     send('many', 100);
     send('one', 1);
-    expect([started.splice(0).length, windows.waitingCount]).toEqual([2_048, 101]);
-    for (let ended = 0; ended < 3; ended += 1) first.leave(false, 1);
+    expect([started.splice(0).length, windows.waitingCount]).toEqual([1_024, 101]);
+    for (let ended = 0; ended < 3; ended += 1) first.leave(false, 1_000);
     expect(started).toEqual(['many', 'one', 'many']);
   });
 
+  it.each([
+    [100, 2_048],
+    [1_000, 1_024],
+  ])('after attempts of %i ms allow %i in flight together', (tookMs, size) => {
+    const all = Array.from({ length: 12_000 }, (_, key) => send(`${key}`, 1));
+    for (const window of all.slice(0, 9_000)) window.leave(false, tookMs);
+    expect(started.length - 9_000).toBe(size);
+  });
+
   it('give the room of a refused attempt to another key at once', () => {
-    const [refused] = ['a', 'b', 'c', 'd'].map((key) => send(key, 600));
+    const [refused] = ['a', 'b'].map((key) => send(key, 600));
     send('other', 1);
     started = [];
     refused.leave(true, 1);

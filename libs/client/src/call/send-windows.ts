@@ -6,7 +6,8 @@ import { AttemptDurations } from './attempt-durations.js';
 const sizeMin = 64;
 /** A client with this many requests in flight opens a window of `size` without waiting for a refusal. */
 const BURST = { inFlightMin: 1_024, size: 512 };
-/** All windows together allow this many attempts in flight. */
+/** All windows together first allow this many attempts in flight. The sum grows like one window, up to `totalMax`. */
+const totalMin = 1_024;
 const totalMax = 2_048;
 /** A window grows no further, so that a key whose attempts get no reply leaves room for the others. */
 const sizeMax = 1_536;
@@ -38,10 +39,20 @@ export class SharedWindow {
   readonly durations = new AttemptDurations();
   inFlight = 0;
   waitingCount = 0;
+  private size = totalMin;
   private readonly turns = new Set<SendWindow>();
 
   get hasRoom(): boolean {
-    return this.inFlight < totalMax;
+    return this.inFlight < this.size;
+  }
+
+  /** Every attempt that enlarges a window also enlarges this one, so one key never fills it. */
+  grow(): void {
+    if (this.waitingCount > 0) this.size = Math.min(totalMax, this.size + 1 / attemptsPerStep);
+  }
+
+  resetSize(): void {
+    this.size = totalMin;
   }
 
   /** Gives a window its turn after those that wait already, and starts all attempts that have room. */
@@ -142,10 +153,14 @@ export class SendWindow {
       this.clock.after(refusedPauseMs, () => this.freeRoom());
       this.shared.schedule(this);
     } else {
-      if (this.waiting.size > 0 && tookMs < slowAttemptMs)
-        this.size = Math.min(sizeMax, this.size + 1 / attemptsPerStep);
+      if (tookMs < slowAttemptMs) this.grow();
       this.freeRoom();
     }
+  }
+
+  private grow(): void {
+    if (this.waiting.size > 0) this.size = Math.min(sizeMax, this.size + 1 / attemptsPerStep);
+    this.shared.grow();
   }
 
   private freeRoom(): void {
@@ -205,6 +220,7 @@ export class SendWindows {
   }
 
   open(key: string, size = sizeMin): void {
+    if (this.byKey.size === 0) this.shared.resetSize();
     if (!this.byKey.has(key)) this.byKey.set(key, new SendWindow(this.clock, size, this.shared));
   }
 
