@@ -41,7 +41,7 @@ it.each([
       for await (const first of client
         .in('_all')
         .watch({ kind: 'resource' }, { from: 'snapshot' })) {
-        expect(first).toMatchObject({ namespace: expect.stringMatching(/^c\d+$/) });
+        expect(first).toMatchObject({ record: { namespace: expect.stringMatching(/^c\d+$/) } });
         break;
       }
     } finally {
