@@ -77,7 +77,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'delete [kind] [id]',
-    'delete a record, or the records in files; does not ask for confirmation',
+    'delete a record, the records in files, or all in a namespace; only --all asks for confirmation',
     from(() => import('./declarative/delete.js'), 'deleteRecord'),
   ],
   [

@@ -9,6 +9,7 @@ import type { MetactlSession } from '../session/metactl-session.js';
 import { ApplyPlanner } from './apply-planner.js';
 import { FILE_FLAGS, readInput } from './apply.js';
 import { countDependents, parentIdOf } from '../../planner/demands.js';
+import { DELETE_ALL_FLAGS, deleteAll } from './delete-all.js';
 import { describeDocumentError, type DesiredRecord } from './desired-record.js';
 import { formatProblems, type Documents } from './documents.js';
 import { RecordWriter } from './record-writer.js';
@@ -26,18 +27,23 @@ import {
 } from './run-deletion.js';
 
 const action = subcommandWithRequestTimeout(
-  { ...FILE_FLAGS, ...DELETION_FLAGS },
+  { ...FILE_FLAGS, ...DELETION_FLAGS, ...DELETE_ALL_FLAGS },
   (session, values, word?: string, id?: string) => {
+    if (values.all) {
+      if (values.file !== undefined || word !== undefined)
+        throw new UsageError('--all deletes every kind, so it takes no kind, id or --file');
+      return deleteAll(session, values as DeletionValues);
+    }
     if (values.file === undefined && word !== undefined && id !== undefined)
       return deleteOne(session, values as DeletionValues, word, id);
     if (values.file !== undefined && word === undefined)
       return deleteDocuments(session, readInput(values, session.printer), values as DeletionValues);
-    throw new UsageError('delete needs either a kind and an id, or --file');
+    throw new UsageError('delete needs either a kind and an id, or --file, or --all');
   },
   defaultCommandTimeoutMs,
 );
 
-/** `metactl delete resource acme/db-1 -n prod` and `metactl delete -f config/` do not ask first. */
+/** `metactl delete resource acme/db-1 -n prod` and `metactl delete -f config/` do not ask first; `--all` does. */
 export const deleteRecord: SubcommandAction = {
   ...action,
   flags: {

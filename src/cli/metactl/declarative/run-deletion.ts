@@ -113,7 +113,7 @@ export async function runDeletion(
   return deleted();
 }
 
-async function deletionCommand(
+export async function deletionCommand(
   session: MetactlSession,
   address: RecordAddress,
   expect: Precondition,

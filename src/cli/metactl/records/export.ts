@@ -180,7 +180,7 @@ async function hasOwnerWithTtl(
  * Yields the whole records of a kind in pages. A shard map or routing table is read by its key,
  * because a filter or a concurrent change can leave gaps in the list of its parts.
  */
-async function* fetchRecords(
+export async function* fetchRecords(
   session: MetactlSession,
   values: Values,
   kind: KindDeclaration,

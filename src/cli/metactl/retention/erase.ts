@@ -1,4 +1,4 @@
-import type { EraseReply } from '@metad/contract';
+import { MetadError, type EraseReply } from '@metad/contract';
 import { UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
@@ -38,7 +38,9 @@ export const eraseHistory = subcommandWithRequestTimeout(
     );
     const request = { namespace, kind, id, now };
     const erase = (dryRun: boolean): Promise<EraseReply> =>
-      session.admin('_any', 'record', 'erase', { ...request, dryRun });
+      session.admin('_any', 'record', 'erase', { ...request, dryRun }).catch((error: unknown) => {
+        throw kind === undefined ? withDeletionAdvice(error, namespace) : error;
+      });
     await runRemoval<EraseReply>(session, flags, {
       async send(dryRun, preview) {
         // The user has confirmed nothing, so history that has appeared since the preview must stay.
@@ -98,6 +100,13 @@ export const eraseHistory = subcommandWithRequestTimeout(
   },
   removalTimeoutMs,
 );
+
+/** Adds the command that empties a namespace to the refusal of its erasure. */
+function withDeletionAdvice(error: unknown, namespace: string): unknown {
+  if (!(error instanceof MetadError) || error.details['rule'] !== 'erased-is-deleted') return error;
+  const advice = `empty the namespace with metactl delete --all -n ${namespace}`;
+  return new MetadError(error.code, `${error.message}; ${advice}`, error.details);
+}
 
 /**
  * Returns the name of the kind to erase from. An unknown name is accepted with a warning, because

@@ -1,0 +1,176 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import { eventually } from '../../fixtures/eventually.js';
+
+// A customer leaves. The namespaces `gathered` and `large` are gathered, and all others are spread.
+
+const KINDS = `kind: plan
+about: A plan
+key: [plan]
+fields: {}
+---
+kind: project
+about: A project
+key: [project]
+cascade: true
+fields:
+  slots: { type: integer }
+  free: { type: integer, remainderOf: slots }
+---
+kind: disk
+about: A disk
+key: [project, disk]
+parent: { kind: project, by: [project], required: true }
+references: [{ kind: plan, by: [plan] }]
+consumes: free
+owner: true
+fields:
+  plan: { type: id }
+---
+kind: slice
+about: A part of a disk
+key: [project, disk, slice]
+parent: { kind: disk, by: [project, disk], required: true }
+fields: {}
+---
+kind: server
+about: A server
+key: [server]
+reconciled: true
+finalizers: [stop]
+references: [{ kind: plan, by: [plan] }]
+fields:
+  plan: { type: id }
+`;
+
+let cluster: TestCluster;
+const metactl = (line: string, env = {}) => cluster.metactl(line.split(' '), env);
+const send = (namespace: string, command: string, data: object) =>
+  cluster.client.in(namespace).command(command, data);
+
+async function json(line: string, code = 0) {
+  const run = await metactl(`${line} -o json`);
+  expect(run).toMatchObject({ code });
+  return JSON.parse(run.out);
+}
+
+async function addProject(namespace: string, project: string) {
+  await send(namespace, 'PutPlan', { plan: 'gold' });
+  await send(namespace, 'PutProject', { project, slots: 1 });
+  await send(namespace, 'PutDisk', { project, disk: 'd', plan: 'gold' });
+  await send(namespace, 'PutSlice', { project, disk: 'd', slice: 's' });
+}
+
+async function addServer(namespace: string) {
+  await send(namespace, 'PutPlan', { plan: 'gold' });
+  await send(namespace, 'PutServer', { server: 'web', plan: 'gold' });
+}
+
+beforeAll(async () => {
+  const env = { METAD_GATHERED_NAMESPACES: 'gathered,large' };
+  cluster = await TestCluster.start({ nodes: 1, partitions: 4, database: true, env });
+  const file = join(cluster.root, 'kinds.yaml');
+  writeFileSync(file, KINDS);
+  expect(await metactl(`apply -f ${file}`)).toMatchObject({ code: 0 });
+  await addProject('neighbour', 'p');
+});
+afterAll(() => cluster.close());
+
+describe('metactl delete --all', () => {
+  it.each([
+    ['delete --all --yes', /--all needs -n/],
+    ['delete --all --yes -n _all', /cannot be _all/],
+    ['delete --all --yes -n neighbour plan', /takes no kind/],
+    [
+      'delete --all -n neighbour',
+      /plan +1 .*Delete 4 records of namespace neighbour\? Pass --yes/s,
+    ],
+  ])('refuses %s', async (line, message) => {
+    const run = await metactl(line, { METAD_NAMESPACE: 'neighbour' });
+    expect(run).toMatchObject({ code: 1, out: '', err: expect.stringMatching(message) });
+  });
+
+  it.each(['gathered', 'spread'])('empties a %s namespace for its erasure', async (name) => {
+    await addProject(name, 'p');
+    const commands = {
+      ClaimDisk: { project: 'p', disk: 'd', owner: 'worker' },
+      PlaceTenant: { tenantId: 't', cell: 'c' },
+      AssignResource: { tenantId: 't', resourceId: 'r', node: 'n' },
+      RegisterInstance: { service: 's', instanceId: 'i', address: 'a:1', ttlMs: 600_000 },
+      CreateShardMap: {
+        map: 'm',
+        keyspace: 'range',
+        shards: [{ shardId: 'a', start: '', end: null, node: 'n' }],
+      },
+      PutRoute: {
+        table: 't',
+        routeId: 'r',
+        match: { host: 'a' },
+        targets: [{ service: 's', weight: 1 }],
+      },
+      _AcquireLock: { group: 'g', name: 'l', owner: 'worker', ttlMs: 600_000 },
+    };
+    for (const [command, data] of Object.entries(commands)) await send(name, command, data);
+    expect((await metactl(`erase -n ${name} --yes`)).err).toContain(`delete --all -n ${name}`);
+    const { kinds } = await json(`delete --all -n ${name} --dry-run`);
+    expect(kinds).toHaveLength(10);
+    expect(kinds).toContainEqual({ kind: 'disk', records: 1, owned: 1, deleting: 0 });
+
+    const since = new Date().toISOString();
+    const empty = { outcome: 'empty', remaining: [], appeared: [] };
+    expect(await json(`delete --all -n ${name} --yes`)).toMatchObject({ ...empty, deleted: 10 });
+    expect(await json(`delete --all -n ${name}`)).toMatchObject({ ...empty, deleted: 0 });
+    const undone = await json(`undo -n ${name} --since ${since} --apply --yes`);
+    expect(undone).toMatchObject({ count: 9, conflicts: 0 });
+    const again = await metactl(`delete --all -n ${name} --yes`, { METAD_BROKER_ROLE: 'service' });
+    expect(again.out).toContain(`Deleted 9 records. Namespace ${name} is empty.`);
+    expect(await json(`erase -n ${name} --yes`)).toMatchObject({ found: true });
+    expect((await json('delete --all -n neighbour --dry-run')).kinds).toHaveLength(4);
+  });
+
+  it('names the cleanups that it waits for, and continues when it is repeated', async () => {
+    await addServer('slow');
+    expect(await metactl('delete --all -n slow --yes --timeout 2s')).toMatchObject({
+      code: 7,
+      err: expect.stringMatching(
+        /timed out.*\n {2}server web waits for the cleanup stop\n {2}plan gold waits for the deletion of server web\n/,
+      ),
+    });
+    expect(await json('delete --all -n slow --yes --no-wait')).toMatchObject({
+      outcome: 'deleting',
+      kinds: [{ kind: 'plan' }, { kind: 'server', deleting: 1 }],
+    });
+    expect(await json('delete --all -n slow --yes --force')).toMatchObject({ outcome: 'empty' });
+  });
+
+  it('waits for a cleanup, and names a record that has appeared meanwhile', async () => {
+    await addServer('busy');
+    const running = json('delete --all -n busy --yes', 7);
+    await eventually('the deletion has begun', async () =>
+      (await metactl('get server web -n busy -o json')).out.includes('deletingAt'),
+    );
+    await send('busy', 'PutPlan', { plan: 'late' });
+    await send('busy', 'FinalizeServer', { server: 'web', finalizer: 'stop' });
+    expect(await running).toMatchObject({
+      outcome: 'appeared',
+      deleted: 2,
+      appeared: [{ kind: 'plan', id: 'late' }],
+    });
+  });
+
+  it('deletes more records than a page holds', async () => {
+    await send('large', 'PutPlan', { plan: 'gold' });
+    await send('large', 'PutProject', { project: 'p', slots: 2_000 });
+    for (let start = 0; start < 2_000; start += 50) {
+      const commands = Array.from({ length: 50 }, (_, at) => ({
+        command: 'PutDisk',
+        data: { project: 'p', disk: `d${start + at}`, plan: 'gold' },
+      }));
+      await send('large', 'Batch', { commands });
+    }
+    const result = await json('delete --all -n large --yes');
+    expect(result).toMatchObject({ outcome: 'empty', deleted: 2_002 });
+  });
+});
