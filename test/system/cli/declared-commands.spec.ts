@@ -230,6 +230,41 @@ describe('a field with commandsOnly', () => {
     expect(again.err).toContain('send MoveTenant');
   });
 
+  it('is kept by an imported line that omits it and bypasses a rule', async () => {
+    const kind = `kind: booking
+about: A booking
+key: [booking]
+references: [{ kind: cell, by: [cell], whenSet: { isA: { rule: "target.cell == 'a'" } } }]
+fields:
+  cell: { type: id }
+  payer: { type: id, commandsOnly: true }
+  paid: { type: integer, default: 0, commandsOnly: true }
+  state: { type: enum, values: [new, done], initial: [new], moves: { new: [done] } }
+checks: { named: { rule: "self.state != 'new' || self.cell != 'z'" } }
+commands:
+  PayBooking: { input: { by: { type: id } }, set: { payer: input.by, paid: self.paid + 1 }, event: BookingPaid }
+`;
+    await succeed('apply -f', file('booking.yaml', kind));
+    await cluster.client.command('PutBooking', {
+      booking: 'x',
+      cell: 'a',
+      payer: 'ann',
+      state: 'new',
+    });
+    await cluster.client.command('PayBooking', { booking: 'x', by: 'bob' });
+    const importLine = (data) => {
+      const line = { kind: 'booking', id: 'x', data: { booking: 'x', state: 'done', ...data } };
+      return metactl('import', file(`booking-${data.payer}.ndjson`, `${JSON.stringify(line)}\n`));
+    };
+    expect((await importLine({ cell: 'b', payer: 'ann' })).err).toContain('send PayBooking');
+    expect(await importLine({ cell: 'b' })).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('bypasses'),
+    });
+    const { item } = JSON.parse(await succeed('get booking x -o json'));
+    expect(item.data).toEqual({ booking: 'x', cell: 'b', state: 'done', payer: 'bob', paid: 1 });
+  });
+
   it('is reverted by undo', async () => {
     await place('undone');
     await succeed('cmd MoveTenant --actor mover --set tenant=undone to=b');

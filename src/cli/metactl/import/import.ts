@@ -232,13 +232,15 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     readRecord: (address) => readStoredRecord(session, address),
     warn,
   });
-  const bypassReport = new BypassReport(createTargetReader(session), warn);
+  const readRecord = createTargetReader(session);
+  const bypassReport = new BypassReport(readRecord, warn);
   const sender = new LineSender(guard, session.kinds, {
     label,
     salt,
     dryRun,
     noBypass: values.noBypass,
     bypassReport,
+    readRecord,
     ...historyMetadataOf(values),
     warn,
     onPinnedValue: (warning) => pinnedValues.add(warning),

@@ -1,7 +1,13 @@
 import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { findDeclaredCommand, recordKeyOf, type KindDeclaration } from '@metad/kinds';
-import { rejectingTargetOf } from '../../planner/conditions.js';
+import {
+  findDeclaredCommand,
+  isOptionalField,
+  recordKeyOf,
+  type KindDeclaration,
+} from '@metad/kinds';
+import { withOmittedCommandsOnly } from '@metad/kinds/rules';
+import { rejectingTargetOf, type TargetReader } from '../../planner/conditions.js';
 import {
   convertedData,
   droppedFieldsIn,
@@ -35,6 +41,8 @@ interface LineSenderOptions {
   /** True to send only ordinary commands, so that the server rejects a record that breaks a rule. */
   readonly noBypass?: boolean | undefined;
   readonly bypassReport?: BypassReport;
+  /** Reads the record that a `SetRecord` is about to replace. */
+  readonly readRecord?: TargetReader;
   /** The actor and reason of every command. A line's own `meta` takes precedence. */
   readonly meta?: CommandMeta;
   readonly warn?: (text: string) => void;
@@ -191,15 +199,16 @@ export class LineSender {
       );
     }
     const id = recordKeyOf(kind, data);
-    const overwrite = { kind, namespace: record.namespace, id, data, rejection: null };
-    const setRecord = {
-      command: 'SetRecord',
-      data: { kind: kind.kind, id, data },
-      expect: { absent: true },
-    };
-    const { noBypass = false } = this.options;
+    const { namespace } = record;
+    const overwrite = { kind, namespace, id, data, rejection: null };
+    const omitted = Object.entries(kind.fields).filter(
+      ([name, { commandsOnly }]) => commandsOnly === true && data[name] === undefined,
+    );
+    const { noBypass = false, readRecord } = this.options;
     try {
-      const creation = transitions ?? (noBypass ? [] : [setRecord]);
+      // A line that omits a required field can only update a record, which needs no `SetRecord`.
+      const canCreate = omitted.every(([, field]) => isOptionalField(field));
+      const creation = transitions ?? (noBypass || !canCreate ? [] : [setRecordOf(overwrite, 0)]);
       return await this.sendSteps(origin, record, { creation, writes, claims, overwrite });
     } catch (error) {
       if (noBypass || rejectingTargetOf(error) === undefined) throw error;
@@ -207,13 +216,17 @@ export class LineSender {
       // the other rules allow this write at the version that it has seen.
       const rejection = error as MetadError;
       const version = Number(rejection.details['version'] ?? 0);
-      const creation = [{ ...setRecord, ...(version > 0 && { expect: { version } }) }];
+      // Unlike a put, `SetRecord` does not keep an omitted field with `commandsOnly`.
+      const keepsFields = version > 0 && omitted.length > 0;
+      const stored = keepsFields ? await readRecord?.({ kind: kind.kind, namespace, id }) : null;
+      const kept = withOmittedCommandsOnly(kind, stored?.data ?? null, data);
+      const bypass = { ...overwrite, data: kept, rejection };
       const seed = `${origin.seed}\0condition`;
       return this.sendSteps({ ...origin, seed }, record, {
-        creation,
+        creation: [setRecordOf(bypass, version)],
         writes,
         claims,
-        overwrite: { ...overwrite, rejection },
+        overwrite: bypass,
       });
     }
   }
@@ -315,6 +328,13 @@ export class LineSender {
     return { ...reply, outcome: isNoop ? 'noop' : 'applied' };
   }
 }
+
+/** Returns the command that replaces the given version of a record, or creates it if that is 0. */
+const setRecordOf = ({ kind, id, data }: Overwrite, version: number): RecordCommand => ({
+  command: 'SetRecord',
+  data: { kind: kind.kind, id, data },
+  expect: version > 0 ? { version } : { absent: true },
+});
 
 const hasCode = (error: unknown, code: MetadError['code']): boolean =>
   error instanceof MetadError && error.code === code;
