@@ -6,37 +6,44 @@ import {
   WILDCARD_NAMESPACE,
   sumNamespaceUsage,
   type NamespaceQuota,
+  type NodeNamespaceUsage,
   type SystemCommand,
 } from '@metad/state-machine';
 import { z } from 'zod';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
 import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { QuotaCache } from '../consensus/quota-cache.js';
-import {
-  MutatingAdminOperation,
-  EMPTY_BODY_SCHEMA,
-  ReadOnlyAdminOperation,
-} from './admin-operation.js';
+import { MutatingAdminOperation, ReadOnlyAdminOperation } from './admin-operation.js';
 import { ClusterRecords } from './cluster-records.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 
 const changeMs = 5_000;
 /**
- * Maximum number of namespaces listed, which keeps the reply under the broker's default 1 MiB
+ * Maximum number of namespaces in a reply, which keeps the reply under the broker's default 1 MiB
  * payload limit.
  */
 const listedMax = 2_000;
 const limitMax = 1_000_000_000_000;
 
 const limit = z.enum(Object.keys(DEFAULT_NAMESPACE_QUOTA) as (keyof NamespaceQuota)[]);
-const setBody = z.strictObject({
-  namespace: z
+const namespaceOrWildcard = z
+  .string()
+  .refine(
+    (text) => text === WILDCARD_NAMESPACE || NAME_PATTERN.test(text),
+    `${INVALID_NAME_MESSAGE}, or *`,
+  );
+const listBody = z.strictObject({
+  namespace: namespaceOrWildcard.optional().describe('Lists only this namespace'),
+  after: z
     .string()
-    .refine(
-      (text) => text === WILDCARD_NAMESPACE || NAME_PATTERN.test(text),
-      `${INVALID_NAME_MESSAGE}, or *`,
-    ),
+    .max(64)
+    .optional()
+    .describe('Lists the namespaces whose names follow this text, by name instead of by size'),
+});
+type ListBody = z.infer<typeof listBody>;
+const setBody = z.strictObject({
+  namespace: namespaceOrWildcard,
   /**
    * The quota limits to set for the namespace. Omitted limits stay unchanged. Null removes all of
    * the namespace's own limits, so that the defaults apply.
@@ -44,6 +51,20 @@ const setBody = z.strictObject({
   quota: z.partialRecord(limit, z.int().min(0).max(limitMax)).nullable(),
 });
 type SetBody = z.infer<typeof setBody>;
+
+/** Sizes change between two requests, so only the order of the names can be read in pages. */
+function selectUses(
+  bySize: readonly NodeNamespaceUsage[],
+  { namespace: only, after }: ListBody,
+): Pick<NodeNamespaceUsage, 'namespace'>[] {
+  const uses = [{ namespace: WILDCARD_NAMESPACE }, ...bySize].filter(
+    ({ namespace }) => namespace === (only ?? namespace),
+  );
+  if (after === undefined) return uses;
+  return uses
+    .filter(({ namespace }) => namespace > after)
+    .sort((a, b) => (a.namespace < b.namespace ? -1 : 1));
+}
 
 /** Reports the usage of namespaces and sets their quotas. */
 @Injectable()
@@ -61,12 +82,14 @@ export class QuotaOperations {
    * Lists each namespace's usage and quota. It is private because a tenant must not learn the names
    * of other tenants.
    */
-  @ReadOnlyAdminOperation('quota.list', EMPTY_BODY_SCHEMA, { isPrivate: true })
-  async list(): Promise<object> {
+  @ReadOnlyAdminOperation('quota.list', listBody, { isPrivate: true })
+  async list(body: ListBody): Promise<object> {
     const { quotas } = this;
     await this.leader.caughtUp();
     const stores = await this.records.usage();
-    const uses = [{ namespace: WILDCARD_NAMESPACE }, ...sumNamespaceUsage(stores, quotas.named())];
+    const isNamed = body.namespace !== undefined && body.namespace !== WILDCARD_NAMESPACE;
+    const named = isNamed ? [body.namespace] : quotas.named();
+    const uses = selectUses(sumNamespaceUsage(stores, named), body);
     const left = uses.splice(listedMax).length;
     const items = uses.map((use) => {
       const { namespace } = use;

@@ -199,7 +199,12 @@ export interface AdminOperations {
   >;
   'secret.status': Operation<NoArguments, SecretStatusReply>;
   'secret.activate': Operation<NoArguments, SecretActivateReply>;
-  'quota.list': Operation<NoArguments>;
+  'quota.list': Operation<{
+    /** Lists only this namespace. */
+    readonly namespace?: string;
+    /** Lists the namespaces whose names follow this text, by name. Without it, the largest come first. */
+    readonly after?: string;
+  }>;
   'quota.set': Operation<{
     readonly namespace: string;
     readonly quota: Readonly<Record<string, number>> | null;

@@ -1,10 +1,11 @@
+import { ALL_NAMESPACES, MetadError } from '@metad/contract';
 import { formatByteSize } from '@metad/foundation';
 import type { NamespaceQuota, NodeNamespaceUsage } from '@metad/state-machine';
 import { UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
-import { byteSizeFlag, booleanFlag, integerFlag } from '../flags.js';
-import { fieldColumn, type OutputTableColumn } from '../output/table.js';
-import { replyItemsToTableRows } from '../session/metactl-session.js';
+import { byteSizeFlag, booleanFlag, integerFlag, stringFlag } from '../flags.js';
+import { fieldColumn, type OutputTableColumn, type OutputTableRow } from '../output/table.js';
+import { replyItemsToTableRows, type MetactlSession } from '../session/metactl-session.js';
 
 const LIMITS = {
   records: integerFlag('<n>', 'maximum number of records per partition', 0, 1e12),
@@ -71,8 +72,15 @@ const GATHERED = [
   }),
 ];
 
-export const listQuotas = subcommandWithRequestTimeout({}, async (session) => {
-  const reply = await session.admin('_any', 'quota', 'list');
+const LIST_FLAGS = {
+  namespace: stringFlag('<name>', 'show only this namespace; METAD_NAMESPACE is ignored', 'n'),
+};
+
+export const listQuotas = subcommandWithRequestTimeout(LIST_FLAGS, async (session, values) => {
+  const { namespace = ALL_NAMESPACES } = values;
+  const reply = await (namespace === ALL_NAMESPACES
+    ? fetchAllQuotas(session)
+    : session.admin('_any', 'quota', 'list', { namespace }));
   const rows = replyItemsToTableRows(reply);
   const hasGathered = rows.some((row) => 'gatheredIn' in row);
   session.printer.rows(rows, hasGathered ? USED.toSpliced(1, 0, ...GATHERED) : USED);
@@ -82,6 +90,27 @@ export const listQuotas = subcommandWithRequestTimeout({}, async (session) => {
   const { left } = reply;
   if (left !== 0) session.printer.note(`${String(left)} smaller namespaces are not shown`);
 });
+
+/** Returns one reply with the defaults and then every namespace, the largest first. */
+async function fetchAllQuotas(session: MetactlSession): Promise<OutputTableRow> {
+  const largest = await session.admin('_any', 'quota', 'list');
+  if (largest['left'] === 0) return largest;
+  const items: OutputTableRow[] = [];
+  try {
+    for (let hasMore = true; hasMore;) {
+      const after = items.at(-1)?.['namespace'] ?? '';
+      const page = await session.admin('_any', 'quota', 'list', { after });
+      items.push(...replyItemsToTableRows(page));
+      hasMore = page['left'] !== 0;
+    }
+  } catch (error) {
+    // A node before release 0.10 has no pages.
+    if (error instanceof MetadError && error.code === 'INVALID_ARGUMENT') return largest;
+    throw error;
+  }
+  const sizeOf = ({ bytes }: OutputTableRow): number => Number(bytes ?? Number.MAX_VALUE);
+  return { items: items.sort((a, b) => sizeOf(b) - sizeOf(a)), left: 0 };
+}
 
 export const setQuota = subcommandWithRequestTimeout(
   FLAGS,
