@@ -97,13 +97,14 @@ describeWith(missingNatsServer() ?? missingProgram('go'), 'the service role of m
       ['cmd', 'PutPlacement', '--set', 'name=d', '--set', 'cell=one'],
       ['cmd', 'PlaceTenant', '--set', 'tenantId=acme', '--set', 'cell=one'],
       ['get', 'tenant', 'acme'],
+      ['query', 'GetPlacement', '--where', 'name=d'],
       ['delete', 'tenant', 'acme'],
       ['import', lines],
     ]) {
       await expectSuccess(startMetactl(url, args, SERVICE));
     }
     const { code, err } = await startMetactl(url, ['get', 'placement', 'd'], SERVICE).ended;
-    expect(err).toMatch(/role service.*may not publish to metad\.v1\.admin\./);
+    expect(err).toMatch(/role service.*may not publish to metad\.v1\.admin\..*\n.*metactl query/);
     expect(code).toBe(3);
     await startMetactl(url, ['reader', 'wait', 'placement', '--timeout', '1'], SERVICE).ended;
     await startMetactl(url, ['undo', '--since', '1h'], SERVICE).ended;

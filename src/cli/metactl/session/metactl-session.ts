@@ -7,7 +7,13 @@ import {
   type AdminReply,
 } from '@metad/contract';
 import { untilConnectionFails } from '../../broker-address.js';
-import { CliTimeoutError, NoRespondersError, NotPermitted, UsageError } from '../../errors.js';
+import {
+  CliTimeoutError,
+  LOGIN_HINT,
+  NoRespondersError,
+  NotPermitted,
+  UsageError,
+} from '../../errors.js';
 import { ServiceRequester } from '../../service-requester.js';
 import { Printer, type OutputFormat } from '../output/printer.js';
 import type { OutputTableRow } from '../output/table.js';
@@ -39,6 +45,8 @@ interface NodeAnswer {
  * share them, so metactl asks only one node per schema.
  */
 const OF_SCHEMA: ReadonlySet<string> = new Set(['job', 'dead-letter']);
+
+const DECLARATION_HINT = `a service cannot read the declarations of custom kinds, but it can read their records with metactl query Get<Kind> --where <key field>=<value>; otherwise ${LOGIN_HINT}`;
 
 /** Default timeout of one request, in milliseconds. */
 export const defaultRequestTimeoutMs = 10_000;
@@ -199,6 +207,7 @@ export class MetactlSession {
       if (this.requester.isService && !this.isAdministrative) {
         throw new NotPermitted(
           `METAD_BROKER_ROLE or the context gives this user the role service, which may not publish to ${subject}`,
+          noun === 'kind' ? DECLARATION_HINT : LOGIN_HINT,
         );
       }
       const reply = await this.request(subject, body);
