@@ -39,6 +39,7 @@ import { QuotaOperations } from './quota.operations.js';
 import { RecordOperations } from './record.operations.js';
 import { ReplicaOperations } from './replica.operations.js';
 import { ErasureTargetSearch } from './retention/erasure-target-search.js';
+import { ChildHistorySearch } from './retention/child-history-search.js';
 import { ErasureService } from './retention/erasure.service.js';
 import { HistoryInspector } from './retention/history-inspector.js';
 import { HistoryRowCounter } from './retention/history-row-counter.js';
@@ -100,6 +101,7 @@ import { SecretOperations } from './secrets/secret.operations.js';
     RetentionStatusService,
     HistoryInspector,
     HistoryRowCounter,
+    ChildHistorySearch,
     HistoryTrimService,
     ErasureService,
     ErasureTargetSearch,

@@ -313,6 +313,14 @@ export const ADMIN_REPLY_SCHEMAS: {
       .optional()
       .describe('Set if only read models may have the target'),
     buckets: z.array(text).optional().describe('KV buckets that the erasure does not change'),
+    children: z
+      .object({
+        items: z.array(z.object({ kind: text, id: text })),
+        hasMore: z.boolean(),
+        unsearchedKinds: z.array(text),
+      })
+      .optional()
+      .describe("The record's children whose history remains"),
     targets: retentionTargets,
   }),
   'retention.set': retentionPolicy,

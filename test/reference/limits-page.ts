@@ -1020,6 +1020,11 @@ function clusterRows(): Row[] {
       `${error('NOT_FOUND')} with \`--now\``,
     ],
     [
+      'Children that the erasure of a record names',
+      count(sourceConstant('src/admin/retention/child-history-search.ts', 'namedChildrenMax')),
+      'The reply has `hasMore`',
+    ],
+    [
       'Erasures that a partition remembers',
       count(
         sourceConstant('libs/state-machine/src/retention/erasure.ts', 'REMEMBERED_ERASURES_MAX'),

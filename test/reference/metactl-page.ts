@@ -13,7 +13,7 @@ const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT_CODES, string>> = {
   serverFault: 'The service cannot handle the request at the moment.',
   outcomeUnknown: 'The command may have taken effect. Retry it with the same `--command-id`.',
   degraded:
-    'A check found a problem, `diff` or a verification found a difference, a bucket is not live after `bucket set`, `secret rotate` skipped a value, a reader is behind, the condition of `wait` was not met in time, or `lock` did not acquire its lock.',
+    'A check found a problem, `diff` or a verification found a difference, a bucket is not live after `bucket set`, `secret rotate` skipped a value, a reader is behind, the condition of `wait` was not met in time, `delete --all` left records after its timeout or found new ones, or `lock` did not acquire its lock.',
 };
 
 /** The environment variables that metactl reads. */
@@ -50,7 +50,7 @@ const ENVIRONMENT = [
   ],
   [
     '`METAD_BROKER_ROLE`',
-    '`service` if the user has only that [role](access-control.md#broker-roles), so that only administrative commands send administrative requests. A context has the field `broker_role` instead.',
+    '`service` if the user has only that [role](access-control.md#broker-roles), so that only administrative commands send administrative requests. Reading the declaration of a custom kind is such a request, so `get`, `list` and the other commands that take its name exit with code 3; use `query` and `cmd`. A context has the field `broker_role` instead.',
   ],
   ['`METAD_USER`', 'User name that the broker verifies; commands are recorded under it.'],
   ['`VISUAL`, `EDITOR`', 'Editor that `metactl edit` runs; the default is `vi`.'],
@@ -62,6 +62,14 @@ const ENVIRONMENT = [
     '`METAD_FORM`',
     "`nested`, or `flat` for the output of release 0.1. The default is the cluster's form.",
   ],
+];
+
+/** How `metactl delete --all` can end. */
+const DELETE_ALL_OUTCOMES = [
+  ['`empty`', 'A final list found no record.', '0'],
+  ['`deleting`', 'The records in `remaining` wait for cleanups.', '7, or 0 with `--no-wait`'],
+  ['`appeared`', 'The records in `appeared` were created meanwhile. Stop their writer.', '7'],
+  ['`rejected`', 'A record cannot be deleted, and `remaining` gives the reason.', '4'],
 ];
 
 /** What `metactl lock` does in each situation. */
@@ -188,6 +196,17 @@ ${table(['Variable', 'Meaning'], ENVIRONMENT)}
 ## Exit codes
 
 ${table(['Code', 'Meaning'], exits)}
+
+## Emptying a namespace
+
+\`metactl delete --all -n NAME\` counts the records of each kind, asks for confirmation, and deletes them: children before their parents, and referrers
+before their targets. It needs an administrator's login and an explicit \`-n\`, and refuses \`_all\`. It also deletes owned records and releases locks.
+Quotas, buckets and the history stay; [erase the namespace](../operations/retention.md#erase-a-record-or-a-namespace) to remove the history.
+
+The command waits for cleanups until \`--timeout\` has passed without progress, so their reconcilers must keep running. \`--force\` skips the cleanups.
+The deletions are not atomic, and repeating the command continues them. It never deletes a record that was created after the count.
+
+${table(['`outcome` in JSON', 'Meaning', 'Exit code'], DELETE_ALL_OUTCOMES)}
 
 ## Running a command under a lock
 

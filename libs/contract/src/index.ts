@@ -130,6 +130,7 @@ export type {
   TrimmedHistory,
   RetentionTarget,
   TrimReply,
+  ChildHistory,
   EraseReply,
   RetentionCheckReply,
 } from './admin/retention-replies.js';

@@ -13,6 +13,7 @@ import { declaredBucketsOf, requireNoRecords } from '@metad/state-machine';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
+import { ChildHistorySearch } from './child-history-search.js';
 import { ErasureTargetSearch, type SearchResult } from './erasure-target-search.js';
 import { HistoryInspector, type ErasurePlan } from './history-inspector.js';
 import {
@@ -44,6 +45,7 @@ export class ErasureService {
     private readonly counter: HistoryRowCounter,
     private readonly sender: RetentionEntrySender,
     private readonly erasureTargetSearch: ErasureTargetSearch,
+    private readonly childHistorySearch: ChildHistorySearch,
   ) {}
 
   async erase(request: EraseBody): Promise<EraseReply> {
@@ -75,6 +77,7 @@ export class ErasureService {
       if (request.now) throw unknownTargetError(scope, search);
       return { dryRun, unknownKind, found: false, items: [], trimmed: [], targets: [] };
     }
+    const children = await this.childHistorySearch.find(scope);
     // A target that may be misspelled must not end the history of other records.
     const now = request.now && isKnown;
     const sparesTables =
@@ -99,6 +102,7 @@ export class ErasureService {
     return {
       ...(buckets.length > 0 && { buckets }),
       ...(onlyReadModels && { onlyReadModels }),
+      ...(children !== null && { children }),
       dryRun,
       unknownKind,
       found: search === 'unknown' ? null : search === 'found',

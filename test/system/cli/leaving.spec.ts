@@ -1,6 +1,8 @@
+// @covers src/admin
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { generateFieldKey, keyFileOf, writeKeys } from '../../fixtures/cluster/field-keys.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
 
@@ -43,6 +45,25 @@ finalizers: [stop]
 references: [{ kind: plan, by: [plan] }]
 fields:
   plan: { type: id }
+---
+kind: login
+about: A login that expires
+key: [project, login]
+parent: { kind: project, by: [project] }
+references: [{ kind: project, by: [project] }]
+ttl: required
+history: false
+fields:
+  password: { type: text, secret: true }
+---
+kind: seat
+about: A seat, whose parent's key is not the start of its own
+key: [seat, project]
+parent: { kind: project, by: [project] }
+fields:
+  holder: { type: id, commandsOnly: true }
+commands:
+  GiveSeat: { input: { to: { type: id } }, set: { holder: input.to }, event: SeatGiven }
 `;
 
 let cluster: TestCluster;
@@ -69,9 +90,14 @@ async function addServer(namespace: string) {
 }
 
 beforeAll(async () => {
-  const env = { METAD_GATHERED_NAMESPACES: 'gathered,large' };
-  cluster = await TestCluster.start({ nodes: 1, partitions: 4, database: true, env });
-  const file = join(cluster.root, 'kinds.yaml');
+  cluster = await TestCluster.open({ nodes: 1, partitions: 4, database: true });
+  writeKeys(cluster, [generateFieldKey()]);
+  const env = {
+    METAD_GATHERED_NAMESPACES: 'gathered,large',
+    METAD_FIELD_KEYS_FILE: keyFileOf(cluster, 'n1'),
+  };
+  await cluster.launch('n1', { env }).ready();
+  const file = join(cluster.folder, 'kinds.yaml');
   writeFileSync(file, KINDS);
   expect(await metactl(`apply -f ${file}`)).toMatchObject({ code: 0 });
   await addProject('neighbour', 'p');
@@ -96,9 +122,12 @@ describe('metactl delete --all', () => {
     await addProject(name, 'p');
     const commands = {
       ClaimDisk: { project: 'p', disk: 'd', owner: 'worker' },
+      PutLogin: { project: 'p', login: 'l', password: 'hunter2', ttlMs: 600_000 },
+      PutSeat: { seat: 'one', project: 'p', holder: 'ann' },
+      GiveSeat: { seat: 'one', project: 'p', to: 'bob' },
       PlaceTenant: { tenantId: 't', cell: 'c' },
       AssignResource: { tenantId: 't', resourceId: 'r', node: 'n' },
-      RegisterInstance: { service: 's', instanceId: 'i', address: 'a:1', ttlMs: 600_000 },
+      RegisterInstance: { service: 's', instanceId: 'i', address: 'a', port: 1, ttlMs: 600_000 },
       CreateShardMap: {
         map: 'm',
         keyspace: 'range',
@@ -115,17 +144,17 @@ describe('metactl delete --all', () => {
     for (const [command, data] of Object.entries(commands)) await send(name, command, data);
     expect((await metactl(`erase -n ${name} --yes`)).err).toContain(`delete --all -n ${name}`);
     const { kinds } = await json(`delete --all -n ${name} --dry-run`);
-    expect(kinds).toHaveLength(10);
+    expect(kinds).toHaveLength(12);
     expect(kinds).toContainEqual({ kind: 'disk', records: 1, owned: 1, deleting: 0 });
 
     const since = new Date().toISOString();
     const empty = { outcome: 'empty', remaining: [], appeared: [] };
-    expect(await json(`delete --all -n ${name} --yes`)).toMatchObject({ ...empty, deleted: 10 });
+    expect(await json(`delete --all -n ${name} --yes`)).toMatchObject({ ...empty, deleted: 12 });
     expect(await json(`delete --all -n ${name}`)).toMatchObject({ ...empty, deleted: 0 });
     const undone = await json(`undo -n ${name} --since ${since} --apply --yes`);
-    expect(undone).toMatchObject({ count: 9, conflicts: 0 });
+    expect(undone).toMatchObject({ count: 10, conflicts: 0 });
     const again = await metactl(`delete --all -n ${name} --yes`, { METAD_BROKER_ROLE: 'service' });
-    expect(again.out).toContain(`Deleted 9 records. Namespace ${name} is empty.`);
+    expect(again.out).toContain(`Deleted 10 records. Namespace ${name} is empty.`);
     expect(await json(`erase -n ${name} --yes`)).toMatchObject({ found: true });
     expect((await json('delete --all -n neighbour --dry-run')).kinds).toHaveLength(4);
   });
@@ -148,9 +177,10 @@ describe('metactl delete --all', () => {
   it('waits for a cleanup, and names a record that has appeared meanwhile', async () => {
     await addServer('busy');
     const running = json('delete --all -n busy --yes', 7);
-    await eventually('the deletion has begun', async () =>
-      (await metactl('get server web -n busy -o json')).out.includes('deletingAt'),
-    );
+    await eventually('the deletion has begun', async () => {
+      const { item } = await cluster.client.in('busy').query('GetServer', { server: 'web' });
+      return item.data.deletingAt !== undefined;
+    });
     await send('busy', 'PutPlan', { plan: 'late' });
     await send('busy', 'FinalizeServer', { server: 'web', finalizer: 'stop' });
     expect(await running).toMatchObject({
@@ -158,6 +188,16 @@ describe('metactl delete --all', () => {
       deleted: 2,
       appeared: [{ kind: 'plan', id: 'late' }],
     });
+  });
+
+  it('meets no cycle of references, because kinds cannot form one', async () => {
+    const file = join(cluster.folder, 'cycle.yaml');
+    const fields =
+      'references: [{ kind: server, by: [server] }]\nfields: { server: { type: id, optional: true } }';
+    writeFileSync(file, `kind: plan\nabout: A plan\nkey: [plan]\n${fields}\n`);
+    const run = await metactl(`kind apply -f ${file}`);
+    expect(run.code).not.toBe(0);
+    expect(run.err).toMatch(/cycle/);
   });
 
   it('deletes more records than a page holds', async () => {
@@ -172,5 +212,69 @@ describe('metactl delete --all', () => {
     }
     const result = await json('delete --all -n large --yes');
     expect(result).toMatchObject({ outcome: 'empty', deleted: 2_002 });
+  });
+});
+
+describe('metactl erase', () => {
+  it.each(['gathered', 'spread'])(
+    'names the children of a record in a %s namespace',
+    async (name) => {
+      await addProject(name, 'p');
+      await addProject(name, 'pp');
+      await send(name, 'PutSeat', { seat: 'one', project: 'p', holder: 'ann' });
+      await send(name, 'PutSeat', { seat: 'p', project: 'pp', holder: 'ann' });
+      await json(`delete slice p/d/s -n ${name}`);
+      await json(`delete project p -n ${name}`);
+      const { code, err } = await metactl(`erase project p -n ${name} --yes`);
+      expect(code).toBe(0);
+      expect(err).toMatch(
+        /history of these children remains.*\n {2}disk p\/d\n {2}slice p\/d\/s\n {2}seat one\/p\n/,
+      );
+      expect(err).toContain('children of the kind login are not erased');
+
+      await json(`erase slice p/d/s -n ${name} --yes`);
+      expect(await json(`erase disk p/d -n ${name} --yes`)).not.toHaveProperty('children');
+      expect((await json(`erase project p -n ${name} --dry-run`)).children).toEqual({
+        items: [{ kind: 'seat', id: 'one/p' }],
+        hasMore: false,
+        unsearchedKinds: ['login'],
+      });
+    },
+  );
+
+  it('names at most 100 children', async () => {
+    await cluster.settled();
+    const { children } = await json('erase project p -n large --dry-run');
+    expect(children.items).toHaveLength(100);
+    expect(children.hasMore).toBe(true);
+  });
+});
+
+describe('metactl quota list', () => {
+  it('shows the namespace that -n names, even if it has no records', async () => {
+    expect(await json('quota list -n neighbour')).toMatchObject([
+      { namespace: 'neighbour', records: 4 },
+    ]);
+    expect(await json('quota list -n nobody')).toMatchObject([{ namespace: 'nobody', records: 0 }]);
+    expect(await json('quota list -n *')).toMatchObject([{ namespace: '*' }]);
+    expect((await metactl('quota list -n a.b')).err).toContain('INVALID_ARGUMENT');
+  });
+
+  it('lists more namespaces than a reply holds, and ignores METAD_NAMESPACE', async () => {
+    const names = Array.from({ length: 2_050 }, (_, at) => `customer-${at}`);
+    for (let at = 0; at < names.length; at += 50)
+      await Promise.all(
+        names.slice(at, at + 50).map((name) => send(name, 'PutPlan', { plan: 'p' })),
+      );
+    const run = await metactl('quota list -o json', { METAD_NAMESPACE: 'neighbour' });
+    const [defaults, ...rows] = JSON.parse(run.out);
+    expect(defaults.namespace).toBe('*');
+    const listed = rows.map(({ namespace }) => namespace).filter((name) => /^customer/.test(name));
+    expect(listed.sort()).toEqual(names.sort());
+    const sizes = rows.map(({ bytes }) => bytes);
+    expect(sizes).toEqual(sizes.toSorted((a, b) => b - a));
+    expect(run.err).not.toContain('not shown');
+    const reply = await cluster.admin('_any', 'quota.list');
+    expect(reply).toMatchObject({ left: rows.length + 1 - 2_000 });
   });
 });

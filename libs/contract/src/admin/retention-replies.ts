@@ -85,6 +85,17 @@ export interface EraseReply {
   readonly onlyReadModels?: true | undefined;
   /** The KV buckets of the target, which an erasure does not change. Absent if there are none. */
   readonly buckets?: readonly string[] | undefined;
+  /** The record's children whose history the erasure leaves. Absent if there are none. */
+  readonly children?: ChildHistory | undefined;
+}
+
+/** The children of an erased record, and their descendants, that have rows in the history table. */
+export interface ChildHistory {
+  readonly items: readonly { readonly kind: string; readonly id: string }[];
+  /** True if there are more such records than a reply lists. */
+  readonly hasMore: boolean;
+  /** The kinds of children that have no SQL history, or whose search has failed. */
+  readonly unsearchedKinds: readonly string[];
 }
 
 /** Whether the members have carried out a trim or an erasure. */

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7, type MetadClient } from '@metad/client';
 import { awaitsChildren, defersDeletion, isLockKind, keyFieldsOf, lastErrorOf } from '@metad/kinds';
 import { targetsOf } from '@metad/kinds/rules';
-import { isPermanentRejection } from '../../errors.js';
+import { isPermanentRejection, UsageError } from '../../errors.js';
 import { parentIdOf, type Write } from '../../planner/demands.js';
 import { planWrites, writesOf } from '../../planner/write-planner.js';
 import { ProgressBar } from '../../progress-bar.js';
@@ -139,6 +139,8 @@ export class NamespaceDeletion {
         await new PendingDeletion(this.session, this.client, record, stored, this.send).finalize();
       } else return this.keep(record);
     } catch (error) {
+      // A kind in TypeScript may have no command that deletes a record.
+      if (error instanceof UsageError) return this.reject(record, error);
       if (!isPermanentRejection(error)) throw error;
       if (error.code !== 'NOT_FOUND') return this.reject(record, error);
     }

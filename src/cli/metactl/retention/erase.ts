@@ -4,6 +4,7 @@ import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
 import { formatTableCell } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { describeChildHistory } from './child-history.js';
 import { describeModelsBehindErasure } from './erased-models.js';
 import {
   describeHistoryRows,
@@ -59,6 +60,9 @@ export const eraseHistory = subcommandWithRequestTimeout(
             `warning: metad has nothing left of ${subject}, so the erasure concerns only read models; check the spelling`,
           );
         }
+        // The reply that follows a preview would repeat its warnings.
+        for (const warning of preview === undefined ? describeChildHistory(reply, namespace) : [])
+          session.printer.note(`warning: ${warning}`);
         return reply;
       },
       trimmed: ({ trimmed }) => trimmed,
