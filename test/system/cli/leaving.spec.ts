@@ -6,7 +6,7 @@ import { generateFieldKey, keyFileOf, writeKeys } from '../../fixtures/cluster/f
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
 
-// A customer leaves. The namespaces `gathered` and `large` are gathered, and all others are spread.
+// A customer leaves. The namespaces `gathered…` and `large` are gathered, and all others are spread.
 
 const KINDS = `kind: plan
 about: A plan
@@ -93,7 +93,7 @@ beforeAll(async () => {
   cluster = await TestCluster.open({ nodes: 1, partitions: 4, database: true });
   writeKeys(cluster, [generateFieldKey()]);
   const env = {
-    METAD_GATHERED_NAMESPACES: 'gathered,large',
+    METAD_GATHERED_NAMESPACES: 'gathered,gathered-family,large',
     METAD_FIELD_KEYS_FILE: keyFileOf(cluster, 'n1'),
   };
   await cluster.launch('n1', { env }).ready();
@@ -131,13 +131,13 @@ describe('metactl delete --all', () => {
       CreateShardMap: {
         map: 'm',
         keyspace: 'range',
-        shards: [{ shardId: 'a', start: '', end: null, node: 'n' }],
+        shards: [{ shardId: 'a', start: '', end: '', node: 'n' }],
       },
       PutRoute: {
         table: 't',
         routeId: 'r',
         match: { host: 'a' },
-        targets: [{ service: 's', weight: 1 }],
+        targets: [{ backend: 's', weight: 1 }],
       },
       _AcquireLock: { group: 'g', name: 'l', owner: 'worker', ttlMs: 600_000 },
     };
@@ -216,8 +216,8 @@ describe('metactl delete --all', () => {
 });
 
 describe('metactl erase', () => {
-  it.each(['gathered', 'spread'])(
-    'names the children of a record in a %s namespace',
+  it.each(['gathered-family', 'spread-family'])(
+    'names the children of a record in the namespace %s',
     async (name) => {
       await addProject(name, 'p');
       await addProject(name, 'pp');
