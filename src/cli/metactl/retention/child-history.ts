@@ -1,19 +1,20 @@
 import type { EraseReply } from '@metad/contract';
 import { formatTableCell } from '../output/table.js';
 
-/** Returns the warnings about the children whose history outlasts the erasure of a record. */
+/** Returns the lines that warn of the children whose history outlasts the erasure of a record. */
 export function describeChildHistory({ children }: EraseReply, namespace: string): string[] {
   if (children === undefined) return [];
   const { items, hasMore, unsearchedKinds } = children;
   const named = [
-    `the history of these children remains; erase each with metactl erase <kind> <id> -n ${namespace}`,
+    `warning: the history of these children remains; erase each with metactl erase <kind> <id> -n ${namespace}`,
     ...items.map(({ kind, id }) => `  ${kind} ${formatTableCell(id)}`),
     ...(hasMore ? ['  and others, which this command names once those above are erased'] : []),
   ];
   return [
-    ...(items.length > 0 ? [named.join('\n')] : []),
+    ...(items.length > 0 ? named : []),
     ...unsearchedKinds.map(
-      (kind) => `children of the kind ${kind} are not erased, and could not be searched for`,
+      (kind) =>
+        `warning: children of the kind ${kind} are not erased, and could not be searched for`,
     ),
   ];
 }

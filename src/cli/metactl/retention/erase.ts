@@ -61,8 +61,8 @@ export const eraseHistory = subcommandWithRequestTimeout(
           );
         }
         // The reply that follows a preview would repeat its warnings.
-        for (const warning of preview === undefined ? describeChildHistory(reply, namespace) : [])
-          session.printer.note(`warning: ${warning}`);
+        for (const line of preview === undefined ? describeChildHistory(reply, namespace) : [])
+          session.printer.note(line);
         return reply;
       },
       trimmed: ({ trimmed }) => trimmed,
