@@ -87,8 +87,8 @@ export class QuotaOperations {
     const { quotas } = this;
     await this.leader.caughtUp();
     const stores = await this.records.usage();
-    const isNamed = body.namespace !== undefined && body.namespace !== WILDCARD_NAMESPACE;
-    const named = isNamed ? [body.namespace] : quotas.named();
+    const { namespace: only = WILDCARD_NAMESPACE } = body;
+    const named = only === WILDCARD_NAMESPACE ? quotas.named() : [only];
     const uses = selectUses(sumNamespaceUsage(stores, named), body);
     const left = uses.splice(listedMax).length;
     const items = uses.map((use) => {
