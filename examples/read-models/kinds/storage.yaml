@@ -1,22 +1,25 @@
-kind: customer
-about: A company that rents volumes
-key: [customer]
-fields:
-  company: { type: text }
----
-kind: datacenter
-about: A place that stores volumes
-key: [datacenter]
-fields:
-  city: { type: text }
+kind: project
+about: A group of a customer's volumes
+key: [project]
 ---
 kind: volume
 about: A customer's disk
-key: [customer, name]
-parent: { kind: customer, by: [customer], required: true }
-references:
-  - { kind: datacenter, by: [datacenter] }
+key: [project, name]
+parent: { kind: project, by: [project], required: true }
+reconciled: true
+finalizers: [disk]
+lastError: true
 fields:
-  datacenter: { type: id }
   sizeGb: { type: integer, min: 1, max: 65536 }
   description: { type: text }
+  status: { type: object, optional: true, fields: { disk: { type: text } } }
+commands:
+  CreateVolume:
+    effect: create
+    input: { gb: { type: integer }, description: { type: text } }
+    set: { sizeGb: input.gb, description: input.description }
+    event: VolumeCreated
+  GrowVolume:
+    input: { gb: { type: integer, min: 1 } }
+    set: { sizeGb: self.sizeGb + input.gb }
+    event: VolumeGrown

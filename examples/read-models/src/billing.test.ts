@@ -10,7 +10,7 @@ import { Test, type TestingModule } from '@nestjs/testing';
 import { TypeOrmModule } from '@nestjs/typeorm';
 import { DataSource } from 'typeorm';
 import { Billing, Charge } from './billing.js';
-import { kinds, VolumeKind } from './metad-kinds.js';
+import { kinds } from './metad-kinds.js';
 
 let memory: MemoryMetad;
 let app: TestingModule;
@@ -19,7 +19,7 @@ beforeEach(async () => {
   memory = new MemoryMetad({ kinds, gathered: '*', now: new Date('2027-01-31T22:00Z') });
   app = await Test.createTestingModule({
     imports: [
-      MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire }),
+      MetadataClientModule.forRoot({ namespace: 'fleet', ...memory.wire }),
       TypeOrmModule.forRoot({ type: 'postgres', url: process.env.DATABASE_URL }),
       MetadataReadModelModule.forRoot({ schemaPrefix: 'test_' }),
       MetadataReadModelModule.forFeature([Billing]),
@@ -27,7 +27,7 @@ beforeEach(async () => {
     providers: [Billing],
   }).compile();
   // The model would keep the bills of an earlier test, because the new log cannot replace them.
-  await app.get(DataSource).query('DROP SCHEMA IF EXISTS test_billing_v1 CASCADE');
+  await app.get(DataSource).query('DROP SCHEMA IF EXISTS test_bill_v1 CASCADE');
   await app.init();
 });
 
@@ -36,22 +36,26 @@ afterEach(async () => {
   await memory.close();
 });
 
-it('divides the hours of a volume among the months', async () => {
-  const metad = await memory.client('prod');
-  await metad.command('PutCustomer', { customer: 'acme', company: 'Acme' });
-  await metad.command('PutDatacenter', { datacenter: 'dub', city: 'Dublin' });
-  const volumes = metad.kind(VolumeKind);
-  const key = { customer: 'acme', name: 'logs' };
-  await volumes.put({ ...key, datacenter: 'dub', sizeGb: 10, description: 'Web logs' });
-  await memory.advance(3 * 3_600_000);
-  await volumes.patch({ ...key, sizeGb: 50 });
+it('divides the hours of each customer among the months', async () => {
+  const [acme, globex] = [await memory.client('c-acme'), await memory.client('c-globex')];
+  const key = { project: 'main', name: 'logs' };
+  for (const customer of [acme, globex]) {
+    await customer.command('PutProject', { project: 'main' });
+    await customer.command('CreateVolume', { ...key, gb: 10, description: 'Web logs' });
+  }
   await memory.advance(3_600_000);
-  const { position } = await volumes.delete(key);
+  const early = await globex.command('DeleteVolume', key);
+  await memory.advance(2 * 3_600_000);
+  await acme.command('GrowVolume', { ...key, gb: 40 });
+  await memory.advance(3_600_000);
+  const late = await acme.command('DeleteVolume', key);
 
   const billing = app.get<ReadModelHandle>(getReadModelToken(Billing));
-  await billing.waitFor(position);
-  expect(await billing.repository(Charge).find({ order: { month: 'ASC' } })).toMatchObject([
-    { month: '2027-01', gbHours: 20 },
-    { month: '2027-02', gbHours: 60 },
+  for (const { position } of [early, late]) await billing.waitFor(position);
+  const order = { namespace: 'ASC', month: 'ASC' } as const;
+  expect(await billing.repository(Charge).find({ order })).toMatchObject([
+    { namespace: 'c-acme', month: '2027-01', gbHours: 20 },
+    { namespace: 'c-acme', month: '2027-02', gbHours: 60 },
+    { namespace: 'c-globex', month: '2027-01', gbHours: 10 },
   ]);
 });

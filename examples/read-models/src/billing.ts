@@ -6,13 +6,14 @@ import {
   type Tables,
 } from '@metad/client/read-model';
 import { EventsHandler } from '@nestjs/cqrs';
-import { Column, Entity, Index, PrimaryColumn } from 'typeorm';
-import { VolumeChanged, VolumeDeleted, type VolumeEvent } from './events.js';
+import { Column, Entity, PrimaryColumn } from 'typeorm';
+import { VolumeChanged, VolumeDeleted } from './metad-cqrs.js';
 import type { Volume } from './metad-kinds.js';
 
 /** The size that a volume has had since its last change. */
 @Entity()
 class Meter {
+  @PrimaryColumn('text') namespace!: string;
   @PrimaryColumn('text') volume!: string;
   @Column('integer') gb!: number;
   @Column('timestamptz') since!: Date;
@@ -20,44 +21,48 @@ class Meter {
 
 /** One line of a customer's monthly bill. */
 @Entity()
-@Index(['customer', 'month'])
 export class Charge {
-  @PrimaryColumn('text') volume!: string;
+  @PrimaryColumn('text') namespace!: string;
   @PrimaryColumn('text') month!: string;
-  @Column('text') customer!: string;
+  @PrimaryColumn('text') volume!: string;
   @Column('double precision') gbHours!: number;
 }
 
 /** Whenever a volume changes or is deleted, charges for the time since its previous change. */
-@ReadModel({ name: 'billing', version: 1, entities: [Meter, Charge], needs: 'history' })
+@ReadModel({ name: 'bill', version: 1, entities: [Meter, Charge], needs: 'history', over: '_all' })
 @EventsHandler(VolumeChanged, VolumeDeleted)
 export class Billing implements ReadModelHandler {
-  async handle(event: VolumeEvent, tables: Tables) {
-    const volume = event.change.id;
+  async handle(event: VolumeChanged | VolumeDeleted, tables: Tables) {
+    const key = { namespace: event.change.namespace, volume: event.change.id };
     const now = new Date(event.change.time);
-    const meter = await tables.get(Meter, { volume });
+    const meter = await tables.get(Meter, key);
     if (meter) {
       for (const { month, hours } of hoursByMonth(meter.since, now)) {
-        const charge = await tables.get(Charge, { volume, month });
+        const charge = await tables.get(Charge, { ...key, month });
         const gbHours = (charge?.gbHours ?? 0) + meter.gb * hours;
-        tables.put(Charge, { volume, month, customer: event.data.customer, gbHours });
+        tables.put(Charge, { ...key, month, gbHours });
       }
     }
     if (event instanceof VolumeChanged) {
-      tables.put(Meter, { volume, gb: event.data.sizeGb, since: now });
+      tables.put(Meter, { ...key, gb: event.data.sizeGb, since: now });
     } else {
-      tables.delete(Meter, { volume });
+      tables.delete(Meter, key);
     }
   }
 
+  /** An erased customer loses its bills, and the others keep theirs. */
+  async onNamespaceErased(namespace: string, tables: Tables) {
+    await (await tables.manager()).delete(Charge, { namespace });
+  }
+
   /** An erased volume leaves the bills. */
-  async onErased({ id }: Erasure, tables: Tables) {
-    await (await tables.manager()).delete(Charge, { volume: id });
+  async onErased({ namespace, id }: Erasure, tables: Tables) {
+    await (await tables.manager()).delete(Charge, { namespace, volume: id });
   }
 
   /** If the log is trimmed, a volume that already existed is charged from the horizon on. */
-  onBase({ id, data }: RecordBody<Volume>, horizon: Date, tables: Tables) {
-    tables.put(Meter, { volume: id, gb: data.sizeGb, since: horizon });
+  onBase({ namespace, id, data }: RecordBody<Volume>, horizon: Date, tables: Tables) {
+    tables.put(Meter, { namespace, volume: id, gb: data.sizeGb, since: horizon });
   }
 }
 

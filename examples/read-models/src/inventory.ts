@@ -1,82 +1,57 @@
 import { ReadModel, type ReadModelHandler, type Tables } from '@metad/client/read-model';
 import { EventsHandler } from '@nestjs/cqrs';
 import { Column, Entity, Index, PrimaryColumn } from 'typeorm';
-import {
-  CustomerChanged,
-  CustomerDeleted,
-  DatacenterChanged,
-  DatacenterDeleted,
-  VolumeChanged,
-  VolumeDeleted,
-  type CustomerEvent,
-  type DatacenterEvent,
-  type VolumeEvent,
-} from './events.js';
+import { CustomerChanged, CustomerDeleted, VolumeChanged, VolumeDeleted } from './metad-cqrs.js';
+import { FLEET, namespaceOf } from './namespaces.js';
 
 @Entity()
-class Customer {
-  @PrimaryColumn('text') id!: string;
+class Owner {
+  @PrimaryColumn('text') namespace!: string;
   @Column('text') company!: string;
 }
 
 @Entity()
-class Datacenter {
-  @PrimaryColumn('text') id!: string;
-  @Column('text') city!: string;
+export class Item {
+  @PrimaryColumn('text') namespace!: string;
+  @PrimaryColumn('text') volume!: string;
+  @Column('integer') gb!: number;
+  @Column('text', { nullable: true }) company!: string | null;
+  @Index({ type: 'gin' }) @Column('text', { array: true, select: false }) words!: string[];
 }
 
-@Entity()
-@Index(['city', 'company'])
-export class Item {
-  @PrimaryColumn('text') id!: string;
-  @Column('integer') gb!: number;
-  @Index() @Column('text') customer!: string;
-  @Column('text', { nullable: true }) company!: string | null;
-  @Index() @Column('text') datacenter!: string;
-  @Column('text', { nullable: true }) city!: string | null;
-}
+export const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\d]+/gu) ?? [];
+
+type Event = CustomerChanged | CustomerDeleted | VolumeChanged | VolumeDeleted;
 
 /**
- * Joins each volume with its customer and its datacenter, so that one index covers fields of both.
- * Records arrive in any order, so a volume may come before the other two. The kinds' rules keep
- * those from being deleted while the volume exists.
+ * Joins each volume with its customer in the fleet, and indexes the words of its id and description.
+ * Namespaces have no common order, so a volume may arrive before its customer.
  */
 @ReadModel({
   name: 'inventory',
   version: 1,
-  entities: [Customer, Datacenter, Item],
+  entities: [Owner, Item],
   needs: 'records',
+  over: '_all',
 })
-@EventsHandler(
-  CustomerChanged,
-  CustomerDeleted,
-  DatacenterChanged,
-  DatacenterDeleted,
-  VolumeChanged,
-  VolumeDeleted,
-)
+@EventsHandler(CustomerChanged, CustomerDeleted, VolumeChanged, VolumeDeleted)
 export class Inventory implements ReadModelHandler {
-  async handle(event: CustomerEvent | DatacenterEvent | VolumeEvent, tables: Tables) {
-    const { id } = event.change;
+  async handle(event: Event, tables: Tables) {
+    const { namespace, id } = event.change;
     if (event instanceof VolumeChanged) {
-      const { customer, datacenter, sizeGb: gb } = event.data;
-      const company = (await tables.get(Customer, { id: customer }))?.company;
-      const city = (await tables.get(Datacenter, { id: datacenter }))?.city;
-      tables.put(Item, { id, gb, customer, company, datacenter, city });
-    } else if (event instanceof CustomerChanged) {
-      const { company } = event.data;
-      tables.put(Customer, { id, company });
-      await (await tables.manager()).update(Item, { customer: id }, { company });
-    } else if (event instanceof DatacenterChanged) {
-      const { city } = event.data;
-      tables.put(Datacenter, { id, city });
-      await (await tables.manager()).update(Item, { datacenter: id }, { city });
+      const { sizeGb: gb, description } = event.data;
+      const company = (await tables.get(Owner, { namespace }))?.company;
+      const words = wordsOf(`${id} ${description}`);
+      tables.put(Item, { namespace, volume: id, gb, company, words });
     } else if (event instanceof VolumeDeleted) {
-      tables.delete(Item, { id });
-    } else if (event instanceof CustomerDeleted) {
-      tables.delete(Customer, { id });
-    } else {
-      tables.delete(Datacenter, { id });
+      tables.delete(Item, { namespace, volume: id });
+    } else if (namespace === FLEET) {
+      // Every namespace has every kind, but only the fleet's records describe customers.
+      const key = { namespace: namespaceOf(id) };
+      const company = event instanceof CustomerChanged ? event.data.company : null;
+      if (company === null) tables.delete(Owner, key);
+      else tables.put(Owner, { ...key, company });
+      await (await tables.manager()).update(Item, key, { company });
     }
   }
 }

@@ -4,46 +4,90 @@
 
 import type { CommandsOf, Get, List, RecordDataOf, RecordOf } from '@metad/client/kinds';
 
-/** A company that rents volumes */
+/** A deployment that hosts customers */
+export type Cell = RecordDataOf<typeof CellKind>;
+export const CellKind = {
+  kind: "cell",
+  about: "A deployment that hosts customers",
+  key: ["cell"],
+  partitionKey: "kinds/cell/{namespace}/{cell}",
+  fields: {
+    "slots": {"type":"integer","min":0},
+    "free": {"type":"integer","remainderOf":"slots","managed":true},
+  },
+  commands: {
+    "PutCell": "put",
+    "PatchCell": "patch",
+    "DeleteCell": "delete",
+  },
+  events: {
+    "CellChanged": "put",
+    "CellDeleted": "delete",
+  },
+  keepUnknownFields: true,
+} as const;
+
+/** A company and the cell in which it is placed */
 export type Customer = RecordDataOf<typeof CustomerKind>;
 export const CustomerKind = {
   kind: "customer",
-  about: "A company that rents volumes",
+  about: "A company and the cell in which it is placed",
   key: ["customer"],
   partitionKey: "kinds/customer/{namespace}/{customer}",
   fields: {
     "company": {"type":"text"},
+    "cell": {"type":"id","optional":true,"commandsOnly":true},
+    "status": {"type":"object","fields":{
+      "seeded": {"type":"boolean"},
+    },"optional":true},
+    "generation": {"type":"integer","managed":true},
+    "observedGeneration": {"type":"integer","optional":true,"managed":true},
+    "lastError": {"type":"object","fields":{
+      "message": {"type":"text","maxLength":512},
+      "at": {"type":"time"},
+      "attempts": {"type":"integer","min":1},
+      "reconciler": {"type":"text","optional":true},
+    },"optional":true,"managed":true},
   },
   commands: {
     "PutCustomer": "put",
     "PatchCustomer": "patch",
     "DeleteCustomer": "delete",
+    "SignUp": "rule",
+    "CloseAccount": "rule",
+  },
+  declaredCommands: {
+    "SignUp": {"effect":"create","input":{"company":{"type":"text"},"cell":{"type":"id"}},"set":{"company":"input.company","cell":"input.cell"},"event":"SignedUp"},
+    "CloseAccount": {"effect":"update","input":{},"require":{"seeded":{"rule":"has(self.status)","message":"the customer is still being seeded"}},"set":{"cell":null},"event":"AccountClosed"},
   },
   events: {
     "CustomerChanged": "put",
     "CustomerDeleted": "delete",
   },
+  reconciled: true,
+  lastError: true,
+  references: [{"kind":"cell","by":["cell"]}],
+  uses: [{"kind":"cell","by":["cell"],"remainder":"free","reference":"cell"}],
+  keyPatterns: {"customer":{"type":"id","pattern":"^[a-z0-9-]{1,62}$"}},
   keepUnknownFields: true,
 } as const;
 
-/** A place that stores volumes */
-export type Datacenter = RecordDataOf<typeof DatacenterKind>;
-export const DatacenterKind = {
-  kind: "datacenter",
-  about: "A place that stores volumes",
-  key: ["datacenter"],
-  partitionKey: "kinds/datacenter/{namespace}/{datacenter}",
-  fields: {
-    "city": {"type":"text"},
-  },
+/** A group of a customer's volumes */
+export type Project = RecordDataOf<typeof ProjectKind>;
+export const ProjectKind = {
+  kind: "project",
+  about: "A group of a customer's volumes",
+  key: ["project"],
+  partitionKey: "kinds/project/{namespace}/{project}",
+  fields: {},
   commands: {
-    "PutDatacenter": "put",
-    "PatchDatacenter": "patch",
-    "DeleteDatacenter": "delete",
+    "PutProject": "put",
+    "PatchProject": "patch",
+    "DeleteProject": "delete",
   },
   events: {
-    "DatacenterChanged": "put",
-    "DatacenterDeleted": "delete",
+    "ProjectChanged": "put",
+    "ProjectDeleted": "delete",
   },
   keepUnknownFields: true,
 } as const;
@@ -53,41 +97,65 @@ export type Volume = RecordDataOf<typeof VolumeKind>;
 export const VolumeKind = {
   kind: "volume",
   about: "A customer's disk",
-  key: ["customer","name"],
-  partitionKey: "kinds/customer/{namespace}/{customer}",
+  key: ["project","name"],
+  partitionKey: "kinds/project/{namespace}/{project}",
   fields: {
-    "datacenter": {"type":"id"},
     "sizeGb": {"type":"integer","min":1,"max":65536},
     "description": {"type":"text"},
+    "status": {"type":"object","fields":{
+      "disk": {"type":"text"},
+    },"optional":true},
+    "generation": {"type":"integer","managed":true},
+    "observedGeneration": {"type":"integer","optional":true,"managed":true},
+    "deletingAt": {"type":"time","optional":true,"managed":true},
+    "finalizers": {"type":"list","of":"id","max":16,"optional":true,"managed":true},
+    "lastError": {"type":"object","fields":{
+      "message": {"type":"text","maxLength":512},
+      "at": {"type":"time"},
+      "attempts": {"type":"integer","min":1},
+      "reconciler": {"type":"text","optional":true},
+    },"optional":true,"managed":true},
   },
   commands: {
     "PutVolume": "put",
     "PatchVolume": "patch",
     "DeleteVolume": "delete",
+    "FinalizeVolume": "finalize",
+    "CreateVolume": "rule",
+    "GrowVolume": "rule",
+  },
+  declaredCommands: {
+    "CreateVolume": {"effect":"create","input":{"gb":{"type":"integer"},"description":{"type":"text"}},"set":{"sizeGb":"input.gb","description":"input.description"},"event":"VolumeCreated"},
+    "GrowVolume": {"effect":"update","input":{"gb":{"type":"integer","min":1}},"set":{"sizeGb":"self.sizeGb + input.gb"},"event":"VolumeGrown"},
   },
   events: {
     "VolumeChanged": "put",
     "VolumeDeleted": "delete",
   },
-  parent: {"kind":"customer","by":["customer"],"required":true},
-  references: [{"kind":"datacenter","by":["datacenter"]}],
+  parent: {"kind":"project","by":["project"],"required":true},
+  reconciled: true,
+  finalizers: ["disk"],
+  lastError: true,
   keepUnknownFields: true,
 } as const;
 
-export const kinds = [CustomerKind, DatacenterKind, VolumeKind] as const;
+export const kinds = [CellKind, CustomerKind, ProjectKind, VolumeKind] as const;
 
 declare module '@metad/client/kinds' {
   interface KindRecords {
+    cell: RecordOf<typeof CellKind>;
     customer: RecordOf<typeof CustomerKind>;
-    datacenter: RecordOf<typeof DatacenterKind>;
+    project: RecordOf<typeof ProjectKind>;
     volume: RecordOf<typeof VolumeKind>;
   }
-  interface Commands extends CommandsOf<typeof CustomerKind>, CommandsOf<typeof DatacenterKind>, CommandsOf<typeof VolumeKind> {}
+  interface Commands extends CommandsOf<typeof CellKind>, CommandsOf<typeof CustomerKind>, CommandsOf<typeof ProjectKind>, CommandsOf<typeof VolumeKind> {}
   interface Queries {
+    GetCell: Get<typeof CellKind>;
+    ListCells: List<typeof CellKind>;
     GetCustomer: Get<typeof CustomerKind>;
     ListCustomers: List<typeof CustomerKind>;
-    GetDatacenter: Get<typeof DatacenterKind>;
-    ListDatacenters: List<typeof DatacenterKind>;
+    GetProject: Get<typeof ProjectKind>;
+    ListProjects: List<typeof ProjectKind>;
     GetVolume: Get<typeof VolumeKind>;
     ListVolumes: List<typeof VolumeKind>;
   }
