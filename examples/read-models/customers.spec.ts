@@ -113,7 +113,7 @@ let writingCustomers = CUSTOMERS;
 
 /** Repeats a request at any instance until one has acknowledged it. */
 function post(path: string, body: object) {
-  const headers = { 'idempotency-key': uuidV7() };
+  const headers = { 'idempotency-key': uuidV7(Date.now()) };
   return eventually(`the acknowledgement of ${path}`, async () => {
     await app.http(oneOf([...app.serving.keys()]), `customers/${path}`, body, headers);
     return true;
