@@ -224,7 +224,7 @@ describeWith(
     it("loses nothing when a node and the provisioner's instance are killed", async () => {
       await expectRightRowsAfter(async () => {
         const node = JSON.parse(await type('metactl partition list -o json')).at(-1).leader;
-        const { owner } = JSON.parse(await type('metactl get _lock provision -n fleet -o json'));
+        const [{ owner }] = await sql(`SELECT owner FROM _lock WHERE "group" = 'provision'`);
         const [instance] = [...app.serving].find(([, { child }]) =>
           owner.includes(`:${child.pid}:`),
         );
