@@ -32,7 +32,9 @@ import { currentBuild } from '../../test/fixtures/releases.js';
 import { testSeed } from '../../test/fixtures/share.js';
 import { Page } from '../../test/system/deploy/production/page.js';
 
-const guide = Page.read('docs/guides/customers.md');
+const guideText = Page.read('docs/guides/customers.md').text;
+/** The indented lines of the quoted code are no commands. */
+const guide = new Page(guideText.replace(/^```.*?^```/gms, ''));
 const NODES = ['n1', 'n2', 'n3'];
 /** Nothing happens to these customers. In the guide, globex is undone, initech leaves, and hooli floods. */
 const BYSTANDERS = ['acme', ...Array.from({ length: 8 }, (_, at) => `c${at}`)];
@@ -163,8 +165,8 @@ async function createVolume(customer: string, volume: string): Promise<void> {
 }
 
 it('is quoted word for word in the guide', () => {
-  const blocks = [...guide.text.matchAll(/^```(?:ts|yaml)\n(?:\/\/|#) (\S+)\n(.*?)^```/gms)];
-  expect(blocks).toHaveLength(guide.text.match(/^```\w/gm).length);
+  const blocks = [...guideText.matchAll(/^```(?:ts|yaml)\n(?:\/\/|#) (\S+)\n(.*?)^```/gms)];
+  expect(blocks).toHaveLength(guideText.match(/^```\w/gm).length);
   const unindented = (text: string) => text.replace(/^ +/gm, '');
   for (const [, file, code] of blocks) {
     const source = unindented(readFileSync(join(import.meta.dirname, file), 'utf8'));
