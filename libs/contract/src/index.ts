@@ -131,6 +131,7 @@ export type {
   TrimmedHistory,
   RetentionTarget,
   TrimReply,
+  ChildHistory,
   EraseReply,
   RetentionCheckReply,
 } from './admin/retention-replies.js';
