@@ -289,11 +289,11 @@ describeWith(
     it("gives a customer's token nothing of another customer", async () => {
       const url = `http://127.0.0.1:${readSettings('etc/metad/n1.env').METAD_HTTP_PORT}/api/v1`;
       const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-      const query = (path: string, data = {}) =>
+      const query = (path: string, params = {}) =>
         fetch(`${url}/queries/${path}`, {
           method: 'POST',
           headers,
-          body: JSON.stringify({ data }),
+          body: JSON.stringify({ params }),
         });
       const { items } = await (await query('c-acme/ListVolumes')).json();
       expect(items.map(({ namespace }) => namespace)).toEqual(['c-acme', 'c-acme', 'c-acme']);
