@@ -68,11 +68,12 @@ async function type(...commands: string[]): Promise<string> {
 }
 
 async function startNode(name: string): Promise<void> {
-  // The generated 30 partitions would only make the suite slower.
+  // The generated 30 partitions would only make the suite slower, and no test has reserved the default probe port.
   const settings = {
     ...readSettings(`etc/metad/${name}.env`),
     ...SMALL_SEGMENTS,
     METAD_PARTITIONS: '4',
+    METAD_PROBE_PORT: String(await testPort()),
   };
   nodes.set(name, new ProcessUnderTest(currentBuild.metad, ['serve'], settings));
   await nodes.get(name).says(/"msg":"ready"/);
@@ -219,7 +220,7 @@ describeWith(
         await Promise.all(VOLUMES.map((volume) => createVolume(customer, volume)));
       await expectRightRowsAfter(async () => {
         const list = await type(...guide.commands('Bill all customers with one model'));
-        expect(list).toMatch(/^bill +1 +following/m);
+        expect(list).toMatch(/^bill +1 +_all +following/m);
       });
     });
 

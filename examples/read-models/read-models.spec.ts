@@ -328,7 +328,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await sql(`UPDATE inventory_v1.item SET gb = 0 WHERE namespace = 'c-acme';
       INSERT INTO bill_v2.charge VALUES ('c-none', '2020-01', 'main/logs', 1, 1)`);
     await eventually('version 1 has stopped', async () =>
-      /bill +1 +missing/.test(await metactl('read-model list -n fleet')),
+      /bill +1 +_all +missing/.test(await metactl('read-model list -n fleet')),
     );
     for (const model of MODELS) await expectRebuild(model, 1);
     await expectRightRows();
