@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { parseNewKindDeclaration } from '@metad/kinds/rules';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '../../../src/cli/metactl/kinds/typescript.js';
 import { patienceMs } from '../../fixtures/eventually.js';
@@ -125,6 +126,24 @@ describe('the package @metad/client', () => {
       runIn(project, process.execPath, ['--input-type=commonjs', '-e', script]).trim();
     expect(outputIn(folder)).toContain('npm install --save-dev --save-exact cel-1@npm:');
     expect(outputIn(packed.newFolder('cel-1', '@bufbuild/protobuf'))).toBe('4');
+  });
+
+  it('names the missing CEL library at the first command of a generated kind', () => {
+    const fields = { count: { type: 'integer' } };
+    const commands = { Raise: { set: { count: 'self.count + 1' }, event: 'Raised' } };
+    const written = { kind: 'counter', about: 'A counter', key: ['name'], fields, commands };
+    const script = `
+      const { MemoryMetad } = require('@metad/client/testing');
+      const kinds = [${JSON.stringify(parseNewKindDeclaration(written, []))}];
+      (async () => {
+        const metad = await new MemoryMetad({ kinds }).client('prod');
+        await metad.command('PutCounter', { name: 'a', count: 1 });
+        await metad.command('Raise', { name: 'a' }).catch((error) => console.log(error.message));
+        await metad.close();
+      })();
+    `;
+    const output = runIn(folder, process.execPath, ['--input-type=commonjs', '-e', script]);
+    expect(output).toContain('npm install --save-dev --save-exact cel-1@npm:');
   });
 
   it('has types that a strict program can be checked against', () => {

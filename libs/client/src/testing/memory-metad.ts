@@ -10,6 +10,7 @@ import {
 import { isKeysRequest } from '@metad/contract/requests';
 import type { Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
+import { MissingLibraryError } from '@metad/kinds/rules';
 import type { ClientOptions } from '../client-options.js';
 import { copyData, extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
@@ -250,8 +251,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
           this.service.publish(message.reply, JSON.stringify(body));
         };
         const reject = (error: unknown): void => {
-          if (!(error instanceof MetadError)) throw error;
-          reply(error.toBody());
+          if (error instanceof MetadError) reply(error.toBody());
+          // The expressions of a generated declaration are compiled at their first use.
+          else if (error instanceof MissingLibraryError)
+            reply(new MetadError('INVALID_ARGUMENT', error.message).toBody());
+          else throw error;
         };
         try {
           const body = answer(names, message.data);

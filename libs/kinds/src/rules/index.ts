@@ -58,6 +58,7 @@ export { COMMAND_LIMITS } from './declared-commands/command-limits.js';
 export { predictAssignedValues } from './declared-commands/evaluate-command.js';
 export { withOmittedCommandsOnly } from './declared-commands/commands-only.js';
 export { RESERVED_MESSAGE_NAMES } from './declared-commands/read-commands.js';
+export { MissingLibraryError } from './expressions/cel-library.js';
 export { evaluatesExpressions } from './expressions/evaluates-expressions.js';
 export { WorkBudget } from './expressions/work-budget.js';
 export {

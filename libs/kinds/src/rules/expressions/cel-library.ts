@@ -5,6 +5,9 @@ import type * as Cel from 'cel-1';
 
 export type SyntaxNode = ReturnType<typeof Cel.parse>['expr'];
 
+/** The library is optional only in the client's package. */
+export class MissingLibraryError extends Error {}
+
 let library: typeof Cel | undefined;
 
 /** Loads the CEL library on first use. Deciders are synchronous, so they cannot use `import()`. */
@@ -13,7 +16,7 @@ export function cel(): typeof Cel {
     return (library ??= createRequire(import.meta.url)('cel-1') as typeof Cel);
   } catch (cause) {
     if ((cause as { code?: unknown }).code !== 'MODULE_NOT_FOUND') throw cause;
-    throw new Error(
+    throw new MissingLibraryError(
       'a kind with expressions needs the CEL library; run: ' +
         'npm install --save-dev --save-exact cel-1@npm:@bufbuild/cel@0.6.2',
       { cause },
