@@ -9,7 +9,7 @@ import {
   type ExitCode,
 } from '../../errors.js';
 import { enumFlag, stringFlag, booleanFlag, integerFlag } from '../flags.js';
-import { confirm } from '../input/confirm.js';
+import { confirm } from '../../confirm.js';
 import type { Printer } from '../output/printer.js';
 import {
   fieldColumn,

@@ -17,7 +17,7 @@ import {
   type SubcommandAction,
 } from '../action.js';
 import { booleanFlag, integerFlag, stringFlag, type FlagValues } from '../flags.js';
-import { confirm } from '../input/confirm.js';
+import { confirm } from '../../confirm.js';
 import {
   fieldColumn,
   fieldColumns,

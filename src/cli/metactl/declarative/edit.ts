@@ -9,7 +9,7 @@ import { computedFieldsOf } from '@metad/kinds/rules';
 import { formatYaml } from '../../../files/yaml-text.js';
 import { CliRejectedError, UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
-import { confirm } from '../input/confirm.js';
+import { confirm } from '../../confirm.js';
 import { formatCliError } from '../output/error-text.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS } from '../sending/send.js';
 import { changeToOutput, changeWarnings, formatChange, inDeclaredOrder } from './change-text.js';

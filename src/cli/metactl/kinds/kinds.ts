@@ -4,7 +4,7 @@ import { CliRejectedError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from '../cluster/backup-first.js';
 import { booleanFlag } from '../flags.js';
-import { confirm } from '../input/confirm.js';
+import { confirm } from '../../confirm.js';
 import { formatCliError } from '../output/error-text.js';
 import {
   fieldColumn,

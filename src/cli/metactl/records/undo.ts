@@ -22,7 +22,7 @@ import { currentUserAtHost } from '../../service-requester.js';
 import { requireValidMeta } from '../sending/send.js';
 import { NAMESPACE_OR_ALL_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
-import { confirm } from '../input/confirm.js';
+import { confirm } from '../../confirm.js';
 import { parsePastTime } from '../input/past-time.js';
 import { ProgressBar } from '../../progress-bar.js';
 import {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { RetentionCheckReply, RetentionTarget, TrimmedHistory } from '@metad/contract';
 import { CheckFailedError, isTransientError, NoRespondersError, UsageError } from '../../errors.js';
 import { booleanFlag, timeSpanFlag, type FlagValues } from '../flags.js';
-import { confirm } from '../input/confirm.js';
+import { confirm } from '../../confirm.js';
 import { Printer } from '../output/printer.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { describeStrandedModels } from './stranded-models.js';

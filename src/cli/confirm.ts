@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { escapeControlCharacters } from '@metad/foundation';
-import { UsageError } from '../../errors.js';
+import { UsageError } from './errors.js';
 
 /**
  * Asks the user to confirm an irreversible action. Throws `UsageError` if the user declines or
