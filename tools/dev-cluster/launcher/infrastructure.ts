@@ -4,10 +4,11 @@ import { maskedUrl } from '../../../src/config/masked-url.js';
 import { startBroker } from '../broker/embedded-broker.js';
 import { findNatsServer, startNatsServer } from '../broker/nats-server.js';
 import { startPglite } from '../pglite/pglite.js';
-import { startPostgres } from '../postgres/postgres.js';
+import { startPostgres, stopLeftoverPostgres } from '../postgres/postgres.js';
 import { nextFreePort } from '../process/free-port.js';
 import type { RunningServer } from '../process/server-process.js';
 import { chooseDatabase } from './database-choice.js';
+import { chooseDatabasePort } from './database-port.js';
 import { wasLastStartedByFirstRelease } from './first-release-folder.js';
 import { displayPath } from './terminal.js';
 import type { LaunchOptions } from './launch-options.js';
@@ -24,6 +25,14 @@ export interface BrokerAndDatabase {
 }
 
 type Notice = (text: string) => void;
+
+/** True if the nodes use the user's own broker, which NATS_URL names. */
+export const usesOwnBroker = ({ broker }: LaunchOptions, env: NodeJS.ProcessEnv): boolean =>
+  broker === 'auto' && Boolean(env['NATS_URL']);
+
+/** True if DATABASE_URL decides: it names the user's own database, or is empty for none. */
+export const usesOwnDatabase = ({ database }: LaunchOptions, env: NodeJS.ProcessEnv): boolean =>
+  database === 'auto' && env['DATABASE_URL'] !== undefined;
 
 const external = (url: string): RunningServer => ({ url, stop: async () => undefined });
 
@@ -52,13 +61,13 @@ export async function startBrokerAndDatabase(
 }
 
 async function bringUpBroker(
-  { broker: chosen, natsPort, dataDir }: LaunchOptions,
+  options: LaunchOptions,
   env: NodeJS.ProcessEnv,
   onNotice: Notice,
 ): Promise<RunningServer> {
-  const given = env['NATS_URL'];
-  if (chosen === 'auto' && given) {
-    const urls = splitBrokerUrls(given).join(',');
+  const { broker: chosen, natsPort, dataDir } = options;
+  if (usesOwnBroker(options, env)) {
+    const urls = splitBrokerUrls(env['NATS_URL'] ?? '').join(',');
     onNotice(`broker at ${maskedUrl(urls)}`);
     return external(urls);
   }
@@ -84,8 +93,8 @@ async function bringUpDatabase(
   env: NodeJS.ProcessEnv,
   onNotice: Notice,
 ): Promise<RunningServer> {
-  const given = env['DATABASE_URL'];
-  if (options.database === 'auto' && given !== undefined) {
+  if (usesOwnDatabase(options, env)) {
+    const given = env['DATABASE_URL'] ?? '';
     onNotice(
       given === '' ? 'no tables (DATABASE_URL is empty)' : 'using the database at DATABASE_URL',
     );
@@ -100,6 +109,8 @@ async function bringUpDatabase(
         'created are not copied to it.',
     );
   }
+  await stopLeftoverPostgres(join(options.dataDir, 'postgres'));
+  const port = await chooseDatabasePort(options.dataDir, onNotice);
   if (database === 'postgres') {
     const onMovedAside = (version: string, folder: string): void =>
       onNotice(
@@ -108,11 +119,11 @@ async function bringUpDatabase(
           'Audit rows and tables that you created remain only in the old database.',
       );
     const isFirstRelease = wasLastStartedByFirstRelease(options.dataDir);
-    const postgres = await startPostgres({ dataDir, ...(isFirstRelease && { onMovedAside }) });
+    const postgres = await startPostgres({ dataDir, port, ...(isFirstRelease && { onMovedAside }) });
     onNotice(`PostgreSQL in ${displayPath(postgres.folder)}`);
     return postgres;
   }
   // Print the notice before starting PGlite, because creating the database takes several seconds.
   onNotice(`PGlite in ${displayPath(dataDir)}${reason === null ? '' : ` (${reason})`}`);
-  return startPglite({ dataDir, onNotice });
+  return startPglite({ dataDir, port, onNotice });
 }

@@ -18,6 +18,10 @@ describe('launch options', () => {
       broker: 'auto',
       database: 'auto',
       restart: true,
+      resets: false,
+      isConfirmed: false,
+      applyPaths: [],
+      envFile: null,
       verbose: false,
     });
   });
@@ -44,6 +48,9 @@ describe('launch options', () => {
     ['--replicas', '4'],
     ['--broker', 'kafka'],
     ['--database', ''],
+    ['--yes'],
+    ['--apply', ''],
+    ['--write-env', ''],
     ['--nope'],
     ['stray'],
   ])('reject %s %s', (...args) => {

@@ -35,6 +35,14 @@ export interface LaunchOptions {
   readonly broker: (typeof BROKERS)[number];
   readonly database: (typeof DATABASES)[number];
   readonly restart: boolean;
+  /** True to remove the cluster in the data folder before the start. */
+  readonly resets: boolean;
+  /** True to reset without asking. */
+  readonly isConfirmed: boolean;
+  /** Files and folders of kinds and records to apply before the ready line. */
+  readonly applyPaths: readonly string[];
+  /** The env file that receives an application's variables, or null. */
+  readonly envFile: string | null;
   /** True to show all node log lines, not only warnings and errors. */
   readonly verbose: boolean;
 }
@@ -50,6 +58,11 @@ Runs a cluster on this machine for development, with one process per node.
   --replicas <n>     nodes that hold each partition of a new cluster: 3, 5 or
                      all (default)
   --data <folder>    folder for all data and logs (default ./data)
+  --reset            remove the cluster's data first, but keep backups and keys
+  --yes              do not ask before --reset
+  --apply <path>     apply the kinds and records of a file or folder, as
+                     metactl apply does; may be repeated
+  --write-env <file> set NATS_URL and DATABASE_URL in an application's env file
   --program <file>   custom server program to run (default: metad)
   --http-port <n>    first HTTP port to try (default 8080; 0: any)
   --nats-port <n>    first port to try for the broker (default 4222)
@@ -83,6 +96,8 @@ export function parseLaunchOptions(
 ): LaunchOptions | null {
   const values = parse(args);
   if (values.help === true) return null;
+  if (values.yes === true && values.reset !== true) throw new UsageError('--yes needs --reset');
+  const envFile = values['write-env'];
   const number = (flag: keyof typeof values, fallback: string, min: number, max: number): number =>
     wholeNumber(`--${flag}`, String(values[flag] ?? fallback), min, max);
   return {
@@ -104,6 +119,10 @@ export function parseLaunchOptions(
     broker: oneOf('--broker', values.broker ?? 'auto', BROKERS),
     database: oneOf('--database', values.database ?? 'auto', DATABASES),
     restart: values['no-restart'] !== true,
+    resets: values.reset === true,
+    isConfirmed: values.yes === true,
+    applyPaths: (values.apply ?? []).map((path) => absolutePath('--apply', path)),
+    envFile: envFile === undefined ? null : absolutePath('--write-env', envFile),
     verbose: values.verbose === true,
   };
 }
@@ -120,6 +139,10 @@ function parse(args: readonly string[]) {
         'change-layout': { type: 'boolean' },
         replicas: { type: 'string' },
         data: { type: 'string' },
+        reset: { type: 'boolean' },
+        yes: { type: 'boolean' },
+        apply: { type: 'string', multiple: true },
+        'write-env': { type: 'string' },
         program: { type: 'string' },
         'http-port': { type: 'string' },
         'nats-port': { type: 'string' },
@@ -133,6 +156,12 @@ function parse(args: readonly string[]) {
   } catch (error) {
     throw new UsageError(error instanceof Error ? error.message : String(error));
   }
+}
+
+/** An empty path, as from an unset shell variable, would resolve to the working directory. */
+function absolutePath(name: string, text: string): string {
+  if (text === '') throw new UsageError(`${name} needs a path`);
+  return resolve(text);
 }
 
 function oneOf<T extends string>(name: string, text: string, choices: readonly T[]): T {

@@ -4,9 +4,11 @@ import { NEW_CLUSTER_PARTITIONS_MAX } from '../../../src/config/configuration.js
 import { maskedUrl } from '../../../src/config/masked-url.js';
 import { brokerAddressFromEnv } from '../../../src/cli/broker-address.js';
 import { ServiceRequester } from '../../../src/cli/service-requester.js';
+import { applyFiles, checkFilesToApply } from './apply-files.js';
 import { ClusterAdmin } from './cluster-admin.js';
 import { LocalCluster } from './local-cluster.js';
 import { lockDataFolder } from './data-folder.js';
+import { applicationVariables, checkEnvFile, writeEnvFile } from './env-file/write-env-file.js';
 import { startBrokerAndDatabase, type BrokerAndDatabase } from './infrastructure.js';
 import { UsageError, type LaunchOptions } from './launch-options.js';
 import type { LayoutChanger } from './layout/layout-changer.js';
@@ -14,6 +16,8 @@ import { LayoutFolders } from './layout/layout-folders.js';
 import { describeLayout, findLayoutHint, wantedLayout } from './layout/wanted-layout.js';
 import { waitForAllLeaders } from './leaders.js';
 import { waitForListQueries } from './lists.js';
+import { RemovedClusters } from './reset/removed-clusters.js';
+import { rejectUnfinishedReset, resetDataFolder } from './reset/reset.js';
 import { displayPath, executableCommand, type Terminal } from './terminal.js';
 
 /**
@@ -47,11 +51,21 @@ export type StartApplication = (
 const nodeNames = (count: number): string[] =>
   Array.from({ length: count }, (_, at) => `n${at + 1}`);
 
+function checkPartitionsOfNewCluster({ partitions }: LaunchOptions): void {
+  if (partitions <= NEW_CLUSTER_PARTITIONS_MAX) return;
+  throw new UsageError(
+    `--partitions must be at most ${NEW_CLUSTER_PARTITIONS_MAX} for a new cluster, not ${partitions}`,
+  );
+}
+
 export class Launcher {
   private application: Promise<RunningApplication> | undefined;
   private cluster: LocalCluster;
   private partitions = 0;
   private readonly folders: LayoutFolders;
+  private readonly removedClusters: RemovedClusters;
+  /** The nodes that have taken over the tables of a removed cluster. */
+  private readonly adopters = new Set<string>();
   private bringingUp: Promise<BrokerAndDatabase> | null = null;
   private requester: ServiceRequester | undefined;
   private layoutChange: Promise<void> | undefined;
@@ -67,6 +81,7 @@ export class Launcher {
   ) {
     this.cluster = this.createCluster([]);
     this.folders = new LayoutFolders(options.dataDir);
+    this.removedClusters = new RemovedClusters(options.dataDir);
   }
 
   /**
@@ -76,20 +91,28 @@ export class Launcher {
   async start(): Promise<void> {
     const { options, env, folders } = this;
     const { signal } = this.stopping;
+    const onNotice = (text: string): void => this.terminal.notice(text);
+    // What can be checked without a cluster is checked before a reset removes anything.
+    checkFilesToApply(options.applyPaths);
+    if (options.envFile !== null) checkEnvFile(options.envFile);
+    if (options.resets) checkPartitionsOfNewCluster(options);
     this.release = await lockDataFolder(options.dataDir);
+    if (options.resets) await resetDataFolder(options, env, signal, onNotice);
+    rejectUnfinishedReset(options.dataDir);
     if (folders.isExchanging)
       this.terminal.notice('completing an interrupted change of the layout');
     await folders.completeExchange();
     const isNew = !readdirSync(options.dataDir).includes('n1');
-    if (isNew && options.partitions > NEW_CLUSTER_PARTITIONS_MAX) {
-      throw new UsageError(
-        `--partitions must be at most ${NEW_CLUSTER_PARTITIONS_MAX} for a new cluster, not ${options.partitions}`,
-      );
-    }
+    if (isNew) checkPartitionsOfNewCluster(options);
     const members = options.changesLayout ? folders.readMembers() : null;
     signal.throwIfAborted();
-    this.bringingUp = startBrokerAndDatabase(options, env, (text) => this.terminal.notice(text));
+    this.bringingUp = startBrokerAndDatabase(options, env, onNotice);
     const infrastructure = await this.bringingUp;
+    if (options.envFile !== null) {
+      const variables = applicationVariables(infrastructure, env);
+      writeEnvFile(options.envFile, variables);
+      onNotice(`set ${[...variables.keys()].join(', ')} in ${displayPath(options.envFile)}`);
+    }
     const admin = await (members === null
       ? this.startNodes(nodeNames(options.nodes), infrastructure, isNew ? options.partitions : null)
       : this.startInWantedLayout(members, infrastructure));
@@ -98,6 +121,10 @@ export class Launcher {
     await this.requester?.close();
     const hint = layout && findLayoutHint(layout, options, env);
     if (hint !== null) this.terminal.notice(hint);
+    if (options.applyPaths.length > 0) {
+      const ofMetactl = { ...env, NATS_URL: infrastructure.natsUrl };
+      await applyFiles(options.applyPaths, ofMetactl, signal, onNotice);
+    }
     signal.throwIfAborted();
     this.application = this.startApplication?.(infrastructure, options.dataDir);
     const application = await this.application;
@@ -141,7 +168,7 @@ export class Launcher {
   }
 
   private isMisleading(message: string): boolean {
-    if (LAYOUT_WARNING.test(message)) return true;
+    if (LAYOUT_WARNING.test(message) || this.removedClusters.isCauseOf(message)) return true;
     return (
       this.layoutChange !== undefined && RESTORE_WARNINGS.test(message) && this.folders.isExchanging
     );
@@ -208,10 +235,24 @@ export class Launcher {
         prefix,
         requiresToken: Boolean(env['METAD_HTTP_TOKENS_FILE']),
         onNotice: (text) => this.terminal.notice(text),
+        onObstacle: (node, reason) => this.adoptTablesOfRemovedCluster(admin, node, reason),
       });
     }
     if (folders.isExchanging) await (await this.loadLayoutChanger(admin)).finish(startedAt);
     return admin;
+  }
+
+  /** After a reset, the nodes refuse the tables that the removed cluster left in a user's database. */
+  private async adoptTablesOfRemovedCluster(
+    admin: ClusterAdmin,
+    node: string,
+    reason: string,
+  ): Promise<void> {
+    if (this.adopters.has(node) || !this.removedClusters.isCauseOf(reason)) return;
+    if ((await admin.ask(node, 'schema.adopt', {})) === null) return;
+    if (this.adopters.size === 0)
+      this.terminal.notice('rebuilding the tables that the removed cluster left in the database');
+    this.adopters.add(node);
   }
 
   /** The changer imports the state machine, which an ordinary start need not load. */
@@ -240,6 +281,7 @@ export class Launcher {
       `  ${metactl} projection rebuild resource --node ${nodes.at(-1) ?? first}`,
     ];
     const { fieldKeysFile } = this.cluster;
+    const urlFile = displayPath(this.options.envFile ?? this.cluster.envFile(first));
     const assign = '--set tenantId=acme resourceId=db-1 node=node-a';
     const suggestions = application?.suggestions ?? [
       `${metactl} cmd AssignResource -n prod ${assign}`,
@@ -253,6 +295,7 @@ export class Launcher {
         `  ${metactl} cluster status`,
         `  kill -9 $(cat ${displayPath(this.cluster.pidFile(first))})   # try a failover; the node is restarted`,
         `Dashboard: ${addresses[0] ?? ''}/   Logs: ${displayPath(this.options.dataDir)}/<node>.log`,
+        ...(databaseUrl === '' ? [] : [`Database: DATABASE_URL is in ${urlFile}`]),
         ...(fieldKeysFile === '' ? [] : [`Keys of secret fields: ${displayPath(fieldKeysFile)}`]),
         'Ctrl-C drains the nodes and leaves nothing running.',
       ].join('\n'),

@@ -34,6 +34,8 @@ interface ListsOptions {
    */
   readonly requiresToken: boolean;
   readonly onNotice: (text: string) => void;
+  /** Receives the reason why a node cannot serve lists yet, and may remove its cause. */
+  readonly onObstacle?: (node: string, reason: string) => Promise<void>;
 }
 
 /**
@@ -44,7 +46,7 @@ interface ListsOptions {
 export async function waitForListQueries(
   requester: JsonRequestClient,
   cluster: Pick<LocalCluster, 'names' | 'isStopping' | 'httpAddress'>,
-  { prefix, requiresToken, onNotice }: ListsOptions,
+  { prefix, requiresToken, onNotice, onObstacle }: ListsOptions,
 ): Promise<void> {
   const obstacleOf = async (node: string): Promise<string | null> => {
     try {
@@ -64,6 +66,10 @@ export async function waitForListQueries(
     const obstacles = await Promise.all(cluster.names.map(obstacleOf));
     const waiting = cluster.names.filter((_, at) => obstacles[at] !== null);
     if (waiting.length === 0 || cluster.isStopping) return;
+    for (const [at, node] of cluster.names.entries()) {
+      const obstacle = obstacles[at];
+      if (obstacle) await onObstacle?.(node, obstacle);
+    }
     const reason = obstacles.find((obstacle) => obstacle !== null);
     const notice = `waiting for ${waiting.join(', ')} to serve list queries: ${reason}`;
     if (notice !== lastNotice && Date.now() >= noticeAt) {

@@ -218,7 +218,8 @@ export class LocalCluster {
     return join(this.options.dataDir, 'node-secret');
   }
 
-  private envFile(name: string): string {
+  /** Returns the path of the file that contains a node's settings. */
+  envFile(name: string): string {
     return join(this.options.dataDir, `${name}.env`);
   }
 }

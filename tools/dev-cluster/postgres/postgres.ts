@@ -12,6 +12,7 @@ import { isProcessAlive, readPostmasterPidFile, stopLeftoverPostgresServer } fro
 import {
   chownToUser,
   dataFolderAccessibleToUser,
+  possibleDataFolders,
   unprivilegedUser,
   type ProcessUserIds,
 } from './unprivileged-user.js';
@@ -91,6 +92,16 @@ export async function startPostgres(options: PostgresOptions): Promise<RunningPo
   const exited = new Promise<void>((done) => child.once('exit', () => done()));
   const pid = child.pid ?? 0;
   return { url, port, pid, folder, exited, stop: () => stop(child) };
+}
+
+/** Stops a server that a killed launcher has left running on `dataDir`, and so frees its port. */
+export async function stopLeftoverPostgres(dataDir: string): Promise<void> {
+  for (const path of possibleDataFolders(resolve(dataDir))) {
+    // Every start writes this file. Without it, the folder is not the launcher's.
+    if (!existsSync(join(path, 'owner.pid'))) continue;
+    const folder = await realpath(path);
+    await stopLeftoverPostgresServer(join(folder, 'cluster'), join(folder, 'owner.pid'));
+  }
 }
 
 /**

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { lstatSync, readFileSync, type Stats } from 'node:fs';
 import { chmod, chown, lstat, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
@@ -54,17 +54,29 @@ async function canEnter(folder: string): Promise<boolean> {
  * /var/tmp, so a folder that another user created under that name is rejected.
  */
 async function reachableFolder(original: string): Promise<string> {
-  const name = createHash('sha256').update(original).digest('hex').slice(0, 16);
-  const folder = join(sharedFolder, `metad-${name}`);
+  const folder = substituteOf(original);
   await mkdir(folder, { mode: 0o711 }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EEXIST') throw error;
   });
-  const found = await lstat(folder);
-  const ours = found.isDirectory() && found.uid === process.getuid?.();
-  if (!ours || (found.mode & 0o022) !== 0)
+  if (!isPrivateFolder(await lstat(folder)))
     throw new Error(`cannot use ${folder}: it belongs to another user or is writable by others`);
   await chmod(folder, 0o711);
   return folder;
+}
+
+function substituteOf(original: string): string {
+  const name = createHash('sha256').update(original).digest('hex').slice(0, 16);
+  return join(sharedFolder, `metad-${name}`);
+}
+
+const isPrivateFolder = (found: Stats): boolean =>
+  found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o022) === 0;
+
+/** Returns `folder` and, if an earlier start has made one, its substitute under /var/tmp. */
+export function possibleDataFolders(folder: string): string[] {
+  const substitute = substituteOf(folder);
+  const found = lstatSync(substitute, { throwIfNoEntry: false });
+  return found && isPrivateFolder(found) ? [folder, substitute] : [folder];
 }
 
 /** Changes the owner of a file or folder to the user that runs PostgreSQL. */
