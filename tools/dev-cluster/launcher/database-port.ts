@@ -16,7 +16,6 @@ export async function chooseDatabasePort(
   if (isKnown && (await isPortFree(former))) return former;
   const port = await freePort();
   await writeFile(file, `${port}\n`);
-  if (isKnown)
-    onNotice(`warning: port ${former} is in use, so the database moves to port ${port}`);
+  if (isKnown) onNotice(`warning: port ${former} is in use, so the database moves to port ${port}`);
   return port;
 }

@@ -119,7 +119,11 @@ async function bringUpDatabase(
           'Audit rows and tables that you created remain only in the old database.',
       );
     const isFirstRelease = wasLastStartedByFirstRelease(options.dataDir);
-    const postgres = await startPostgres({ dataDir, port, ...(isFirstRelease && { onMovedAside }) });
+    const postgres = await startPostgres({
+      dataDir,
+      port,
+      ...(isFirstRelease && { onMovedAside }),
+    });
     onNotice(`PostgreSQL in ${displayPath(postgres.folder)}`);
     return postgres;
   }

@@ -32,7 +32,8 @@ export function setVariables(
     if (wanted === undefined || wanted === present) continue;
     edited += text.slice(offset, index);
     offset = index + line.length;
-    if (present !== '' && keepsValue(present)) edited += `${line.replace(/^/gm, commentOut)}${newline}`;
+    if (present !== '' && keepsValue(present))
+      edited += `${line.replace(/^/gm, commentOut)}${newline}`;
     const isBeforeComment = text[offset] === '#';
     const start = isBeforeComment && value === '' ? head.replace(/=[ \t]+$/, '=') : head;
     edited += `${start}${quoteValue(name, wanted, quote)}${isBeforeComment ? ' ' : ''}`;

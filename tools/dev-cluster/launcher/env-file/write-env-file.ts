@@ -59,7 +59,9 @@ function read(path: string): string | null {
     throw new Error(found.isDirectory() ? FOLDER_MESSAGE : 'the path is not a regular file');
   const bytes = readFileBytes(path, FILE_BYTES_MAX.settings);
   if (detectEncoding(bytes) !== 'utf-8' || bytes.includes(0))
-    throw new Error('the file is UTF-16 or binary, which applications cannot read; save it as UTF-8');
+    throw new Error(
+      'the file is UTF-16 or binary, which applications cannot read; save it as UTF-8',
+    );
   return bytes.toString('latin1');
 }
 

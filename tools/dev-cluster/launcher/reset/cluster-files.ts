@@ -30,7 +30,9 @@ export const findNodeDirectories = (dataDir: string): string[] =>
   );
 
 const isNodeSettings = (file: string): boolean =>
-  existsSync(file) && lstatSync(file).isFile() && /^METAD_MEMBERS=/m.test(readFileSync(file, 'utf8'));
+  existsSync(file) &&
+  lstatSync(file).isFile() &&
+  /^METAD_MEMBERS=/m.test(readFileSync(file, 'utf8'));
 
 /**
  * Lists what a reset removes. The data folder may hold the user's files too, so a name is not enough:
@@ -38,7 +40,9 @@ const isNodeSettings = (file: string): boolean =>
  */
 export function findClusterFiles(dataDir: string): FileGroup[] {
   const settings = findIn(dataDir, /^n\d+\.env$/).filter(isNodeSettings);
-  const logs = settings.flatMap((file) => ['.log', '.log.1'].map((end) => file.replace(/\.env$/, end)));
+  const logs = settings.flatMap((file) =>
+    ['.log', '.log.1'].map((end) => file.replace(/\.env$/, end)),
+  );
   const besideLog = (folder: string, pattern: RegExp, log: string): string[] => {
     const paths = findIn(folder, pattern);
     const file = join(folder, log);

@@ -65,7 +65,12 @@ function rejectUserFiles(
   { dataDir, applyPaths, envFile }: LaunchOptions,
   env: NodeJS.ProcessEnv,
 ): void {
-  const named = [env['METAD_FIELD_KEYS_FILE'], env['METAD_BACKUP_SECRET_FILE'], envFile, ...applyPaths]
+  const named = [
+    env['METAD_FIELD_KEYS_FILE'],
+    env['METAD_BACKUP_SECRET_FILE'],
+    envFile,
+    ...applyPaths,
+  ]
     .filter((path): path is string => typeof path === 'string' && existsSync(path))
     .map((path) => realpathSync(path));
   const temporaryBackup = new LayoutFolders(dataDir).backup;
