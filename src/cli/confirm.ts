@@ -18,10 +18,10 @@ export async function confirm(
   });
   asking.prompt();
   try {
-    for await (const answer of asking) {
-      if (/^y(es)?$/i.test(answer.trim())) return;
-      break;
-    }
+    const { done, value: answer } = await asking[Symbol.asyncIterator]().next();
+    // Ctrl-C and Ctrl-D leave the cursor after the question.
+    if (done) output.write('\n');
+    else if (/^y(es)?$/i.test(answer.trim())) return;
   } finally {
     // An open readline interface keeps the process alive and the terminal in raw mode.
     asking.close();

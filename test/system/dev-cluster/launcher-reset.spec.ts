@@ -96,7 +96,8 @@ async function restartAndReset(database: string) {
   await execute(url, 'CREATE TABLE public.mine (id int)');
   await first.stop();
 
-  const second = await start(flags, REAL_NODES);
+  // The user's shell may hold the application's URL, which does not name a database of the user's.
+  const second = await start(flags.slice(2), { ...REAL_NODES, DATABASE_URL: url });
   expect(read('.env')).toBe(variables);
   await expectNotes(url, ['old', 'seed']);
   await second.stop();

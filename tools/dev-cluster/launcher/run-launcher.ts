@@ -1,4 +1,5 @@
 import { mergeSettingsFromAllSources } from '../../../src/config/sources.js';
+import { withoutLauncherDatabase } from './database-port.js';
 import { Launcher, type StartApplication } from './launcher.js';
 import {
   LAUNCH_USAGE,
@@ -39,9 +40,10 @@ async function runUntilStopped(
   startApplication?: StartApplication,
 ): Promise<void> {
   const terminal = new Terminal(options.verbose ? TRACE : WARN);
+  const { environment } = mergeSettingsFromAllSources([], process.env);
   const launcher = new Launcher(
     options,
-    mergeSettingsFromAllSources([], process.env).environment,
+    await withoutLauncherDatabase(environment, options.dataDir),
     terminal,
     startApplication,
   );

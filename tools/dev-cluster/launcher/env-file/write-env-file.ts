@@ -3,13 +3,14 @@ import { dirname } from 'node:path';
 import { FOLDER_MESSAGE } from '../../../../src/files/file-error.js';
 import { detectEncoding } from '../../../../src/files/text-decoding.js';
 import { FILE_BYTES_MAX, readFileBytes } from '../../../../src/files/text-file.js';
+import { launcherDatabasePort } from '../database-port.js';
 import type { BrokerAndDatabase } from '../infrastructure.js';
 import { displayPath } from '../terminal.js';
 import { setVariables } from './set-variables.js';
 
-/** The URLs of the servers that a launcher starts. Any other value in the file is the user's. */
-const LAUNCHER_URL =
-  /^(nats:\/\/127\.0\.0\.1:\d+|postgres:\/\/(metad:[\w-]{32}@127\.0\.0\.1:\d+\/metad|postgres@127\.0\.0\.1:\d+\/postgres))$/;
+/** True for the URLs of the servers that a launcher starts. Any other value in the file is the user's. */
+const isLauncherUrl = (url: string): boolean =>
+  /^nats:\/\/127\.0\.0\.1:\d+$/.test(url) || launcherDatabasePort(url) !== null;
 /** The file is edited as Latin-1, which keeps every byte of any encoding that extends ASCII. */
 const asLatin1 = (text: string): string => Buffer.from(text).toString('latin1');
 const BYTE_ORDER_MARK = asLatin1('\uFEFF');
@@ -42,7 +43,7 @@ export function writeEnvFile(path: string, variables: ReadonlyMap<string, string
     const mark = before?.startsWith(BYTE_ORDER_MARK) ? BYTE_ORDER_MARK : '';
     const values = new Map([...variables].map(([name, value]) => [name, asLatin1(value)]));
     const text = before?.slice(mark.length) ?? '';
-    const after = mark + setVariables(text, values, (value) => !LAUNCHER_URL.test(value));
+    const after = mark + setVariables(text, values, (value) => !isLauncherUrl(value));
     if (after === before) return;
     // Truncating first would leave the file empty if the write failed.
     const flag = before === null ? 'w' : 'r+';
