@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { escapeControlCharacters } from '@metad/foundation';
-import { UsageError } from '../../errors.js';
+import { UsageError } from './errors.js';
 
 /**
  * Asks the user to confirm an irreversible action. Throws `UsageError` if the user declines or
@@ -18,10 +18,10 @@ export async function confirm(
   });
   asking.prompt();
   try {
-    for await (const answer of asking) {
-      if (/^y(es)?$/i.test(answer.trim())) return;
-      break;
-    }
+    const { done, value: answer } = await asking[Symbol.asyncIterator]().next();
+    // Ctrl-C and Ctrl-D leave the cursor after the question.
+    if (done) output.write('\n');
+    else if (/^y(es)?$/i.test(answer.trim())) return;
   } finally {
     // An open readline interface keeps the process alive and the terminal in raw mode.
     asking.close();
