@@ -13,4 +13,7 @@ export type {
   MetadataClientGlobalOption as MetadataClientRoot,
 } from './metadata-client.module.js';
 export { MetadEventDeserializer, type EventFeedMessage } from './metad-event.deserializer.js';
-export { MetadExceptionFilter } from './metad-exception.filter.js';
+export {
+  MetadExceptionFilter,
+  type MetadExceptionFilterOptions,
+} from './metad-exception.filter.js';

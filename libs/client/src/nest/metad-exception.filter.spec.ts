@@ -1,6 +1,8 @@
-import { expect, it } from '@jest/globals';
-import { Logger } from '@nestjs/common';
+import { describe, expect, it } from '@jest/globals';
+import { Inject, Injectable, Logger } from '@nestjs/common';
+import { Test } from '@nestjs/testing';
 import { MetadError } from '@metad/contract';
+import { lastValueFrom } from 'rxjs';
 import { MetadExceptionFilter } from './metad-exception.filter.js';
 
 Logger.overrideLogger(false);
@@ -18,4 +20,80 @@ it.each([
   const host = { getType: () => 'http', switchToHttp: () => ({ getResponse: () => response }) };
   new MetadExceptionFilter().catch(new MetadError(code, 'the cause', { record: 1 }), host as never);
   expect(sent).toEqual([statusCode, { statusCode, ...body }]);
+});
+
+const rpcReplyOf = (filter: MetadExceptionFilter, error: MetadError) =>
+  lastValueFrom(filter.catch(error, { getType: () => 'rpc' } as never)).catch((reply) => reply);
+
+it('needs no options when Nest creates it or a subclass', async () => {
+  @Injectable()
+  class Inheriting extends MetadExceptionFilter {}
+  @Injectable()
+  class Injecting extends MetadExceptionFilter {
+    constructor(@Inject('NAME') readonly name: string) {
+      super();
+    }
+  }
+  const filters = [MetadExceptionFilter, Inheriting, Injecting];
+  const providers = [...filters, { provide: 'NAME', useValue: 'shop' }];
+  const module = await Test.createTestingModule({ providers }).compile();
+  module.useLogger(false);
+  for (const filter of filters) {
+    const reply = await rpcReplyOf(module.get(filter), new MetadError('NOT_FOUND', 'the cause'));
+    expect(reply.message).toBe('the cause');
+  }
+});
+
+it.each([
+  [{ messages: 'none' }, "messages must be 'all' or 'declared'"],
+  [{ message: 'declared' }, 'message is not an option'],
+  ['declared', 'options must be an object'],
+])('rejects the options %j', (options, problem) => {
+  expect(() => new MetadExceptionFilter(options as never)).toThrow(problem);
+});
+
+describe("with messages: 'declared'", () => {
+  const filter = new MetadExceptionFilter({ messages: 'declared' });
+  const details = { rule: 'check', check: 'even', field: 'size', position: '1:0:7', record: {} };
+  const violation = (message: string, more = {}) =>
+    new MetadError('RULE_VIOLATED', message, { ...details, ...more });
+  const bare = { statusCode: 422, code: 'RULE_VIOLATED' };
+
+  it.each([
+    ['a declared message', violation('size: is odd'), { ...bare, message: 'is odd' }],
+    ['a message of an unknown form', violation('plan basic: size: is odd'), bare],
+    ["an error that is no command's", violation('size: is odd', { position: undefined }), bare],
+    ['a shortened reply to a retry', violation('it was rejected', { check: undefined }), bare],
+    ['a server error', new MetadError('NO_LEADER', 'n1'), { statusCode: 503, code: 'NO_LEADER' }],
+    [
+      'an internal error',
+      new MetadError('FORBIDDEN', 'the cause'),
+      { statusCode: 500, message: 'Internal server error' },
+    ],
+  ])('answers a microservice for %s', async (_name, error, body) => {
+    expect(await rpcReplyOf(filter, error)).toStrictEqual({ status: 'error', ...body });
+  });
+
+  it('passes no more than that on to GraphQL', () => {
+    const thrownBy = (one: MetadExceptionFilter, error: MetadError) => {
+      try {
+        return one.catch(error, { getType: () => 'graphql' } as never);
+      } catch (thrown) {
+        return [thrown.code, thrown.message, thrown.details];
+      }
+    };
+    const full = violation('free of cell eu-1 is 5', { rule: 'capacity' });
+    expect(thrownBy(filter, full)).toEqual(['RULE_VIOLATED', 'RULE_VIOLATED', {}]);
+    expect(thrownBy(filter, violation('size: is odd'))).toEqual(['RULE_VIOLATED', 'is odd', {}]);
+    expect(thrownBy(filter, new MetadError('FORBIDDEN', 'the cause'))).toEqual([
+      undefined,
+      'Internal server error',
+      undefined,
+    ]);
+    expect(thrownBy(new MetadExceptionFilter(), full)).toEqual([
+      full.code,
+      full.message,
+      full.details,
+    ]);
+  });
 });

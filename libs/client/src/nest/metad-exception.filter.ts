@@ -1,6 +1,8 @@
 import { Catch, Logger, type ArgumentsHost, type ExceptionFilter } from '@nestjs/common';
 import { MetadError, type ErrorCode } from '@metad/contract';
 import { throwError } from 'rxjs';
+import { checkOptions, optional } from '../coordination/check-options.js';
+import { declaredMessageOf } from './declared-message.js';
 
 /**
  * Errors in the application's own credentials or code. Their status would wrongly tell the
@@ -22,30 +24,69 @@ interface HttpResponse {
   status(code: number): { send(body: object): unknown };
 }
 
+interface ErrorReply {
+  readonly statusCode: number;
+  readonly code?: ErrorCode;
+  readonly message?: string;
+}
+
+export interface MetadExceptionFilterOptions {
+  /**
+   * With `declared`, a reply has a message only if the application has declared it, as the `message` of a
+   * check, a requirement or a condition. metad's own messages can describe other records. Default: `all`.
+   */
+  readonly messages?: 'all' | 'declared' | undefined;
+}
+
 /**
  * Answers an HTTP request or a microservice's message that failed with a `MetadError` with the
  * error's code and status. The reply omits the error's details, which can contain records, and the
  * message of a server error, which can name brokers and nodes.
  */
-@Catch(MetadError)
 export class MetadExceptionFilter implements ExceptionFilter<MetadError> {
   private readonly logger = new Logger(MetadExceptionFilter.name);
+  private readonly sendsOnlyDeclaredMessages: boolean;
+
+  constructor(options: MetadExceptionFilterOptions = {}) {
+    checkOptions('MetadExceptionFilter', options, {
+      messages: optional((value) =>
+        value === 'all' || value === 'declared' ? null : "must be 'all' or 'declared'",
+      ),
+    });
+    this.sendsOnlyDeclaredMessages = options.messages === 'declared';
+  }
 
   catch(error: MetadError, host: ArgumentsHost): ReturnType<ExceptionFilter['catch']> {
     const type = host.getType();
-    if (type !== 'http' && type !== 'rpc') throw error;
-    const { code, status, message } = error;
-    const body = INTERNAL_ERRORS.has(code)
-      ? { statusCode: 500, message: 'Internal server error' }
-      : { statusCode: status, code, message: status < 500 ? message : 'Service unavailable' };
-    if (body.statusCode >= 500) this.logger.error(`${code}: ${message}`, error.stack);
-    if (type === 'rpc') {
-      // An `@EventPattern` has no reply that could carry the error, and a filter cannot recognize one.
-      if (body.statusCode < 500) this.logger.warn(`${code}: ${message}`);
-      return throwError(() => ({ status: 'error', ...body }));
-    }
+    const canReply = type === 'http' || type === 'rpc';
+    if (!canReply && !this.sendsOnlyDeclaredMessages) throw error;
+    const body = replyTo(error, this.sendsOnlyDeclaredMessages);
+    const line = `${error.code}: ${error.message}`;
+    if (body.statusCode >= 500) this.logger.error(line, error.stack);
+    // An `@EventPattern` has no reply that could carry the error, and a filter cannot recognize one.
+    else if (type === 'rpc') this.logger.warn(line);
+    else if (body.message === undefined) this.logger.debug(line);
+    // GraphQL sends the message of a thrown error to the caller.
+    if (!canReply) throw toError(body);
+    if (type === 'rpc') return throwError(() => ({ status: 'error', ...body }));
     const response = host.switchToHttp().getResponse<HttpResponse>();
     if (response.headersSent === true) response.end?.();
     else response.status(body.statusCode).send(body);
   }
 }
+
+// As a decorator, `Catch` would make the compiler record the constructor's parameter. Nest would then try
+// to inject the options, for `useClass` and for every subclass.
+Catch(MetadError)(MetadExceptionFilter);
+
+function replyTo(error: MetadError, sendsOnlyDeclaredMessages: boolean): ErrorReply {
+  const { code, status: statusCode } = error;
+  if (INTERNAL_ERRORS.has(code)) return { statusCode: 500, message: 'Internal server error' };
+  if (!sendsOnlyDeclaredMessages)
+    return { statusCode, code, message: statusCode < 500 ? error.message : 'Service unavailable' };
+  const message = declaredMessageOf(error);
+  return { statusCode, code, ...(message !== null && { message }) };
+}
+
+const toError = ({ code, message }: ErrorReply): Error =>
+  code === undefined ? new Error(message) : new MetadError(code, message ?? code);
