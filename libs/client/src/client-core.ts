@@ -31,6 +31,8 @@ import { SendWindows } from './call/send-windows.js';
 
 /** The key of the client's internal method that reports a warning. */
 export const WARN_ONCE = Symbol('warn once');
+/** The client's method that says whether it is connected to a broker. */
+export const IS_CONNECTED = Symbol('is connected');
 
 export const timeoutMsDefault = 10_000;
 const attemptTimeoutMsDefault = 2_500;

@@ -30,7 +30,7 @@ import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
 import { waitForJob } from './call/wait-for-job.js';
-import { ClientCore, timeoutMsDefault, WARN_ONCE } from './client-core.js';
+import { ClientCore, IS_CONNECTED, timeoutMsDefault, WARN_ONCE } from './client-core.js';
 import type {
   ClientOptions,
   CommandOptions,
@@ -355,7 +355,12 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     this.core.warnOnce(warning, warning.message);
   }
 
-  /** Sends one request on the namespace's watch subject. Only read models use it. */
+  /** Returns true while the client is connected to a broker. Only the health indicator uses it. */
+  [IS_CONNECTED](): boolean {
+    return this.core.follower.connected;
+  }
+
+  /** Sends one request on the namespace's watch subject. Only read models and the health indicator use it. */
   [WATCH_REQUEST](request: object): Promise<object> {
     return createWatchTransport(this.core, this.namespace, {}).open(request);
   }

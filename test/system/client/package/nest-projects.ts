@@ -156,6 +156,53 @@ it('keeps two subscriptions apart', async () => {
 }, 240_000);
 `;
 
+/** Prints the status of a health route while its check is up, and while it is down. */
+const healthProgram = `
+import { Controller, Get, Module } from '@nestjs/common';
+import { APP_FILTER, NestFactory } from '@nestjs/core';
+import { HealthCheck, HealthCheckService, TerminusModule } from '@nestjs/terminus';
+import { MetadataClientModule, MetadExceptionFilter } from '@metad/client/nest';
+import { MetadHealthIndicator } from '@metad/client/nest/health';
+import { MemoryMetad } from '@metad/client/testing';
+
+async function main() {
+  const memory = new MemoryMetad();
+  const cache = (await memory.client('prod')).cache('tenant');
+  await cache.ready();
+
+  @Controller()
+  class Health {
+    constructor(private readonly health: HealthCheckService, private readonly metad: MetadHealthIndicator) {}
+
+    @Get()
+    @HealthCheck()
+    check() {
+      return this.health.check([() => this.metad.pingCheck('metad', { timeoutMs: 240_000 }), () => this.metad.checkCache('tenants', cache)]);
+    }
+  }
+  @Module({
+    imports: [TerminusModule, MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire })],
+    controllers: [Health],
+    providers: [MetadHealthIndicator, { provide: APP_FILTER, useClass: MetadExceptionFilter }],
+  })
+  class Application {}
+
+  const app = await NestFactory.create(Application, { logger: false, abortOnError: false });
+  await app.listen(0, '127.0.0.1');
+  const print = async () => {
+    const response = await fetch(await app.getUrl());
+    const { info, error } = (await response.json()) as { info: object; error: object };
+    console.log(response.status + ' up: ' + Object.keys(info) + '; down: ' + Object.keys(error));
+  };
+  await print();
+  await cache.close();
+  await print();
+  await app.close();
+  await memory.close();
+}
+void main();
+`;
+
 /** Compiler options of Nest 10 and early Nest 11, whose module resolution ignores `exports`. */
 export const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
 export const nodeNext = {
@@ -212,6 +259,25 @@ export function nestProjectsChapter(packed: () => PackedClient): void {
     it('type-checks with Nest 11', () => {
       const versions = ['@nestjs/common@11', 'typescript@5.7'];
       expect(check(projectOf(packed(), versions, { strict: true }))).toBe('');
+    });
+
+    it.each([
+      [10, 10],
+      [10, 11],
+      [11, 11],
+      [11, 12],
+      [12, 12],
+    ])('reports its health with Nest %d and terminus %d', (nest, terminus) => {
+      const names = ['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@${nest}`);
+      const versions = [...names, `@nestjs/terminus@${terminus}`, 'typescript@5.9'];
+      // The declarations of terminus import its optional dependencies.
+      const options = { ...(terminus === 12 && nodeNext), strict: true, skipLibCheck: true };
+      const folder = projectOf(packed(), versions, options);
+      writeFileSync(join(folder, 'src/health.ts'), healthProgram);
+      runIn(folder, process.execPath, ['node_modules/typescript/bin/tsc']);
+      expect(runIn(folder, process.execPath, ['dist/health.js'])).toBe(
+        '200 up: metad,tenants; down: \n503 up: metad; down: tenants\n',
+      );
     });
 
     it('type-checks with Nest 12, as CommonJS and as an ES module', () => {
