@@ -17,6 +17,7 @@ const BUNDLED = [
   '@nestjs/cqrs',
   '@nestjs/microservices',
   '@nestjs/platform-express',
+  '@nestjs/terminus',
   '@nestjs/testing',
   '@nestjs/typeorm',
   'fast-check',
