@@ -201,7 +201,7 @@ describe('the health indicator on MemoryMetad', () => {
     await rig.assign('a@2', 'a@3');
     expect(await probe(check())).toMatchObject({ status: 'up', state: 'following' });
     expect(await probe(check({ maxLag: 1 }))).toMatchObject(
-      down('the read model lags by more than 1 log entries'),
+      down('the lag of the read model exceeds 1'),
     );
     open();
     await until(check({ maxLag: 0 }), 'up');

@@ -92,6 +92,6 @@ export async function judgeReadModel(model: CheckedReadModel, maxLag = Infinity)
   if (state !== 'following' && state !== 'rebuilding') return down(`the read model is ${state}`);
   if (lag === null) return down('the cluster does not answer, or has been restored');
   if (!ready) return down('the read model is catching up');
-  if (lag > maxLag) return down(`the read model lags by more than ${maxLag} log entries`);
+  if (lag > maxLag) return down(`the lag of the read model exceeds ${maxLag}`);
   return findingOf(null, { ready, state, lag });
 }
