@@ -56,7 +56,7 @@ async function start(connection: object = rig.memory.wire) {
   async function probe(check: Check) {
     current = check;
     const response = await fetch(await app.getUrl());
-    const result = ((await response.json()) as any).details.it;
+    const result = (await response.json()).details.it;
     expect(response.status).toBe(result.status === 'up' ? 200 : 503);
     return result;
   }
@@ -139,7 +139,7 @@ describeWith(missingNatsServer(), 'the health indicator on a real cluster', () =
 describe('the health indicator on MemoryMetad', () => {
   it('reports a ping that is denied or gets no answer', async () => {
     const { wire } = rig.memory;
-    const connection = wire.connection as any;
+    const { connection } = wire;
     const { probe } = await start(wire);
     expect(await probe(ping)).toEqual({ status: 'up' });
     connection.forbidden.add('metad.v1.watch.prod');
@@ -160,7 +160,7 @@ describe('the health indicator on MemoryMetad', () => {
     const cache = client.cache('tenant', { maxStaleMs: 300 });
     const check: Check = (metad) => metad.checkCache('it', cache, { maxStaleMs: patienceMs });
     await until(check, 'up');
-    (wire.connection as any).cut();
+    wire.connection.cut();
     await rig.memory.advance(1_000);
     await until(check, 'the cache rejects reads');
   });
