@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
-import { confirm } from '../../confirm.js';
+import { confirm } from './confirm.js';
 
 /** Asks for confirmation and supplies the given input, with or without a terminal. */
 function asked(typed: string, isTTY = true): Promise<void> {
