@@ -98,6 +98,7 @@ import type {
   ReconcilerOptions,
   RunningReconciler,
 } from './reconcile/reconciler-types.js';
+import { ON_MEMORY_METAD } from './test-marks.js';
 import { runTransaction } from './transaction/run-transaction.js';
 import type {
   Fenced,
@@ -358,6 +359,11 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   /** Sends one request on the namespace's watch subject. Only read models use it. */
   [WATCH_REQUEST](request: object): Promise<object> {
     return createWatchTransport(this.core, this.namespace, {}).open(request);
+  }
+
+  /** True if the client is connected to a `MemoryMetad`. Only read models use it. */
+  get [ON_MEMORY_METAD](): boolean {
+    return ON_MEMORY_METAD in this.core.connection;
   }
 
   /**

@@ -2,7 +2,9 @@ import { Inject, Injectable, Logger, type OnModuleInit } from '@nestjs/common';
 import { DiscoveryService, ModuleRef } from '@nestjs/core';
 import { EventBus } from '@nestjs/cqrs';
 import { SagaCommands } from '@metad/foundation';
+import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
+import { testIsolations } from '../test-marks.js';
 import { systemClock } from '../wire/system-clock.js';
 import {
   discoverEventConsumers,
@@ -43,10 +45,14 @@ export class SubscriptionRegistry implements OnModuleInit {
   register(
     module: object,
     client: MetadClient,
-    options: EventSubscriptionOptions,
+    given: EventSubscriptionOptions,
   ): EventSubscription {
     this.homeNamespace = client.namespace;
-    const { namespace = client.namespace } = options;
+    const { namespace = client.namespace } = given;
+    const checkpoints = testIsolations
+      .get(client)
+      ?.checkpointsFor(given.checkpoints, namespace, given.name);
+    const options = checkpoints === undefined ? given : extendOptions(given, { checkpoints });
     const watched = options.namespace === undefined ? client : client.in(namespace);
     const watch = (from: string, signal: AbortSignal) =>
       watched.watch({}, { from, signal, progress: true });

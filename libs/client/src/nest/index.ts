@@ -1,9 +1,9 @@
+export { METADATA_CLIENT } from './client-token.js';
 export {
   MetadataClientModule,
   getKindToken,
   InjectKind,
   InjectMetadataClient,
-  METADATA_CLIENT,
 } from './metadata-client.module.js';
 export type {
   MetadataClientOptions,

@@ -12,6 +12,7 @@ import { extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import type { OpenConnectionOptions } from '../wire/open-connection.js';
 import type { WireConnection } from '../wire/wire-connection.js';
+import { METADATA_CLIENT } from './client-token.js';
 
 /**
  * Options of `MetadataClientModule`. They specify either the NATS servers to connect to, or an
@@ -34,9 +35,6 @@ export interface MetadataClientAsyncOptions extends MetadataClientGlobalOption {
     ...dependencies: never[]
   ) => MetadataClientOptions | Promise<MetadataClientOptions>;
 }
-
-/** The injection token behind `@InjectMetadataClient()`. Tests can override it. */
-export const METADATA_CLIENT = Symbol('MetadClient');
 
 /** Injects the client that `MetadataClientModule` provides. */
 export const InjectMetadataClient = (): ParameterDecorator & PropertyDecorator =>

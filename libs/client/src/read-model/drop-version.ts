@@ -55,7 +55,7 @@ async function isOtherVersion(
 }
 
 /** Without CASCADE, PostgreSQL itself refuses if a view, a foreign key or a column needs an object. */
-async function dropUnlessNeeded(manager: EntityManager, schema: string): Promise<void> {
+export async function dropUnlessNeeded(manager: EntityManager, schema: string): Promise<void> {
   const [{ tables, types }] = await manager.query<[{ tables: string; types: string | null }]>(
     `SELECT
       (SELECT string_agg(format('%I.%I', nspname, relname), ', ') FROM pg_class

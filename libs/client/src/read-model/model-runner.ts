@@ -13,6 +13,7 @@ import { describeOutsideWrites } from './outside-writes.js';
 import { PositionWaits } from './position-waits.js';
 import { isSameIncarnation } from './positions.js';
 import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
+import type { SchemaLease } from './schema-lease.js';
 import { deleteOutdatedNotes, findSlowCall } from './slow-call-notes.js';
 import { TableFeed, type FeedDependencies } from './table-feed.js';
 
@@ -52,7 +53,10 @@ export class ModelRunner {
   /** The generation of the row `build` at which no scratch tables were left. */
   private tidyGeneration: string | null = null;
 
-  constructor(private readonly dependencies: RunnerDependencies) {
+  constructor(
+    private readonly dependencies: RunnerDependencies,
+    private readonly lease: Pick<SchemaLease, 'permits' | 'describeWaiting'>,
+  ) {
     const { model, client, store, handler, signal } = dependencies;
     this.log = new ModelLog(client, model);
     this.ready = new Promise((resolve) => (this.resolveReady = resolve));
@@ -124,6 +128,8 @@ export class ModelRunner {
 
   /** Returns what the model waits for, or null. Only this instance knows of a low feature level. */
   describeWaiting(state: ModelState): string | null {
+    const exclusion = this.lease.describeWaiting(state);
+    if (exclusion !== null) return exclusion;
     return describeWaiting(state, this.jobs.planOf(state)) ?? this.levelError?.message ?? null;
   }
 
@@ -182,6 +188,7 @@ export class ModelRunner {
     const state = await store.readOrCreate(() => {
       logger.warn(`${model.title} has lost its state and its rows, and builds its tables again`);
     });
+    if (!(await this.mayUseSchema(state))) return this.idlePollMs;
     await this.alignFeeds(state);
     this.logWaiting(this.describeWaiting(state));
     if (!this.isReady) await this.checkReadiness(state);
@@ -191,6 +198,14 @@ export class ModelRunner {
     if (hasAdvanced) return 0;
     const isBusy = state.model.job !== null || !this.isReady;
     return isBusy && !this.isStopped(state) ? this.busyPollMs : this.idlePollMs;
+  }
+
+  /** An instance that must leave the schema to others stops its feeds, and does not become ready. */
+  private async mayUseSchema(state: ModelState): Promise<boolean> {
+    if (await this.lease.permits(state)) return !this.dependencies.signal.aborted;
+    await Promise.all(this.feeds.map((feed) => feed.stop()));
+    [this.live, this.build, this.error] = [null, null, null];
+    return false;
   }
 
   /** Removes what a job or a slow handler could not remove at its end. */

@@ -33,6 +33,8 @@ export interface ModelRow extends ModelIdentity {
   readonly format: number;
   /** A random id, which tells this schema from one of the same name in another database. */
   readonly id: string;
+  /** True if the schema was created with `recreateTables`, and no instance has started without that option. */
+  readonly isDisposable?: boolean;
   readonly job: Job | null;
   /** Set after a necessary job has failed or was cancelled, so that it does not start again by itself. */
   readonly halt: { readonly cause: JobCause; readonly reason: string } | null;

@@ -8,6 +8,7 @@ import {
   homeOf,
   STATE_FORMAT,
   type ModelIdentity,
+  type ModelRow,
   type ModelState,
   type RowName,
 } from './model-state.js';
@@ -35,6 +36,9 @@ const parseRows = (rows: Rows): ModelState =>
     rows.map(({ name, state }) => [name, parseJson(state)]),
   ) as unknown as ModelState;
 
+/** Drops the schemas whose model is `stored` if it may, and returns true if it has. */
+type DropSchemas = (manager: EntityManager, stored: ModelRow) => Promise<boolean>;
+
 const isComplete = (state: ModelState): boolean => ROW_NAMES.every((name) => name in state);
 
 const isNewer = ({ model }: Partial<ModelState>): boolean => (model?.format ?? 0) > STATE_FORMAT;
@@ -52,9 +56,12 @@ class MissingStateError extends Error {
 
 /** Creates the schemas of one version of a read model, and reads and writes its `ModelState`. */
 export class ModelStore {
+  /** Throws if this instance must leave the schema to others. Every update calls it. */
+  checkMayUpdate: (state: ModelState) => void = () => undefined;
   private readonly table: string;
   /** What `open` has found, from which a lost state is created again. */
   private opened: { readonly identity: ModelIdentity; readonly id: string } | null = null;
+  private isRecreating = false;
   /** Settles when the latest cancellation has ended. */
   private cancelling: Promise<unknown> = Promise.resolve();
 
@@ -74,11 +81,18 @@ export class ModelStore {
     return this.transactions.run(tables.dataSource, work);
   }
 
-  /** Creates the schema unless another instance has. Throws if it belongs to another definition. */
-  async open(identity: ModelIdentity): Promise<void> {
+  /**
+   * Creates the schema unless another instance has. Throws if it belongs to another definition. With
+   * `recreate`, an existing schema is first offered to that function, and a new one is disposable.
+   */
+  async open(identity: ModelIdentity, recreate?: DropSchemas): Promise<void> {
     const { schema } = this.live;
+    this.isRecreating = recreate !== undefined;
     const { model } = await this.transaction(async (manager) => {
       await lockSchema(manager, schema);
+      const former = recreate && (await this.findState(manager));
+      if (former && (await recreate(manager, former.model)))
+        this.opened = { identity, id: former.model.id };
       const [found] = await manager.query<{ hasState: boolean }[]>(
         'SELECT to_regclass($2) IS NOT NULL AS "hasState" FROM pg_namespace WHERE nspname = $1',
         [schema, this.table],
@@ -87,7 +101,8 @@ export class ModelStore {
       const hasTable = found?.hasState === true;
       const stored = hasTable ? await this.readRows(manager, this.table) : null;
       if (stored !== null && (isComplete(stored) || isNewer(stored))) return stored;
-      return this.createState(manager, identity, hasTable);
+      const isDisposable = recreate !== undefined && found === undefined;
+      return this.createState(manager, identity, hasTable, isDisposable);
     });
     if (isNewer({ model })) {
       throw new Error(`a newer release of @metad/client has written the schema ${schema}`);
@@ -107,7 +122,11 @@ export class ModelStore {
     const isSameService =
       homeOf(model) === homeOf(identity) ||
       (model.namespace === identity.namespace && !hasOtherHome);
-    const remedy = isSameService ? 'Raise the version' : 'Set schemaPrefix';
+    const hint =
+      recreate !== undefined
+        ? 'The option recreateTables keeps this schema, because it was created or used without that option'
+        : 'In development, also set the option recreateTables, which builds the tables anew at each start';
+    const remedy = isSameService ? `Raise the version. ${hint}` : 'Set schemaPrefix';
     throw new Error(
       `the schema ${schema} belongs to another definition of read model ${identity.name}: ` +
         `${differences.join('; ')}. ${remedy}`,
@@ -125,7 +144,7 @@ export class ModelStore {
       return await this.read();
     } catch (error) {
       if (!(error instanceof MissingStateError) || this.opened === null) throw error;
-      await this.open(this.opened.identity);
+      await this.open(this.opened.identity, this.isRecreating ? async () => false : undefined);
       onCreated();
       return this.read();
     }
@@ -138,6 +157,14 @@ export class ModelStore {
     });
     if (!isComplete(state)) throw new MissingStateError(this.live.schema);
     return state;
+  }
+
+  /** Returns the state, or null if it is missing or has a newer format. */
+  async findState(manager: EntityManager): Promise<ModelState | null> {
+    const sql = 'SELECT 1 WHERE to_regclass($1) IS NOT NULL';
+    if ((await manager.query<unknown[]>(sql, [this.table])).length === 0) return null;
+    const state = await this.readRows(manager, this.table);
+    return isComplete(state) && !isNewer(state) ? state : null;
   }
 
   /** Returns the state of another version, or null if it has lost rows. */
@@ -176,6 +203,7 @@ export class ModelStore {
       for (const name of ROW_NAMES)
         if (names.includes(name as Name)) await this.lock(manager, name);
       const state = await this.readIn(manager);
+      this.checkMayUpdate(state);
       const changed = await change(state, manager);
       await this.write(manager, changed);
       return { ...state, ...changed };
@@ -193,6 +221,7 @@ export class ModelStore {
   ): Promise<void> {
     const work = async (manager: EntityManager): Promise<void> => {
       const seen = await this.readIn(manager);
+      this.checkMayUpdate(seen);
       const { job } = seen.model;
       // A cancellation refuses in this case, which needs no lock.
       if (job === null || job.id !== (jobId ?? job.id)) await change(seen, manager);
@@ -294,12 +323,17 @@ export class ModelStore {
     manager: EntityManager,
     identity: ModelIdentity,
     hasTable: boolean,
+    isDisposable: boolean,
   ): Promise<ModelState> {
     const created = createModelState(identity);
     // The cluster knows a running version by its id.
     const state = {
       ...created,
-      model: { ...created.model, id: this.opened?.id ?? created.model.id },
+      model: {
+        ...created.model,
+        id: this.opened?.id ?? created.model.id,
+        ...(isDisposable && { isDisposable }),
+      },
     };
     if (!(await this.live.isEmpty(manager))) {
       if (hasTable || this.opened !== null) throw new MissingStateError(this.live.schema);

@@ -6,16 +6,18 @@ import type { BackoffOptions } from '../call/backoff.js';
 import { checkOptions, checks, integer, optional } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { MetadClient } from '../metad-client.js';
+import { ON_MEMORY_METAD } from '../test-marks.js';
 import { AdministratorRequests } from './administrator-requests.js';
 import { findDatabaseWarnings } from './database-warnings.js';
 import { checkHandler, schemasOf, scopeOf, type ModelDefinition } from './model-definition.js';
 import { stayRegistered } from './model-registration.js';
-import { ModelRequests } from './model-requests.js';
+import { ModelRequests, refusal } from './model-requests.js';
 import { ModelRunner, type RunnerDependencies } from './model-runner.js';
 import { registeredIdOf } from './model-state.js';
 import { ModelStore, UNDEFINED_TABLE } from './model-store.js';
 import { ModelTransactions } from './model-transactions.js';
 import { describeIgnoredEvents } from './model-warnings.js';
+import { openSchema } from './open-schema.js';
 import {
   READING_METHODS,
   type ReadModelError,
@@ -27,15 +29,17 @@ import {
   type ResumableReadModelHandle,
 } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
-import { findSharedEntities, TableSet, type EntityType } from './tables/index.js';
+import { SchemaLease } from './schema-lease.js';
+import { findSharedEntities, quoteName, TableSet, type EntityType } from './tables/index.js';
 
 /** What a read model needs from its application. It is available once all providers exist. */
 export interface ModelSurroundings {
   readonly handler: ReadModelHandler;
-  readonly client: RunnerDependencies['client'] & Pick<MetadClient, 'in'>;
+  readonly client: RunnerDependencies['client'] & Pick<MetadClient, 'in' | typeof ON_MEMORY_METAD>;
   readonly dataSource: DataSource;
   readonly logger: RunnerDependencies['logger'];
   readonly schemaPrefix: string;
+  readonly recreateTables: boolean;
   readonly backoff: BackoffOptions;
   readonly timeoutMs: number;
   readonly bufferBytesMax: number | undefined;
@@ -54,6 +58,8 @@ const waitMsDefault = 30_000;
 const stopMsMax = 5_000;
 /** It then ends the statements that are still running or waiting for a lock. */
 const interruptMs = 7_000;
+/** A lease expires by itself, so a shutdown waits only this long for its deletion. */
+const releaseMsMax = 1_000;
 
 /** The handle of a read model. The model starts with the application, or with an earlier use of the handle. */
 export class ReadModelInstance implements ResumableReadModelHandle {
@@ -63,6 +69,8 @@ export class ReadModelInstance implements ResumableReadModelHandle {
   private readonly readyWaits = new AbortController();
   private drainTimer: NodeJS.Timeout | undefined;
   private transactions: ModelTransactions | null = null;
+  private opened: { readonly store: ModelStore; readonly lease: SchemaLease } | null = null;
+  private releasing: Promise<void> | null = null;
   private starting: Promise<Running> | null = null;
   private running: Running | null = null;
   private readonly repositories = new Map<EntityType, object>();
@@ -97,6 +105,15 @@ export class ReadModelInstance implements ResumableReadModelHandle {
     } finally {
       clearInterval(timer);
     }
+    await (this.releasing ??= this.releaseLease());
+  }
+
+  /** Drops the schemas of a model that has stopped. */
+  async dropSchemas(): Promise<void> {
+    if (this.opened === null) return;
+    const { store } = this.opened;
+    const names = [store.build, store.live].map(({ schema }) => quoteName(schema)).join(', ');
+    await store.transaction((manager) => manager.query(`DROP SCHEMA IF EXISTS ${names} CASCADE`));
   }
 
   repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row> {
@@ -163,10 +180,16 @@ export class ReadModelInstance implements ResumableReadModelHandle {
     return new Error(`${this.model.title} has stopped`);
   }
 
+  private async releaseLease(): Promise<void> {
+    const timer = setInterval(() => this.transactions?.interrupt(), releaseMsMax);
+    await this.opened?.lease.release();
+    clearInterval(timer);
+  }
+
   private async open(): Promise<Running> {
     const { model } = this;
     const { signal } = this.stopping;
-    const { handler, dataSource, schemaPrefix, timeoutMs, client, ...rest } =
+    const { handler, dataSource, schemaPrefix, recreateTables, timeoutMs, client, ...rest } =
       this.findSurroundings();
     checkHandler(model, handler);
     const scope = scopeOf(model, client.namespace);
@@ -186,13 +209,24 @@ export class ReadModelInstance implements ResumableReadModelHandle {
     const store = new ModelStore(live, build, this.transactions);
     for (const warning of await findDatabaseWarnings(store, model)) shared.logger.warn(warning);
     const { name, needs, version } = model;
-    await store.open({ name, needs, ...scope, tables: live.describe() });
+    const lease = new SchemaLease({ ...shared, model, store, signal });
+    this.opened = { store, lease };
+    const identity = { name, needs, ...scope, tables: live.describe() };
+    const isOnMemoryMetad = client[ON_MEMORY_METAD];
+    await openSchema(store, lease, identity, { isOnMemoryMetad, recreateTables, warn });
+    store.checkMayUpdate = (now) => {
+      const reason = lease.describeWaiting(now);
+      if (reason !== null) throw refusal(`${model.title} is waiting: ${reason}`);
+    };
     // New code may have removed the cause of a halt, for example by adding `onBase`.
     let state = await store.read();
-    if (state.model.halt !== null)
+    if (state.model.halt !== null && (await lease.permits(state)))
       state = await store.update(['model'], (now) => ({ model: { ...now.model, halt: null } }));
     const handlerLimits = { slowMs: timeoutMs, stopMs: stopMsMax };
-    const runner = new ModelRunner({ ...shared, model, store, handler, handlerLimits, signal });
+    const runner = new ModelRunner(
+      { ...shared, model, store, handler, handlerLimits, signal },
+      lease,
+    );
     const requests = new ModelRequests(model.title, store, runner);
     const registration = stayRegistered(
       {

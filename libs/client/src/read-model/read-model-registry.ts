@@ -16,16 +16,24 @@ import { timerMsMax } from '../coordination/lease.js';
 import { backoffDefault } from '../cqrs/event-subscription.js';
 import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
+import { testIsolations } from '../test-marks.js';
 import { timeoutMsDefault, timeoutMsMin } from '../typeorm/postgres-transactions.js';
 import { defineModel, isReadModelClass, nameCheck } from './model-definition.js';
 import { ReadModelInstance, type ModelSurroundings } from './read-model-instance.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
+import { refuseInProduction } from './recreate-tables.js';
 
 export interface MetadataReadModelOptions {
   /** The PostgreSQL data source whose pool the models use, or its name in `TypeOrmModule`. Default: the unnamed one. */
   readonly dataSource?: DataSource | string | undefined;
   /** Precedes the names of the models' schemas, so that several namespaces can share a database. */
   readonly schemaPrefix?: string | undefined;
+  /**
+   * For development: each start drops the models' tables and builds them anew, so entities may change
+   * within a version. It keeps a schema that was created or used without it, and fails the start if
+   * `NODE_ENV` is `production`. Default false.
+   */
+  readonly recreateTables?: boolean | undefined;
   /** The memory that each set of tables may use for buffered rows. */
   readonly bufferBytesMax?: number | undefined;
   /**
@@ -51,6 +59,7 @@ export class ReadModelRegistry
   private readonly instances = new Map<Type, ReadModelInstance>();
   /** Null until a model has started. */
   private dataSource: DataSource | null = null;
+  private droppingTestSchemas: Promise<void> | null = null;
 
   constructor(
     @Inject(READ_MODEL_OPTIONS) private readonly options: MetadataReadModelOptions,
@@ -61,10 +70,14 @@ export class ReadModelRegistry
     checkOptions('MetadataReadModelModule', options, {
       dataSource: () => null,
       schemaPrefix: optional((value) => (value === '' ? null : nameCheck(value))),
+      recreateTables: optional((value) =>
+        typeof value === 'boolean' ? null : 'must be true or false',
+      ),
       bufferBytesMax: optional(integer(0, Number.MAX_SAFE_INTEGER)),
       backoff: () => null,
       timeoutMs: optional(integer(timeoutMsMin, timerMsMax)),
     });
+    if (options.recreateTables === true) refuseInProduction();
   }
 
   /** Several modules may list one class, and then share its handle. */
@@ -122,6 +135,16 @@ export class ReadModelRegistry
 
   private async stop(): Promise<void> {
     await Promise.all(Array.from(this.instances.values(), (instance) => instance.stop()));
+    if (testIsolations.has(this.client)) await (this.droppingTestSchemas ??= this.dropSchemas());
+  }
+
+  /** A failure is only logged, because the data source and the client must still be closed. */
+  private async dropSchemas(): Promise<void> {
+    for (const instance of this.instances.values()) {
+      await instance.dropSchemas().catch((error: unknown) => {
+        this.logger.error(`the test's schemas of ${instance.model.title} remain: ${String(error)}`);
+      });
+    }
   }
 
   private checkAllAreListed(): void {
@@ -136,6 +159,7 @@ export class ReadModelRegistry
   private findSurroundings(type: Type): ModelSurroundings {
     const {
       schemaPrefix = '',
+      recreateTables = false,
       backoff = backoffDefault,
       timeoutMs = timeoutMsDefault,
       bufferBytesMax,
@@ -148,7 +172,8 @@ export class ReadModelRegistry
       client,
       dataSource,
       logger,
-      schemaPrefix,
+      schemaPrefix: testIsolations.get(client)?.schemaPrefix ?? schemaPrefix,
+      recreateTables,
       backoff,
       timeoutMs,
       bufferBytesMax,

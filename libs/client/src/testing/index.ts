@@ -1,5 +1,6 @@
 export { MemoryMetad } from './memory-metad.js';
 export type { MemoryBackup, MemoryMetadOptions } from './memory-metad.js';
+export { connectTestingModule, type ProviderOverrider } from './connect-testing-module.js';
 export { MemoryBroker, MemoryConnection } from './memory-broker.js';
 export type {
   JsonMessageBody,

@@ -13,6 +13,7 @@ import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
 import { copyData, extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
+import { ON_MEMORY_METAD } from '../test-marks.js';
 import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { applyKind } from './double/apply-kind.js';
@@ -146,7 +147,8 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   get wire(): { connection: WireConnection; clock: Clock; kinds: readonly K[] } {
     const clock = new MemoryClientClock(() => this.partitions.time);
     this.clocks.push(clock);
-    return { connection: this.broker.connect(), clock, kinds: copyData(this.kinds) };
+    const connection = Object.assign(this.broker.connect(), { [ON_MEMORY_METAD]: true });
+    return { connection, clock, kinds: copyData(this.kinds) };
   }
 
   /** Creates a client that is connected to this instance and closed by `close`. */

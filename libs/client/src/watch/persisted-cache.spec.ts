@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Test } from '@nestjs/testing';
 import { MetadClient } from '../metad-client.js';
-import { METADATA_CLIENT, MetadataClientModule } from '../nest/metadata-client.module.js';
+import { METADATA_CLIENT, MetadataClientModule } from '../nest/index.js';
 import { MemoryMetad } from '../testing/memory-metad.js';
 
 const placement = {

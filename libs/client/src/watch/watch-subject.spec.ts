@@ -1,7 +1,7 @@
 import { Test } from '@nestjs/testing';
 import { expect, it } from '@jest/globals';
 import { MetadClient } from '../metad-client.js';
-import { METADATA_CLIENT, MetadataClientModule } from '../nest/metadata-client.module.js';
+import { METADATA_CLIENT, MetadataClientModule } from '../nest/index.js';
 import { MemoryBroker } from '../testing/memory-broker.js';
 import { MemoryMetad } from '../testing/memory-metad.js';
 

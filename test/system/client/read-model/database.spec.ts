@@ -238,7 +238,13 @@ describeWith(missing, 'a read model', () => {
       gate.open();
       await successor.waitFor(await rig.assign('a@2'));
       expect(await rowsOf(successor)).toEqual(['a@2*2']);
-      expect(await rig.sql('SELECT FROM moves_v1.metad_state')).toHaveLength(3);
+      const names = await rig.sql('SELECT name FROM moves_v1.metad_state ORDER BY name');
+      expect(names.map(({ name }) => name)).toEqual([
+        'build',
+        expect.stringMatching(/^lease-/),
+        'live',
+        'model',
+      ]);
     });
 
     it('holds the live tables does not keep a job from being cancelled', async () => {

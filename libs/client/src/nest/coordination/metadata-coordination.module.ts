@@ -9,7 +9,7 @@ import { DiscoveryModule, DiscoveryService, MetadataScanner } from '@nestjs/core
 import { describeProvider } from '@metad/foundation';
 import type { MetadClient } from '../../metad-client.js';
 import { formatRecordName } from '../../reconcile/record-keys.js';
-import { METADATA_CLIENT } from '../metadata-client.module.js';
+import { METADATA_CLIENT } from '../client-token.js';
 import { handlerStartersOf, type RunningHandler } from './decorators.js';
 import { ReconcilerRegistry } from './reconciler-registry.js';
 import { reconcilerStarterOf } from './reconciler.decorator.js';

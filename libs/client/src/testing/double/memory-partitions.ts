@@ -19,6 +19,7 @@ import {
   type DynamicKindSet,
 } from '@metad/kinds/rules';
 import { PartitionMap, type Layout } from '@metad/contract';
+import { MEMORY_INCARNATION_LENGTH } from '../../test-marks.js';
 import { MemoryClientClock } from './memory-client-clock.js';
 import { createMemoryKinds } from './memory-kinds.js';
 
@@ -40,7 +41,7 @@ interface MemoryPartition {
   readonly applied: AppliedEntry[];
 }
 
-const newIncarnation = (): string => randomBytes(4).toString('hex');
+const newIncarnation = (): string => randomBytes(MEMORY_INCARNATION_LENGTH / 2).toString('hex');
 const onlyTerm = asRaftTerm(1);
 const expiriesPerEntryMax = 256;
 

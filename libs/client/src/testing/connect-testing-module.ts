@@ -1,0 +1,51 @@
+import { randomBytes } from 'node:crypto';
+import type { KindDeclaration } from '@metad/kinds';
+import type { ClientOptions } from '../client-options.js';
+import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
+import { METADATA_CLIENT } from '../nest/client-token.js';
+import { testIsolations, type TestIsolation } from '../test-marks.js';
+import { IsolatedCheckpointStore } from './isolated-checkpoint-store.js';
+import type { MemoryMetad } from './memory-metad.js';
+
+/** The part of the `TestingModuleBuilder` of `@nestjs/testing` that `connectTestingModule` uses. */
+export interface ProviderOverrider {
+  overrideProvider(token: symbol): { useFactory(options: { factory: () => unknown }): unknown };
+}
+
+/**
+ * Connects the application of a Nest testing module to `memory`, and returns `builder`. Its read models get
+ * schemas of their own, which are dropped when the application closes, and its subscriptions keep their
+ * checkpoints in memory. `client` is the namespace, or the options of `memory.client`.
+ */
+export function connectTestingModule<Builder extends ProviderOverrider, K extends KindDeclaration>(
+  builder: Builder,
+  memory: MemoryMetad<K>,
+  client: string | ClientOptions<K>,
+): Builder {
+  if (typeof (builder as Partial<Builder> | undefined)?.overrideProvider !== 'function') {
+    throw new TypeError(
+      'connectTestingModule needs the result of Test.createTestingModule, before compile is called',
+    );
+  }
+  const factory = async (): Promise<object> => {
+    const created = await memory.client(client);
+    testIsolations.set(created, createIsolation());
+    return created;
+  };
+  builder.overrideProvider(METADATA_CLIENT).useFactory({ factory });
+  return builder;
+}
+
+function createIsolation(): TestIsolation {
+  // Subscriptions of one name and namespace share their checkpoint, as they may in the application's store.
+  const stores = new Map<string, CheckpointStore>();
+  return {
+    schemaPrefix: `test_${randomBytes(4).toString('hex')}_`,
+    checkpointsFor(replaced, namespace, name) {
+      const key = `${namespace}/${name}`;
+      const store = stores.get(key) ?? new IsolatedCheckpointStore(replaced);
+      stores.set(key, store);
+      return store;
+    },
+  };
+}

@@ -1,0 +1,45 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { MemoryCheckpointStore, type CheckpointStore } from '../cqrs/checkpoint-store.js';
+
+/**
+ * Keeps checkpoints in memory, in place of an application's store. Handlers still run in the transactions
+ * of that store, and a checkpoint counts only if its transaction commits.
+ */
+export class IsolatedCheckpointStore implements CheckpointStore {
+  readonly transaction?: (work: () => Promise<void>) => Promise<void>;
+  private readonly committed = new MemoryCheckpointStore();
+  /** The checkpoints that the current transaction has saved, by name. */
+  private readonly uncommitted = new AsyncLocalStorage<Map<string, string>>();
+  /** Operations take turns, which stands in for the lock of a checkpoint's row. */
+  private latest: Promise<unknown> = Promise.resolve();
+
+  constructor(replaced: CheckpointStore) {
+    const transaction = replaced.transaction?.bind(replaced);
+    if (transaction === undefined) return;
+    this.transaction = (work) =>
+      this.inTurn(async () => {
+        const saved = new Map<string, string>();
+        await transaction(() => this.uncommitted.run(saved, work));
+        for (const [name, position] of saved)
+          await this.committed.save(name, position, await this.committed.load(name));
+      });
+  }
+
+  async load(name: string): Promise<string | null> {
+    return this.uncommitted.getStore()?.get(name) ?? this.committed.load(name);
+  }
+
+  async save(name: string, position: string, before: string | null): Promise<boolean> {
+    const saved = this.uncommitted.getStore();
+    if (saved === undefined) return this.inTurn(() => this.committed.save(name, position, before));
+    if ((await this.load(name)) !== before) return false;
+    saved.set(name, position);
+    return true;
+  }
+
+  private inTurn<Result>(operation: () => Promise<Result>): Promise<Result> {
+    const result = this.latest.then(operation);
+    this.latest = result.catch(() => undefined);
+    return result;
+  }
+}
