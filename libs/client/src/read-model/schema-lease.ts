@@ -108,7 +108,7 @@ export class SchemaLease {
     const { store, signal } = this.dependencies;
     const hasLeases = async (manager: EntityManager): Promise<boolean> =>
       (await store.findState(manager)) !== null && (await this.readOthers(manager)).length > 0;
-    while (await store.transaction(hasLeases)) {
+    while (await this.quietly(hasLeases)) {
       await this.refresh();
       if (this.isPermitted) break;
       await after(retryMs, undefined, { signal });
@@ -159,7 +159,7 @@ export class SchemaLease {
     if (this.mayBeOutdated) await this.readIncarnation();
     const sql = `WITH renewed AS (UPDATE ${this.table} SET state = ${NEW_LEASE} WHERE name = $1 RETURNING 1)
       SELECT 1 FROM renewed`;
-    const rows = await this.dependencies.store.transaction((manager) =>
+    const rows = await this.quietly((manager) =>
       manager.query<unknown[]>(sql, [this.name, this.incarnation]),
     );
     return rows.length > 0;
@@ -169,7 +169,7 @@ export class SchemaLease {
   private async acquire(ended: ReadonlySet<string>): Promise<string[]> {
     const { store } = this.dependencies;
     const { incarnation, table } = this;
-    const rivals = await store.transaction(async (manager) => {
+    const rivals = await this.quietly(async (manager) => {
       await lockSchema(manager, store.live.schema);
       const state = await store.readIn(manager);
       this.isBarred = incarnation !== null && !isReal(incarnation) && isOfRealCluster(state);
@@ -218,6 +218,12 @@ export class SchemaLease {
     if (cause !== this.warnedCause && !signal.aborted)
       logger.warn(`${model.title} is waiting: ${cause}`);
     this.warnedCause = cause;
+  }
+
+  /** Runs a transaction that TypeORM does not log, because an idle or waiting model repeats it. */
+  private quietly<Result>(work: (manager: EntityManager) => Promise<Result>): Promise<Result> {
+    const { store } = this.dependencies;
+    return store.transaction(work, store.live, true);
   }
 
   private async readOthers(

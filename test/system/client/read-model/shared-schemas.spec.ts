@@ -111,13 +111,22 @@ describe('instances of two clusters', () => {
     expect([await rowsOf(restored), rig.warnings]).toEqual([['a@1*1', 'b@1*1'], []]);
   });
 
-  it('are kept apart by a lease that a running instance renews', async () => {
-    await startReady(recordsModel());
+  it('are kept apart by a lease that a running instance renews without logging', async () => {
+    const statements: string[] = [];
+    const logger = {
+      logQuery: (sql) => statements.push(sql),
+      logQueryError() {},
+      logSchemaBuild() {},
+      log() {},
+    };
+    await startReady(recordsModel(), { typeOrm: { logging: true, logger } });
     const readLease = async () =>
       (await stateOf('current_v1')).find(({ name }) => name.startsWith('lease-'));
     const first = await readLease();
     await eventually('the lease is renewed', async () => (await readLease()).state !== first.state);
     expect((await readLease()).name).toBe(first.name);
+    expect(statements.join()).toContain('CREATE SCHEMA');
+    expect(statements.join()).not.toContain('expiresAt');
   });
 });
 
