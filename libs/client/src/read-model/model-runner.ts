@@ -4,6 +4,7 @@ import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
 import { ClusterInquiries, type ModelClient } from './cluster-inquiries.js';
 import { isBehindPeer } from '../typeorm/lock-watch.js';
 import { JobDriver } from './job-driver.js';
+import { measureProgress } from './job-progress.js';
 import { describeWaiting, findJobCause } from './job-rules.js';
 import { ModelCaller } from './model-caller.js';
 import { ModelLog } from './model-log.js';
@@ -13,6 +14,7 @@ import { describeOutsideWrites } from './outside-writes.js';
 import { PositionWaits } from './position-waits.js';
 import { isSameIncarnation } from './positions.js';
 import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
+import type { SchemaLease } from './schema-lease.js';
 import { deleteOutdatedNotes, findSlowCall } from './slow-call-notes.js';
 import { TableFeed, type FeedDependencies } from './table-feed.js';
 
@@ -52,7 +54,10 @@ export class ModelRunner {
   /** The generation of the row `build` at which no scratch tables were left. */
   private tidyGeneration: string | null = null;
 
-  constructor(private readonly dependencies: RunnerDependencies) {
+  constructor(
+    private readonly dependencies: RunnerDependencies,
+    private readonly lease: Pick<SchemaLease, 'permits' | 'describeWaiting'>,
+  ) {
     const { model, client, store, handler, signal } = dependencies;
     this.log = new ModelLog(client, model);
     this.ready = new Promise((resolve) => (this.resolveReady = resolve));
@@ -104,19 +109,17 @@ export class ModelRunner {
   /** `end` is the end of the log, or null if it is unknown. */
   statusOf(state: ModelState, end: string | null): ReadModelStatus {
     const { model, live, build } = state;
-    const lagOf = (row: FeedRow): number | null => {
-      const position = positionOf(row);
-      return position === null || end === null ? null : countEntriesBetween(position, end);
-    };
+    const position = positionOf(live);
+    const progress = measureProgress(build, end, this.inquiries.snapshotSizeOf(state));
     // A model that stands still is reported as failing, but is not ready for that reason, as it may go on.
     const stall = findSlowCall(state) ?? this.dependencies.store.transactions.lockWait;
     return {
       ...this.conditionOf(state),
       ...describeOutsideWrites(state),
       ...(stall !== null && { state: 'failing', lastError: stall }),
-      position: positionOf(live),
-      lag: lagOf(live),
-      progress: model.job && { job: model.job.type, handled: build.handled, lag: lagOf(build) },
+      position,
+      lag: position === null || end === null ? null : countEntriesBetween(position, end),
+      progress: model.job && { job: model.job.type, ...progress },
       historySince: live.horizon,
       ...this.jobs.gapsOf(state),
     };
@@ -124,6 +127,8 @@ export class ModelRunner {
 
   /** Returns what the model waits for, or null. Only this instance knows of a low feature level. */
   describeWaiting(state: ModelState): string | null {
+    const exclusion = this.lease.describeWaiting(state);
+    if (exclusion !== null) return exclusion;
     return describeWaiting(state, this.jobs.planOf(state)) ?? this.levelError?.message ?? null;
   }
 
@@ -182,6 +187,7 @@ export class ModelRunner {
     const state = await store.readOrCreate(() => {
       logger.warn(`${model.title} has lost its state and its rows, and builds its tables again`);
     });
+    if (!(await this.mayUseSchema(state))) return this.idlePollMs;
     await this.alignFeeds(state);
     this.logWaiting(this.describeWaiting(state));
     if (!this.isReady) await this.checkReadiness(state);
@@ -191,6 +197,14 @@ export class ModelRunner {
     if (hasAdvanced) return 0;
     const isBusy = state.model.job !== null || !this.isReady;
     return isBusy && !this.isStopped(state) ? this.busyPollMs : this.idlePollMs;
+  }
+
+  /** An instance that must leave the schema to others stops its feeds, and does not become ready. */
+  private async mayUseSchema(state: ModelState): Promise<boolean> {
+    if (await this.lease.permits(state)) return !this.dependencies.signal.aborted;
+    await Promise.all(this.feeds.map((feed) => feed.stop()));
+    [this.live, this.build, this.error] = [null, null, null];
+    return false;
   }
 
   /** Removes what a job or a slow handler could not remove at its end. */

@@ -33,6 +33,8 @@ export interface ModelRow extends ModelIdentity {
   readonly format: number;
   /** A random id, which tells this schema from one of the same name in another database. */
   readonly id: string;
+  /** True if the schema was created with `recreateTables`, and no instance has started without that option. */
+  readonly isDisposable?: boolean;
   readonly job: Job | null;
   /** Set after a necessary job has failed or was cancelled, so that it does not start again by itself. */
   readonly halt: { readonly cause: JobCause; readonly reason: string } | null;
@@ -112,6 +114,8 @@ export interface FeedRow {
   readonly hasOldDefaults?: boolean;
   /** The period that covers all gaps after which the live tables were resumed. */
   readonly gap?: ReadModelGap | undefined;
+  /** The namespaces that were erased within a gap, and whose erasure the live tables have yet to receive. */
+  readonly missedErasures?: readonly string[] | undefined;
   /** True if the live tables may reflect erased events that a change of the layout has omitted from the log. */
   readonly hasOmittedEvents?: boolean;
 
@@ -122,6 +126,8 @@ export interface FeedRow {
   /** True if the snapshot or the base had any record. */
   readonly hasBaseRecords: boolean;
   readonly handled: number;
+  /** Where the snapshot or the base ended, and how many records it had. An instance of 0.9 omits it. */
+  readonly start?: { readonly position: string; readonly records: number } | undefined;
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelError[];
   /** The first tables outside the feed's schema that its handlers have changed. */

@@ -2,12 +2,14 @@ import { isDeepStrictEqual } from 'node:util';
 import type { EntityManager } from 'typeorm';
 import { parseJson } from '@metad/foundation';
 import { sqlStateOf } from '../typeorm/server-sessions.js';
+import { KnownNamespaces, tracksNamespaces } from './known-namespaces.js';
 import {
   createFeedRow,
   createModelState,
   homeOf,
   STATE_FORMAT,
   type ModelIdentity,
+  type ModelRow,
   type ModelState,
   type RowName,
 } from './model-state.js';
@@ -35,6 +37,9 @@ const parseRows = (rows: Rows): ModelState =>
     rows.map(({ name, state }) => [name, parseJson(state)]),
   ) as unknown as ModelState;
 
+/** Drops the schemas whose model is `stored` if it may, and returns true if it has. */
+type DropSchemas = (manager: EntityManager, stored: ModelRow) => Promise<boolean>;
+
 const isComplete = (state: ModelState): boolean => ROW_NAMES.every((name) => name in state);
 
 const isNewer = ({ model }: Partial<ModelState>): boolean => (model?.format ?? 0) > STATE_FORMAT;
@@ -52,9 +57,14 @@ class MissingStateError extends Error {
 
 /** Creates the schemas of one version of a read model, and reads and writes its `ModelState`. */
 export class ModelStore {
+  /** Throws if this instance must leave the schema to others. Every update calls it. */
+  checkMayUpdate: (state: ModelState) => void = () => undefined;
+  /** Null unless the model needs the history of all namespaces. */
+  namespaces: KnownNamespaces | null = null;
   private readonly table: string;
   /** What `open` has found, from which a lost state is created again. */
   private opened: { readonly identity: ModelIdentity; readonly id: string } | null = null;
+  private isRecreating = false;
   /** Settles when the latest cancellation has ended. */
   private cancelling: Promise<unknown> = Promise.resolve();
 
@@ -70,15 +80,23 @@ export class ModelStore {
   transaction<Result>(
     work: (manager: EntityManager) => Promise<Result>,
     tables: TableSet = this.live,
+    isQuiet = false,
   ): Promise<Result> {
-    return this.transactions.run(tables.dataSource, work);
+    return this.transactions.run(tables.dataSource, work, { isQuiet });
   }
 
-  /** Creates the schema unless another instance has. Throws if it belongs to another definition. */
-  async open(identity: ModelIdentity): Promise<void> {
+  /**
+   * Creates the schema unless another instance has. Throws if it belongs to another definition. With
+   * `recreate`, an existing schema is first offered to that function, and a new one is disposable.
+   */
+  async open(identity: ModelIdentity, recreate?: DropSchemas): Promise<void> {
     const { schema } = this.live;
+    this.isRecreating = recreate !== undefined;
     const { model } = await this.transaction(async (manager) => {
       await lockSchema(manager, schema);
+      const former = recreate && (await this.findState(manager));
+      if (former && (await recreate(manager, former.model)))
+        this.opened = { identity, id: former.model.id };
       const [found] = await manager.query<{ hasState: boolean }[]>(
         'SELECT to_regclass($2) IS NOT NULL AS "hasState" FROM pg_namespace WHERE nspname = $1',
         [schema, this.table],
@@ -87,7 +105,8 @@ export class ModelStore {
       const hasTable = found?.hasState === true;
       const stored = hasTable ? await this.readRows(manager, this.table) : null;
       if (stored !== null && (isComplete(stored) || isNewer(stored))) return stored;
-      return this.createState(manager, identity, hasTable);
+      const isDisposable = recreate !== undefined && found === undefined;
+      return this.createState(manager, identity, hasTable, isDisposable);
     });
     if (isNewer({ model })) {
       throw new Error(`a newer release of @metad/client has written the schema ${schema}`);
@@ -102,21 +121,26 @@ export class ModelStore {
     ];
     if (differences.length === 0) {
       if (model.home === undefined && identity.home !== undefined) await this.adopt(identity.home);
+      if (tracksNamespaces(identity)) await this.openNamespaces();
       return void (this.opened = { identity, id: model.id });
     }
     const isSameService =
       homeOf(model) === homeOf(identity) ||
       (model.namespace === identity.namespace && !hasOtherHome);
-    const remedy = isSameService ? 'Raise the version' : 'Set schemaPrefix';
+    const hint =
+      recreate !== undefined
+        ? 'The option recreateTables keeps this schema, because it was created or used without that option'
+        : 'In development, also set the option recreateTables, which builds the tables anew at each start';
+    const remedy = isSameService ? `Raise the version. ${hint}` : 'Set schemaPrefix';
     throw new Error(
       `the schema ${schema} belongs to another definition of read model ${identity.name}: ` +
         `${differences.join('; ')}. ${remedy}`,
     );
   }
 
-  /** Reads the three rows as of one moment, without waiting for a lock. */
+  /** Reads the three rows as of one moment, without waiting for a lock. Polls use it, so it is not logged. */
   read(): Promise<ModelState> {
-    return this.transaction((manager) => this.readIn(manager));
+    return this.transaction((manager) => this.readIn(manager), this.live, true);
   }
 
   /** Does the same, but creates the state again if it is lost and no row would be lost with it. */
@@ -125,7 +149,7 @@ export class ModelStore {
       return await this.read();
     } catch (error) {
       if (!(error instanceof MissingStateError) || this.opened === null) throw error;
-      await this.open(this.opened.identity);
+      await this.open(this.opened.identity, this.isRecreating ? async () => false : undefined);
       onCreated();
       return this.read();
     }
@@ -138,6 +162,14 @@ export class ModelStore {
     });
     if (!isComplete(state)) throw new MissingStateError(this.live.schema);
     return state;
+  }
+
+  /** Returns the state, or null if it is missing or has a newer format. */
+  async findState(manager: EntityManager): Promise<ModelState | null> {
+    const sql = 'SELECT 1 WHERE to_regclass($1) IS NOT NULL';
+    if ((await manager.query<unknown[]>(sql, [this.table])).length === 0) return null;
+    const state = await this.readRows(manager, this.table);
+    return isComplete(state) && !isNewer(state) ? state : null;
   }
 
   /** Returns the state of another version, or null if it has lost rows. */
@@ -176,6 +208,7 @@ export class ModelStore {
       for (const name of ROW_NAMES)
         if (names.includes(name as Name)) await this.lock(manager, name);
       const state = await this.readIn(manager);
+      this.checkMayUpdate(state);
       const changed = await change(state, manager);
       await this.write(manager, changed);
       return { ...state, ...changed };
@@ -193,6 +226,7 @@ export class ModelStore {
   ): Promise<void> {
     const work = async (manager: EntityManager): Promise<void> => {
       const seen = await this.readIn(manager);
+      this.checkMayUpdate(seen);
       const { job } = seen.model;
       // A cancellation refuses in this case, which needs no lock.
       if (job === null || job.id !== (jobId ?? job.id)) await change(seen, manager);
@@ -205,7 +239,7 @@ export class ModelStore {
       await this.write(manager, await change(await this.readIn(manager), manager));
     };
     const updating = this.cancelling.then(() =>
-      this.transactions.run(this.live.dataSource, work, cancelPatienceMs),
+      this.transactions.run(this.live.dataSource, work, { endsPeersAfterMs: cancelPatienceMs }),
     );
     this.cancelling = updating.catch(() => undefined);
     return updating;
@@ -223,6 +257,7 @@ export class ModelStore {
 
   /** `pg_dump` holds a lock that delays TRUNCATE, but not DELETE. */
   async emptyBuildTables(manager: EntityManager): Promise<void> {
+    await this.namespaces?.clear(manager, 'build');
     if (await runUnlessLocked(manager, () => this.build.truncate(manager))) return;
     for (const { path } of this.build.definitions) await manager.query(`DELETE FROM ${path}`);
   }
@@ -282,6 +317,15 @@ export class ModelStore {
     );
   }
 
+  private async openNamespaces(): Promise<void> {
+    const namespaces = new KnownNamespaces(this.live);
+    await this.transaction(async (manager) => {
+      await lockSchema(manager, this.live.schema);
+      await namespaces.create(manager);
+    });
+    this.namespaces = namespaces;
+  }
+
   private get dropBuildSql(): string {
     return `DROP SCHEMA IF EXISTS "${this.build.schema}" CASCADE`;
   }
@@ -294,12 +338,17 @@ export class ModelStore {
     manager: EntityManager,
     identity: ModelIdentity,
     hasTable: boolean,
+    isDisposable: boolean,
   ): Promise<ModelState> {
     const created = createModelState(identity);
     // The cluster knows a running version by its id.
     const state = {
       ...created,
-      model: { ...created.model, id: this.opened?.id ?? created.model.id },
+      model: {
+        ...created.model,
+        id: this.opened?.id ?? created.model.id,
+        ...(isDisposable && { isDisposable }),
+      },
     };
     if (!(await this.live.isEmpty(manager))) {
       if (hasTable || this.opened !== null) throw new MissingStateError(this.live.schema);
