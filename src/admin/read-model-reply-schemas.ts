@@ -59,6 +59,8 @@ const condition = identity.extend({
       type: jobType,
       handled: count.describe('The number of records and events that the job has handled'),
       lag: count.nullable().describe('The number of log entries that the job has yet to read'),
+      done: count.optional().describe('The number of records and log entries that it has read'),
+      total: count.nullable().optional().describe('The number that it must read in all, if known'),
       isFailing: z.boolean(),
       isWaiting: z.boolean().describe('True while the result waits for its activation'),
     })

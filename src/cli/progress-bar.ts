@@ -13,6 +13,8 @@ export class ProgressBar {
   private readonly startedAt = performance.now();
   private readonly isTerminal: boolean;
   private saidAt: number;
+  /** The work that preceded this bar, and is no part of its rate. */
+  private doneBefore = 0;
   private latest: {
     done: number;
     total: number;
@@ -41,6 +43,11 @@ export class ProgressBar {
     this.draw();
   }
 
+  /** Excludes the work that was done before this bar began from the rate and the remaining time. */
+  beginAt(done: number): void {
+    this.doneBefore = done;
+  }
+
   private text(): string {
     if (this.latest === null) return '';
     const { done, total, note, remainingMs } = this.latest;
@@ -48,7 +55,10 @@ export class ProgressBar {
     const share = total === 0 ? 0 : Math.min(1, done / total);
     const filled = Math.floor(share * barCells);
     const bar = this.isTerminal ? `${'█'.repeat(filled)}${'░'.repeat(barCells - filled)} ` : '';
-    const pace = formatRateAndEta(done, total, performance.now() - this.startedAt, remainingMs);
+    // A job can begin again.
+    const before = done < this.doneBefore ? 0 : this.doneBefore;
+    const elapsedMs = performance.now() - this.startedAt;
+    const pace = formatRateAndEta(done - before, total - before, elapsedMs, remainingMs);
     const percent = `${Math.floor(share * 100)}%`;
     return `${this.title} ${bar}${percent} ${done}/${total} ${this.unit}, ${pace} ${note}`;
   }

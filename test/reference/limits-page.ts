@@ -751,7 +751,7 @@ function readRows(): Row[] {
     [
       'Erased namespaces that a change of the layout remembers',
       count(sourceConstant('src/backup/restore/layout/namespace-erasures.ts', 'namespacesMax')),
-      "A read model's `resume` cannot refuse for the others",
+      "A read model's `resume` does not notice the others",
     ],
     [
       "A read model's error",

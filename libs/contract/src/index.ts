@@ -175,6 +175,9 @@ export type {
   ReadModelSummary,
 } from './admin/read-model-replies.js';
 export {
+  formatJobId,
+  isJobIdOf,
+  JOB_CANCELLED_ERROR,
   NAMESPACE_ERASURE_KIND,
   READ_MODEL_LIMITS,
   type ModelAnswer,
@@ -184,6 +187,8 @@ export {
 } from './read-models.js';
 export type {
   DefaultsReply,
+  ErasedNamespace,
+  RecordCountReply,
   KindDefaults,
   LineageReply,
   PartitionExtent,

@@ -40,6 +40,15 @@ export interface PartitionExtent {
   readonly namespaceErasureIndex: number;
 }
 
+/** The last remembered erasures of one whole namespace. */
+export interface ErasedNamespace {
+  readonly namespace: string;
+  /** By partition, the index in the present log, if there is one. */
+  readonly indexes: Readonly<Record<number, number>>;
+  /** For each of the reply's restores, the `namespaceErasureIndexes` of this namespace. */
+  readonly formerIndexes: readonly (readonly number[])[];
+}
+
 /** The reply to `{"lineage": <incarnation>}`. */
 export interface LineageReply {
   readonly incarnation: string;
@@ -49,6 +58,8 @@ export interface LineageReply {
   readonly restores: readonly RestoreDescription[] | null;
   /** The partitions of the namespace. */
   readonly partitions: readonly PartitionExtent[];
+  /** Those of the request's `namespaces` that were erased. Only the subject of `_all` accepts that field. */
+  readonly erasedNamespaces?: readonly ErasedNamespace[];
 }
 
 /** Identifies the defaults that a node fills into the records of some kinds. */
@@ -62,4 +73,10 @@ export interface KindDefaults {
 /** The reply to `{"defaults": true, "kinds": […]}`. */
 export interface DefaultsReply extends KindDefaults {
   readonly incarnation: string;
+}
+
+/** The reply to `{"count": true, "kinds": […]}`. */
+export interface RecordCountReply {
+  /** The number of the namespace's records of those kinds. Null if the node lacks a replica of a partition. */
+  readonly records: number | null;
 }

@@ -15,6 +15,8 @@ export const READ_MODEL_LIMITS = {
   versionMax: 99_999,
   /** Maximum number of versions in one list. */
   listedMax: 200,
+  /** Maximum number of namespaces whose erasures one request asks for. */
+  askedNamespacesMax: 256,
   /** A node shortens every text of an instance to this many characters. */
   textCharsMax: 500,
   /** A model has a `problem` once it has been failing, waiting, behind or missing for this long. */
@@ -23,6 +25,18 @@ export const READ_MODEL_LIMITS = {
 
 /** Stands for the kind in a failure at the erasure of a namespace. The id is then the namespace. */
 export const NAMESPACE_ERASURE_KIND = '_namespace';
+
+/** The error in the outcome of a cancelled job. Instances of 0.9 write the same text. */
+export const JOB_CANCELLED_ERROR = 'the job was cancelled';
+
+const jobIdPrefixLength = 8;
+
+/** A job's id is a UUID that begins like the id of its version, so that it is found also while no instance runs. */
+export const formatJobId = (modelId: string, uuid: string): string =>
+  modelId.slice(0, jobIdPrefixLength) + uuid.slice(jobIdPrefixLength);
+
+export const isJobIdOf = (modelId: string, jobId: string): boolean =>
+  formatJobId(modelId, jobId) === jobId;
 
 /** The field `model` of the request that opens an instance's watch. */
 export interface RegisteringModel extends Omit<ReadModelIdentity, 'over'> {

@@ -33,6 +33,7 @@ const readModels = () => import('./cluster/read-models.js');
 const secrets = () => import('./secrets/secrets.js');
 const quotas = () => import('./cluster/quotas.js');
 const projections = () => import('./cluster/projections.js');
+const jobs = () => import('./cluster/jobs.js');
 const check = () => import('./cluster/check.js');
 const kinds = () => import('./kinds/kinds.js');
 const applying = () => import('./kinds/apply.js');
@@ -487,15 +488,19 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         'list projection rebuilds and verifications, newest first',
         from(projections, 'listJobs'),
       ],
-      ['show <jobId>', 'show the progress of a job'],
+      [
+        'show <jobId>',
+        'show the progress or the result of the job of a projection or a read model',
+        from(jobs, 'showJob'),
+      ],
       [
         'wait <jobId>',
         'wait until a job ends and print it as JSON; exits with code 5 if it failed or was cancelled, and 7 if a verification found differences',
-        from(projections, 'waitForJob'),
+        from(jobs, 'waitForJob'),
       ],
-      ['pause <jobId>', 'pause a job and keep its progress'],
-      ['resume <jobId>', 'resume a paused job'],
-      ['cancel <jobId>', 'cancel a job and discard its results'],
+      ['pause <jobId>', "pause a projection's job and keep its progress", from(jobs, 'pauseJob')],
+      ['resume <jobId>', 'resume a paused job', from(jobs, 'resumeJob')],
+      ['cancel <jobId>', 'cancel a job and discard its results', from(jobs, 'cancelJob')],
     ],
   ],
   [

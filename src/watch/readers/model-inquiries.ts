@@ -5,8 +5,11 @@ import {
   type DefaultsReply,
   type LineageReply,
   type PartitionExtent,
+  type RecordCountReply,
+  type RestoreDescription,
 } from '@metad/contract';
 import {
+  countRequestSchema,
   defaultsRequestSchema,
   lineageRequestSchema,
   resolveRequestNamespace,
@@ -16,9 +19,11 @@ import type { Clock, PartitionId } from '@metad/foundation';
 import { parseWatchFilterOptions } from '@metad/kinds/queries';
 import { parseIncarnation, supersedes } from '@metad/raft';
 import {
+  describeErasedNamespaces,
   describeRestoresSince,
   findErasureIndex,
   type IncarnationOrder,
+  type RememberedErasures,
 } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
@@ -35,7 +40,7 @@ const INCARNATION_ORDER: IncarnationOrder = {
 };
 
 /**
- * Tells read models whether their tables can continue. They ask on the watch subject of their
+ * Tells read models whether their tables can continue, and how large a snapshot is. They ask on the watch subject of their
  * namespace, so a service needs no further permission at the broker.
  */
 @Injectable()
@@ -50,38 +55,62 @@ export class ModelInquiries {
   ) {}
 
   /** Resolves with null for any other request on a watch subject. */
-  async answer(incoming: IncomingRequest): Promise<LineageReply | DefaultsReply | null> {
+  async answer(
+    incoming: IncomingRequest,
+  ): Promise<LineageReply | DefaultsReply | RecordCountReply | null> {
     const { namespace: inBody, ...request } = incoming.read().value;
     const [sentTo = '', kind] = incoming.names;
-    if (kind !== undefined || (request['lineage'] ?? request['defaults']) === undefined)
+    if (
+      kind !== undefined ||
+      (request['lineage'] ?? request['defaults'] ?? request['count']) === undefined
+    )
       return null;
     incoming.rejectRepeatedNames();
     const namespace = resolveRequestNamespace(sentTo, inBody);
-    if (request['lineage'] !== undefined)
-      return this.describeLineage(
-        namespace,
-        parseWithSchema(lineageRequestSchema, request).lineage,
-      );
+    if (request['lineage'] !== undefined) return this.describeLineage(namespace, request);
+    if (request['count'] !== undefined) return this.countRecords(namespace, request);
     const { kinds = [] } = parseWatchFilterOptions(parseWithSchema(defaultsRequestSchema, request));
     return { incarnation: this.records.incarnation(), ...this.records.describeDefaults(kinds) };
   }
 
-  private async describeLineage(namespace: string, since: string): Promise<LineageReply> {
+  private countRecords(namespace: string, request: object): RecordCountReply {
+    const { kinds = [] } = parseWatchFilterOptions(parseWithSchema(countRequestSchema, request));
+    const only = namespace === ALL_NAMESPACES ? null : namespace;
+    let records = 0;
+    for (const partition of this.records.partitionsOf(null, only) ?? this.records.partitions()) {
+      for (const kind of kinds) {
+        const count = this.source.countRecords(partition, only, kind);
+        if (count === null) return { records: null };
+        records += count;
+      }
+    }
+    return { records };
+  }
+
+  private async describeLineage(namespace: string, request: object): Promise<LineageReply> {
+    const { lineage: since, namespaces } = parseWithSchema(lineageRequestSchema, request);
     const { records } = this;
     const cluster = this.directory.cluster();
     const only = namespace === ALL_NAMESPACES ? null : namespace;
     const partitions = records.partitionsOf(null, only) ?? records.partitions();
     await this.source.refresh(partitions);
-    const extents = await Promise.all(partitions.map((one) => this.readExtent(one, namespace)));
+    const read = await Promise.all(partitions.map((one) => this.readExtent(one, namespace)));
+    const remembered = new Map(read.map(({ extent, erasures }) => [extent.partition, erasures]));
+    const restoresOf = (one: string): RestoreDescription[] | null =>
+      describeRestoresSince(cluster, since, one, INCARNATION_ORDER);
     return {
       incarnation: cluster.incarnation,
       time: formatIsoTime(this.clock.now()),
-      restores: describeRestoresSince(cluster, since, namespace, INCARNATION_ORDER),
-      partitions: extents,
+      restores: restoresOf(namespace),
+      partitions: read.map(({ extent }) => extent),
+      ...describeErasedNamespaces(namespace, namespaces, remembered, restoresOf),
     };
   }
 
-  private async readExtent(partition: PartitionId, namespace: string): Promise<PartitionExtent> {
+  private async readExtent(
+    partition: PartitionId,
+    namespace: string,
+  ): Promise<{ readonly extent: PartitionExtent; readonly erasures: RememberedErasures }> {
     const { source } = this;
     const horizonIndex = await source.lowestCursor(partition);
     const horizon = source.horizon(partition);
@@ -95,6 +124,7 @@ export class ModelInquiries {
     // The time is unknown if the archive ends after the retention horizon.
     const horizonTime = formatIsoTime(horizonIndex > horizon.index ? this.clock.now() : horizon.at);
     const namespaceErasureIndex = findErasureIndex(erasures, { namespace });
-    return { partition, horizonIndex, horizonTime, endIndex, namespaceErasureIndex };
+    const extent = { partition, horizonIndex, horizonTime, endIndex, namespaceErasureIndex };
+    return { extent, erasures };
   }
 }

@@ -85,6 +85,8 @@ export class AdministratorRequests {
       type: model.job.type,
       handled: build.handled,
       lag: progress?.lag ?? null,
+      done: progress?.done,
+      total: progress?.total,
       isFailing: build.failure !== null,
       isWaiting: findWaiting(stored)?.isActivated === false && !isWhollyErased(stored),
     };

@@ -62,6 +62,7 @@ export class BatchApplier {
       const fault = await this.call(transaction.manager, rest, 'batched');
       if (fault !== null) throw this.caller.failure(fault.message, fault.cause);
     }
+    await this.store.namespaces?.record(transaction.manager, this.name, rest);
     transaction.row = recordBatch(transaction.row, rest, this.reporting.model.over);
     if (this.buffer.handlerStatements !== handlerStatements)
       await this.outsideWrites.record(transaction);

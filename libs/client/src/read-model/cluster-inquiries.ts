@@ -1,5 +1,12 @@
 import type { LoggerService } from '@nestjs/common';
-import { MetadError, type DefaultsReply, type LineageReply } from '@metad/contract';
+import {
+  MetadError,
+  READ_MODEL_LIMITS,
+  type DefaultsReply,
+  type ErasedNamespace,
+  type LineageReply,
+  type RecordCountReply,
+} from '@metad/contract';
 import type { MetadClient } from '../metad-client.js';
 import { rejectsField, WATCH_REQUEST } from '../watch/watch-wire.js';
 import { needsLineage } from './job-rules.js';
@@ -48,6 +55,8 @@ const incarnationOfRow = (row: FeedRow): string | null => {
 export class ClusterInquiries {
   private inquiry: Inquiry | null = null;
   private warning: string | null = null;
+  /** The number of records that the scratch tables of a generation will load. */
+  private snapshotSize: { readonly generation: string; records: number | null } | null = null;
 
   constructor(private readonly dependencies: InquiryDependencies) {}
 
@@ -61,8 +70,14 @@ export class ClusterInquiries {
     return { defaults: reply as DefaultsReply | undefined };
   }
 
-  /** Sends the request that the state calls for, if it is due. */
+  /** Returns the number of records in the snapshot that the job is loading, or null if it is unknown. */
+  snapshotSizeOf({ build }: ModelState): number | null {
+    return this.snapshotSize?.generation === build.generation ? this.snapshotSize.records : null;
+  }
+
+  /** Sends the requests that the state calls for, if they are due. */
   refresh(state: ModelState): void {
+    this.countSnapshot(state);
     const request = this.requestOf(state);
     if (request === null) return void (this.inquiry = null);
     const key = JSON.stringify(request);
@@ -79,6 +94,42 @@ export class ClusterInquiries {
   /** Resolves with null if the node is older than 0.10. */
   async readLineage(position: string): Promise<LineageReply | null> {
     return (await this.send({ lineage: incarnationOf(position) })) as LineageReply | null;
+  }
+
+  /** Returns the remembered erasures of those of `names` that have any. Throws if `known` is outdated. */
+  async readErasedNamespaces(
+    position: string,
+    names: readonly string[],
+    known: LineageReply,
+  ): Promise<ErasedNamespace[]> {
+    const erased: ErasedNamespace[] = [];
+    for (const rest = [...names]; rest.length > 0;) {
+      const namespaces = rest.splice(0, READ_MODEL_LIMITS.askedNamespacesMax);
+      const request = { lineage: incarnationOf(position), namespaces };
+      const reply = (await this.dependencies.client[WATCH_REQUEST](
+        request,
+      )) as unknown as LineageReply;
+      const { incarnation, erasedNamespaces = [] } = reply;
+      if (incarnation !== known.incarnation)
+        throw new MetadError('INCARNATION_CHANGED', 'the cluster was restored meanwhile', {
+          incarnation,
+        });
+      erased.push(...erasedNamespaces);
+    }
+    return erased;
+  }
+
+  /** Asks once for each snapshot. Without a reply, the job only lacks its total. */
+  private countSnapshot({ model, build }: ModelState): void {
+    const { generation } = build;
+    const isLoading = model.needs === 'records' && model.job !== null && positionOf(build) === null;
+    if (!isLoading || generation === this.snapshotSize?.generation) return;
+    const size: NonNullable<typeof this.snapshotSize> = { generation, records: null };
+    this.snapshotSize = size;
+    this.send({ count: true, kinds: [...this.dependencies.model.kinds.keys()] }).then(
+      (reply) => void (size.records = (reply as RecordCountReply | null)?.records ?? null),
+      () => undefined,
+    );
   }
 
   private requestOf(state: ModelState): object | null {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { continueRow, planContinuation } from './continuation.js';
+import { continueRow, findMissedErasures, planContinuation } from './continuation.js';
 import { recordBatch } from './feed-row.js';
 import { createFeedRow } from './model-state.js';
 import { receivedBy, withCheckpoint } from './received.js';
@@ -203,4 +203,24 @@ describe("a feed's row", () => {
     const trimmed = plan([], { first: { horizonIndex: 30 } });
     expect(continueRow(resumed, trimmed, 'third').gap).toMatchObject(gap(day(1), day(7), true));
   });
+});
+
+it('finds the namespaces whose erasure a change of the layout or a trim has hidden', () => {
+  const live = liveRow();
+  const extent = { horizonTime: day(7), endIndex: 99, namespaceErasureIndex: 0 };
+  const lineage = {
+    incarnation: 'new',
+    time: day(9),
+    restores: [layout()],
+    partitions: [{ ...extent, partition: 1, horizonIndex: 60 }],
+  };
+  const erased = [
+    { namespace: 'received', indexes: {}, formerIndexes: [[0, 20, 0]] },
+    { namespace: 'omitted', indexes: {}, formerIndexes: [[0, 21, 0]] },
+    { namespace: 'trimmed', indexes: { 1: 60 }, formerIndexes: [[]] },
+    { namespace: 'ahead', indexes: { 1: 61 }, formerIndexes: [[]] },
+  ];
+  const find = (known) => findMissedErasures(live, live.checkpoint, known, erased);
+  expect(find(lineage)).toEqual(['omitted', 'trimmed']);
+  expect(find({ ...lineage, restores: null })).toEqual([]);
 });

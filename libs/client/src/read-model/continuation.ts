@@ -8,6 +8,7 @@
 import {
   formatMultiPartitionPosition,
   parseLogPosition,
+  type ErasedNamespace,
   type LineageReply,
   type ReadModelGap,
   type RestoreDescription,
@@ -21,6 +22,8 @@ export interface Continuation {
   readonly gap: ReadModelGap | null;
   /** True if the whole namespace was erased within the gap. */
   readonly isErasedInGap: boolean;
+  /** For a model with `over`, the namespaces that were erased within the gap. Only `resume` asks for them. */
+  readonly missedErasures?: readonly string[];
   /** True if a change of the layout has omitted erased events that the tables may reflect. */
   readonly hasOmittedEvents: boolean;
 }
@@ -65,6 +68,34 @@ export function planContinuation(
         : passLayoutChange(result, restore, restore.layoutChange, hasErasures);
   }
   return conclude(result, lineage, hasErasures);
+}
+
+/** Returns those of `erased` whose erasure lies within the gap of a model with `over`. */
+export function findMissedErasures(
+  live: FeedRow,
+  position: string,
+  lineage: LineageReply,
+  erased: readonly ErasedNamespace[],
+): string[] {
+  const { restores } = lineage;
+  // The indexes of an unrelated cluster do not show whether an erasure precedes the tables' rows.
+  if (restores === null) return [];
+  const lineageOf = ({ indexes, formerIndexes }: ErasedNamespace): LineageReply => ({
+    ...lineage,
+    restores: restores.map(({ layoutChange, ...restore }, at) => ({
+      ...restore,
+      ...(layoutChange && {
+        layoutChange: { ...layoutChange, namespaceErasureIndexes: formerIndexes[at] ?? [] },
+      }),
+    })),
+    partitions: lineage.partitions.map((extent) => ({
+      ...extent,
+      namespaceErasureIndex: indexes[extent.partition] ?? 0,
+    })),
+  });
+  return erased
+    .filter((one) => planContinuation(live, position, lineageOf(one)).isErasedInGap)
+    .map(({ namespace }) => namespace);
 }
 
 /** The tables may contain any entry of a cluster that does not descend from theirs, so they continue at its end. */
@@ -177,6 +208,9 @@ function widenGap(
 /** Returns the row of live tables that continue as planned. Their feeds notice the new generation. */
 export function continueRow(live: FeedRow, plan: Continuation, generation: string): FeedRow {
   const { position: checkpoint, received, gap } = plan;
+  const missedErasures = [
+    ...new Set([...(live.missedErasures ?? []), ...(plan.missedErasures ?? [])]),
+  ];
   return {
     ...live,
     generation,
@@ -186,6 +220,7 @@ export function continueRow(live: FeedRow, plan: Continuation, generation: strin
     failure: null,
     lost: null,
     ...(gap && { gap: widenGap(live.gap ?? null, gap.since, gap.until, gap.hasLostEvents) }),
+    ...(missedErasures.length > 0 && { missedErasures }),
     ...(plan.hasOmittedEvents && { hasOmittedEvents: true }),
   };
 }

@@ -60,9 +60,10 @@ export class FeedCheckpoints implements CheckpointStore {
     const { open } = this;
     if (open === null) {
       let isSaved = false;
-      await this.transaction(
-        async () => void (isSaved = await this.save(name, checkpoint, before)),
-      );
+      const work = async (): Promise<void> =>
+        void (isSaved = await this.save(name, checkpoint, before));
+      // The checkpoint only passes entries that the model ignores, as it does while the model is idle.
+      await this.transaction(work, true);
       return isSaved;
     }
     const row = { ...withCheckpoint(open.row, checkpoint), failure: null, lost: null };
@@ -73,7 +74,7 @@ export class FeedCheckpoints implements CheckpointStore {
     return true;
   }
 
-  async transaction(work: () => Promise<void>): Promise<void> {
+  async transaction(work: () => Promise<void>, isQuiet = false): Promise<void> {
     const { buffered, store, name } = this;
     this.buffered = null;
     const run = async (manager: EntityManager): Promise<FeedTransaction> => {
@@ -85,7 +86,7 @@ export class FeedCheckpoints implements CheckpointStore {
       return open;
     };
     try {
-      const { row, stored } = await store.transaction(run, store[name]);
+      const { row, stored } = await store.transaction(run, store[name], isQuiet);
       this.buffered = row;
       this.latest = row;
       if (row !== stored) this.listener.onSaved(row, stored);

@@ -1,8 +1,10 @@
 /** Turns the watches of a read model into the messages that its live tables and its scratch tables need. */
+import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { hasReached, startOfLog } from '../cqrs/checkpoint.js';
-import type { SnapshotEndMessage, SnapshotMessage } from '../watch/watch-types.js';
+import type { ErasureMessage, SnapshotEndMessage, SnapshotMessage } from '../watch/watch-types.js';
 import type { ModelLog } from './model-log.js';
+import { positionOf, type FeedRow } from './model-state.js';
 import { clampPosition, furthestOf, isSameIncarnation } from './positions.js';
 import type { ReadModelOptions } from './read-model.decorator.js';
 
@@ -17,6 +19,23 @@ export function limitMessage(message: FollowedMessage, limit: string): FollowedM
   }
   if (message.event !== 'change' && message.event !== 'erasure') return message;
   return clampPosition(message.position, limit) === message.position ? message : null;
+}
+
+/** Returns the erasures that a model with `over` has missed within a gap. They leave the checkpoint as it is. */
+export function missedErasuresOf(live: FeedRow): ErasureMessage[] {
+  const { missedErasures = [], gap } = live;
+  const reached = positionOf(live);
+  if (missedErasures.length === 0 || reached === null || gap === undefined) return [];
+  const { incarnation, indexes } = parseLogPosition(reached);
+  const position = formatMultiPartitionPosition(incarnation, [...indexes].slice(0, 1));
+  const place = { position, previous: position, time: gap.until };
+  return missedErasures.map((namespace) => ({
+    event: 'erasure',
+    namespace,
+    kind: null,
+    id: null,
+    ...place,
+  }));
 }
 
 /**

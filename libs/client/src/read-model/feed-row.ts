@@ -47,7 +47,8 @@ export function recordBatch(
   const sought = { ...row.sought };
   const isSeeking = Object.values(sought).includes(false);
   const lastChanges = new Map<string, ChangeMessage>();
-  let { horizon, defaults, omitsErasedThrough, isErased, hasBaseRecords, handled } = row;
+  let { horizon, defaults, omitsErasedThrough, isErased, hasBaseRecords, handled, start } = row;
+  let { missedErasures } = row;
   for (const message of messages) {
     if (message.event === 'change') {
       handled += 1;
@@ -59,15 +60,19 @@ export function recordBatch(
       hasBaseRecords = true;
     } else if (message.event === 'snapshot-end') {
       horizon = latestHorizonOf(message);
+      start = { position: message.position, records: handled };
       ({ defaults, omitsErasedThrough } = message as OmittingBaseEnd);
       for (const { position } of message.horizons ?? [])
         lastEvents[partitionOf(position)] = BASE_KEY;
-    } else if (message.event === 'erasure' && message.kind === null)
+    } else if (message.event === 'erasure' && message.kind === null) {
       isErased ||= over === undefined;
+      missedErasures = missedErasures?.filter((namespace) => namespace !== message.namespace);
+    }
   }
   for (const [partition, change] of lastChanges) lastEvents[partition] = eventKeyOf(change);
   const contents = { lastEvents, horizon, defaults, received: addReceived(row, messages) };
-  return { ...row, ...contents, sought, omitsErasedThrough, isErased, hasBaseRecords, handled };
+  const counts = { hasBaseRecords, handled, start };
+  return { ...row, ...contents, ...counts, sought, omitsErasedThrough, isErased, missedErasures };
 }
 
 const latestHorizonOf = ({ horizons = [] }: SnapshotEndMessage): string | null =>

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { EntityManager } from 'typeorm';
+import { formatJobId } from '@metad/contract';
 import { countEntriesBetween, createLoadingMarker, hasReached } from '../cqrs/checkpoint.js';
 import type { ClusterInquiries } from './cluster-inquiries.js';
 import { retryConflict } from './conflict-retries.js';
@@ -111,7 +112,7 @@ export class JobDriver {
     request: Pick<Job, 'type' | 'cause'>,
   ): Promise<Pick<ModelState, 'model' | 'build'>> {
     await this.dependencies.store.createBuildSchema(manager);
-    const job = { ...request, id: randomUUID(), waiting: null };
+    const job = { ...request, id: formatJobId(model.id, randomUUID()), waiting: null };
     return { model: { ...model, job }, build: createFeedRow() };
   }
 
@@ -121,6 +122,7 @@ export class JobDriver {
     const { job } = model;
     if (job === null) return state;
     await this.dependencies.store.dropBuildSchema(manager);
+    await this.dependencies.store.namespaces?.clear(manager, 'build');
     const outcome = { jobId: job.id, type: job.type, ...result };
     const outcomes = [...model.outcomes, outcome].slice(-outcomesMax);
     const cause = findJobCause(live);
@@ -231,6 +233,7 @@ export class JobDriver {
       return { ...withLimit(state, null), model: { ...model, job: { ...model.job, waiting } } };
     }
     const differences = await applyDifferences(manager, store.live, store.build);
+    await store.namespaces?.applyBuild(manager);
     const { lastEvents, horizon, checkpoint, defaults } = build;
     const received = receivedBy(build);
     const live = { ...createFeedRow(), checkpoint, lastEvents, horizon, defaults, received };

@@ -1,6 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises';
-import { MetadError, type ReadModelGap } from '@metad/contract';
-import { planContinuation, type Continuation } from './continuation.js';
+import { JOB_CANCELLED_ERROR, MetadError, type ReadModelGap } from '@metad/contract';
+import { findMissedErasures, planContinuation, type Continuation } from './continuation.js';
 import { findReasonNotToResume, findWaiting } from './job-rules.js';
 import type { ModelRunner } from './model-runner.js';
 import { positionOf, type Job, type ModelState } from './model-state.js';
@@ -86,11 +86,14 @@ export class ModelRequests {
     if (lineage === null) throw refusal(`${title} cannot resume: that needs nodes of metad 0.10`);
     const plan = planContinuation(seen.live, position, lineage);
     check(seen, plan);
+    const names = await store.transaction(async (manager) => store.namespaces?.readLive(manager));
+    const erased = await runner.inquiries.readErasedNamespaces(position, names ?? [], lineage);
+    const missedErasures = findMissedErasures(seen.live, position, lineage, erased);
     // Resuming ends the job, whose handler may never return.
     await store.updateWithoutWaiting(undefined, (now, manager) => {
       check(now, plan);
       if (positionOf(now.live) !== position) throw changed();
-      return runner.jobs.continueAt(now, manager, plan);
+      return runner.jobs.continueAt(now, manager, { ...plan, missedErasures });
     });
     runner.wake();
     return plan.gap;
@@ -100,7 +103,7 @@ export class ModelRequests {
     await this.store.updateWithoutWaiting(jobId, (now, manager) => {
       if (now.model.job === null) throw refusal(`${this.title} has no job to cancel`);
       this.throwIfOtherJob(now.model.job, jobId);
-      return this.runner.jobs.end(now, manager, { error: 'the job was cancelled' });
+      return this.runner.jobs.end(now, manager, { error: JOB_CANCELLED_ERROR });
     });
     this.runner.wake();
   }

@@ -4,6 +4,7 @@ import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
 import { ClusterInquiries, type ModelClient } from './cluster-inquiries.js';
 import { isBehindPeer } from '../typeorm/lock-watch.js';
 import { JobDriver } from './job-driver.js';
+import { measureProgress } from './job-progress.js';
 import { describeWaiting, findJobCause } from './job-rules.js';
 import { ModelCaller } from './model-caller.js';
 import { ModelLog } from './model-log.js';
@@ -104,19 +105,17 @@ export class ModelRunner {
   /** `end` is the end of the log, or null if it is unknown. */
   statusOf(state: ModelState, end: string | null): ReadModelStatus {
     const { model, live, build } = state;
-    const lagOf = (row: FeedRow): number | null => {
-      const position = positionOf(row);
-      return position === null || end === null ? null : countEntriesBetween(position, end);
-    };
+    const position = positionOf(live);
+    const progress = measureProgress(build, end, this.inquiries.snapshotSizeOf(state));
     // A model that stands still is reported as failing, but is not ready for that reason, as it may go on.
     const stall = findSlowCall(state) ?? this.dependencies.store.transactions.lockWait;
     return {
       ...this.conditionOf(state),
       ...describeOutsideWrites(state),
       ...(stall !== null && { state: 'failing', lastError: stall }),
-      position: positionOf(live),
-      lag: lagOf(live),
-      progress: model.job && { job: model.job.type, handled: build.handled, lag: lagOf(build) },
+      position,
+      lag: position === null || end === null ? null : countEntriesBetween(position, end),
+      progress: model.job && { job: model.job.type, ...progress },
       historySince: live.horizon,
       ...this.jobs.gapsOf(state),
     };

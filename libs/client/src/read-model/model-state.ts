@@ -112,6 +112,8 @@ export interface FeedRow {
   readonly hasOldDefaults?: boolean;
   /** The period that covers all gaps after which the live tables were resumed. */
   readonly gap?: ReadModelGap | undefined;
+  /** The namespaces that were erased within a gap, and whose erasure the live tables have yet to receive. */
+  readonly missedErasures?: readonly string[] | undefined;
   /** True if the live tables may reflect erased events that a change of the layout has omitted from the log. */
   readonly hasOmittedEvents?: boolean;
 
@@ -122,6 +124,8 @@ export interface FeedRow {
   /** True if the snapshot or the base had any record. */
   readonly hasBaseRecords: boolean;
   readonly handled: number;
+  /** Where the snapshot or the base ended, and how many records it had. An instance of 0.9 omits it. */
+  readonly start?: { readonly position: string; readonly records: number } | undefined;
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelError[];
   /** The first tables outside the feed's schema that its handlers have changed. */

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { EntityManager } from 'typeorm';
 import { parseJson } from '@metad/foundation';
 import { sqlStateOf } from '../typeorm/server-sessions.js';
+import { KnownNamespaces, tracksNamespaces } from './known-namespaces.js';
 import {
   createFeedRow,
   createModelState,
@@ -52,6 +53,8 @@ class MissingStateError extends Error {
 
 /** Creates the schemas of one version of a read model, and reads and writes its `ModelState`. */
 export class ModelStore {
+  /** Null unless the model needs the history of all namespaces. */
+  namespaces: KnownNamespaces | null = null;
   private readonly table: string;
   /** What `open` has found, from which a lost state is created again. */
   private opened: { readonly identity: ModelIdentity; readonly id: string } | null = null;
@@ -70,8 +73,9 @@ export class ModelStore {
   transaction<Result>(
     work: (manager: EntityManager) => Promise<Result>,
     tables: TableSet = this.live,
+    isQuiet = false,
   ): Promise<Result> {
-    return this.transactions.run(tables.dataSource, work);
+    return this.transactions.run(tables.dataSource, work, { isQuiet });
   }
 
   /** Creates the schema unless another instance has. Throws if it belongs to another definition. */
@@ -102,6 +106,7 @@ export class ModelStore {
     ];
     if (differences.length === 0) {
       if (model.home === undefined && identity.home !== undefined) await this.adopt(identity.home);
+      if (tracksNamespaces(identity)) await this.openNamespaces();
       return void (this.opened = { identity, id: model.id });
     }
     const isSameService =
@@ -114,9 +119,9 @@ export class ModelStore {
     );
   }
 
-  /** Reads the three rows as of one moment, without waiting for a lock. */
+  /** Reads the three rows as of one moment, without waiting for a lock. Polls use it, so it is not logged. */
   read(): Promise<ModelState> {
-    return this.transaction((manager) => this.readIn(manager));
+    return this.transaction((manager) => this.readIn(manager), this.live, true);
   }
 
   /** Does the same, but creates the state again if it is lost and no row would be lost with it. */
@@ -205,7 +210,7 @@ export class ModelStore {
       await this.write(manager, await change(await this.readIn(manager), manager));
     };
     const updating = this.cancelling.then(() =>
-      this.transactions.run(this.live.dataSource, work, cancelPatienceMs),
+      this.transactions.run(this.live.dataSource, work, { endsPeersAfterMs: cancelPatienceMs }),
     );
     this.cancelling = updating.catch(() => undefined);
     return updating;
@@ -223,6 +228,7 @@ export class ModelStore {
 
   /** `pg_dump` holds a lock that delays TRUNCATE, but not DELETE. */
   async emptyBuildTables(manager: EntityManager): Promise<void> {
+    await this.namespaces?.clear(manager, 'build');
     if (await runUnlessLocked(manager, () => this.build.truncate(manager))) return;
     for (const { path } of this.build.definitions) await manager.query(`DELETE FROM ${path}`);
   }
@@ -280,6 +286,15 @@ export class ModelStore {
         ? { model: { ...model, home }, ...(model.job !== null && { build: createFeedRow() }) }
         : {},
     );
+  }
+
+  private async openNamespaces(): Promise<void> {
+    const namespaces = new KnownNamespaces(this.live);
+    await this.transaction(async (manager) => {
+      await lockSchema(manager, this.live.schema);
+      await namespaces.create(manager);
+    });
+    this.namespaces = namespaces;
   }
 
   private get dropBuildSql(): string {

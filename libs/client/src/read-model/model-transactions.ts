@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { DataSource, EntityManager } from 'typeorm';
 import { LOCK_NOT_AVAILABLE } from '../typeorm/lock-watch.js';
-import { PostgresTransactions } from '../typeorm/postgres-transactions.js';
+import { PostgresTransactions, type TransactionOptions } from '../typeorm/postgres-transactions.js';
 import { describeBlockers, sqlStateOf, type Blocker } from '../typeorm/server-sessions.js';
 import type { ReadModelError } from './read-model-handle.js';
 
@@ -63,7 +63,7 @@ export class ModelTransactions {
   run<Result>(
     dataSource: DataSource,
     work: (manager: EntityManager) => Promise<Result>,
-    endsPeersAfterMs?: number,
+    options: Pick<TransactionOptions, 'endsPeersAfterMs' | 'isQuiet'> = {},
   ): Promise<Result> {
     const transactions = PostgresTransactions.of(dataSource, this.timeoutMs);
     if (transactions === null) throw new Error('the data source of the read models is closed');
@@ -72,7 +72,7 @@ export class ModelTransactions {
     return transactions.run(work, 'READ COMMITTED', {
       settings: { ...REQUIRED_SETTINGS, lock_timeout: this.timeoutMs },
       signal: this.interruption.signal,
-      endsPeersAfterMs,
+      ...options,
       onBlocked: (blockers) => this.noteBlockers(key, blockers),
     });
   }

@@ -19,7 +19,8 @@ const WRITTEN_TABLES = `SELECT DISTINCT format('%I.%I', nspname, relname) AS nam
   FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_class c ON c.oid = l.relation
     JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
   WHERE l.pid = pg_backend_pid() AND l.mode IN ('RowExclusiveLock', 'AccessExclusiveLock')
-    AND relkind IN ('r', 'p', 'f') AND relpersistence <> 't' AND relname <> 'metad_state'
+    AND relkind IN ('r', 'p', 'f') AND relpersistence <> 't'
+    AND relname NOT IN ('metad_state', 'metad_namespaces')
     AND nspname NOT IN ($1, 'pg_catalog')
   ORDER BY 1 LIMIT ${outsideTablesMax}`;
 

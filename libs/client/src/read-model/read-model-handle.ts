@@ -33,6 +33,13 @@ export interface ReadModelProgress {
   readonly handled: number;
   /** The number of log entries that the job has yet to read. Null while it reads a snapshot. */
   readonly lag: number | null;
+  /**
+   * The number of records and log entries that the job has read. Its progress is `done / total`. A model
+   * always sets both fields. They are optional because applications also create statuses, as in mocks.
+   */
+  readonly done?: number;
+  /** The number that the job must read in all, or null while that is unknown. It grows with the log. */
+  readonly total?: number | null;
 }
 
 export interface ReadModelStatus {

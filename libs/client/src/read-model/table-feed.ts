@@ -8,7 +8,13 @@ import type { MetadClient } from '../metad-client.js';
 import { CompleteMessages, OmittingMessages } from './all-namespace-messages.js';
 import { BatchApplier } from './batch-applier.js';
 import { FeedCheckpoints, type FeedName } from './feed-checkpoints.js';
-import { BuildMessages, limitMessage, LiveMessages, type MessageSource } from './feed-messages.js';
+import {
+  BuildMessages,
+  limitMessage,
+  LiveMessages,
+  missedErasuresOf,
+  type MessageSource,
+} from './feed-messages.js';
 import type { ModelDefinition } from './model-definition.js';
 import { ModelLog } from './model-log.js';
 import { hasHistoryOfAllNamespaces, type FeedRow, type ModelState } from './model-state.js';
@@ -142,6 +148,7 @@ export class TableFeed {
       throw new Error('the live tables have no position, so only a rebuild can fill them');
     }
     let limit = this.opened?.limit ?? null;
+    if (this.opened !== null) yield* missedErasuresOf(this.opened);
     for await (const message of this.source.watch(from, signal)) {
       // Tables that begin again have no limit.
       if (message.event === 'restart') limit = null;

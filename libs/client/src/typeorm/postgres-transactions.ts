@@ -1,6 +1,7 @@
 import type { DataSource, EntityManager, QueryRunner } from 'typeorm';
 import { rejectOnAbort } from '../call/abort.js';
 import { LOCK_NOT_AVAILABLE, LockTimeoutError, LockWatch } from './lock-watch.js';
+import { markQuiet } from './quiet-logger.js';
 import {
   selectSession,
   ServerSessions,
@@ -33,6 +34,8 @@ export interface TransactionOptions {
   readonly signal?: AbortSignal;
   /** Ends the transactions of other instances that have been in the way for this long. */
   readonly endsPeersAfterMs?: number | undefined;
+  /** Omits the statements from the log of a read model's data source, unless they fail or are slow. */
+  readonly isQuiet?: boolean | undefined;
   /** Is called repeatedly during a long wait for a lock, and with an empty list after it. */
   readonly onBlocked?: (blockers: readonly Blocker[]) => void;
 }
@@ -71,21 +74,28 @@ export class PostgresTransactions {
   async run<Result>(
     work: (manager: EntityManager) => Promise<Result>,
     isolation?: 'READ COMMITTED',
-    { settings = {}, signal, endsPeersAfterMs, onBlocked }: TransactionOptions = {},
+    { settings = {}, signal, endsPeersAfterMs, isQuiet, onBlocked }: TransactionOptions = {},
   ): Promise<Result> {
     const { dataSource, pool, timeoutMs } = this;
+    const createRunner = (): QueryRunner => {
+      const created = dataSource.createQueryRunner('master');
+      if (isQuiet) markQuiet(created);
+      return created;
+    };
     const runInTypeOrm = (): Promise<Result> => {
       const prepared = async (manager: EntityManager): Promise<Result> => {
         const selects = Object.entries(settings).map(selectSetting);
         if (selects.length > 0) await manager.query(`SELECT ${selects.join(', ')}`);
         return work(manager);
       };
-      return isolation
-        ? dataSource.transaction(isolation, prepared)
-        : dataSource.transaction(prepared);
+      const own = createRunner();
+      const running = isolation
+        ? own.manager.transaction(isolation, prepared)
+        : own.manager.transaction(prepared);
+      return running.finally(() => own.release());
     };
     if (pool === null) return runInTypeOrm();
-    const runner = dataSource.createQueryRunner('master');
+    const runner = createRunner();
     const client = asPgClient(await this.connect(runner, signal));
     if (client === null) return runner.release().then(runInTypeOrm);
     const sessions = new ServerSessions(pool, timeoutMs);

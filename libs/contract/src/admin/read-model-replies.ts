@@ -29,6 +29,10 @@ export interface ReadModelJob {
   readonly handled: number;
   /** The number of log entries that the job has yet to read, or null if it is unknown. */
   readonly lag: number | null;
+  /** The number of records and log entries that the job has read. An instance of 0.9 omits it, and `total`. */
+  readonly done?: number | undefined;
+  /** The number that the job must read in all, or null while that is unknown. */
+  readonly total?: number | null | undefined;
   /** True while a handler fails in the job. */
   readonly isFailing: boolean;
   /** True while the job has a result that waits for its activation. */

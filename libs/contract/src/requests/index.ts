@@ -35,6 +35,7 @@ export {
   unregisterReaderSchema,
 } from './reader-requests.js';
 export {
+  countRequestSchema,
   defaultsRequestSchema,
   failedEntrySchema,
   lineageRequestSchema,

@@ -71,6 +71,8 @@ const condition = z.object({
       type: jobType,
       handled: count,
       lag: count.nullable(),
+      done: count.optional(),
+      total: count.nullable().optional(),
       isFailing: z.boolean(),
       isWaiting: z.boolean(),
     })
@@ -122,6 +124,12 @@ export const modelAnswerSchema = z.strictObject({
 
 export const lineageRequestSchema = z.strictObject({
   lineage: z.string().regex(/^[A-Za-z0-9]{1,32}$/, 'must be the id of an incarnation'),
+  namespaces: z.array(name).max(READ_MODEL_LIMITS.askedNamespacesMax).optional(),
+});
+
+export const countRequestSchema = z.strictObject({
+  count: z.literal(true),
+  kinds: z.array(z.unknown()),
 });
 
 export const defaultsRequestSchema = z.strictObject({

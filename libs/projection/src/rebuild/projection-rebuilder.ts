@@ -41,7 +41,7 @@ export class ProjectionRebuilder {
     private readonly ports: RebuildPorts,
     readonly version: ProjectionVersion,
     private readonly throttle: ProjectionJobThrottle,
-    options: RebuildOptions,
+    private readonly options: RebuildOptions,
   ) {
     const job = [ports, version, throttle, options] as const;
     const targets = new RebuildTargets(ports, version, throttle);
@@ -64,9 +64,15 @@ export class ProjectionRebuilder {
   }
 
   progress(): RebuildProgress {
-    const partitions = this.ports.partitions();
-    const total = partitions.reduce((sum, p) => sum + this.ports.source.head(p), 0);
-    const done = partitions.reduce((sum, p) => sum + (this.version.cursors.get(p)?.index ?? 0), 0);
+    const { source } = this.ports;
+    // A table of past changes loads no rows for the trimmed entries, so those are no part of its work.
+    const skipsTrimmed = this.options.source === 'log' && !this.version.definition.handler.rowsOf;
+    let [done, total] = [0, 0];
+    for (const partition of this.ports.partitions()) {
+      const first = skipsTrimmed ? source.horizon(partition).index : 0;
+      done += Math.max(0, (this.version.cursors.get(partition)?.index ?? 0) - first);
+      total += Math.max(0, source.head(partition) - first);
+    }
     const reason = this.throttle.isPaused ? 'paused' : this.writer.waitReason;
     const { isCatchingUp } = this.loader;
     return { done: Math.min(done, total), total, rows: this.writer.rows, reason, isCatchingUp };

@@ -1,6 +1,13 @@
-import type { RestoreDescription } from '@metad/contract';
+import {
+  ALL_NAMESPACES,
+  invalidFieldError,
+  type ErasedNamespace,
+  type LineageReply,
+  type RestoreDescription,
+} from '@metad/contract';
 import { formatIsoTime } from '@metad/eventsourcing';
 import { hashErasureScope } from '../retention/erasure.js';
+import type { RememberedErasures } from '../retention/partition-retention.js';
 import type { SystemState } from './system-state.js';
 
 export type ClusterLineage = Pick<
@@ -42,6 +49,33 @@ export function describeRestoresSince(
     restores.push({ ...restore, time, ...(at === 0 && !isKnown && { lastIndexes: null }) });
   }
   return restores;
+}
+
+/** Answers the field `namespaces` of a request for the lineage, which was sent to the subject of `scope`. */
+export function describeErasedNamespaces(
+  scope: string,
+  namespaces: readonly string[] | undefined,
+  remembered: ReadonlyMap<number, RememberedErasures>,
+  restoresOf: (namespace: string) => readonly RestoreDescription[] | null,
+): Pick<LineageReply, 'erasedNamespaces'> {
+  if (namespaces === undefined) return {};
+  // A service must not learn of the erasures of other namespaces.
+  if (scope !== ALL_NAMESPACES)
+    throw invalidFieldError('namespaces', `is allowed only on the subject of ${ALL_NAMESPACES}`);
+  const indexesByHash = new Map<string, Record<number, number>>();
+  for (const [partition, { items }] of remembered) {
+    for (const { hash, index } of items)
+      indexesByHash.set(hash, { ...indexesByHash.get(hash), [partition]: index });
+  }
+  const erasedNamespaces = namespaces.flatMap((namespace): ErasedNamespace[] => {
+    const indexes = indexesByHash.get(hashErasureScope({ namespace }));
+    const formerIndexes = (restoresOf(namespace) ?? []).map(
+      ({ layoutChange }) => layoutChange?.namespaceErasureIndexes ?? [],
+    );
+    const isErased = indexes !== undefined || formerIndexes.some(({ length }) => length > 0);
+    return isErased ? [{ namespace, indexes: indexes ?? {}, formerIndexes }] : [];
+  });
+  return { erasedNamespaces };
 }
 
 function describeEnd(

@@ -49,6 +49,7 @@ export async function showProgressUntilDone<Result>(
   const startedAt = performance.now();
   let heardAt = startedAt;
   let hasCounts = true;
+  let isFirst = true;
   try {
     for (;;) {
       const progress = await poll();
@@ -56,6 +57,9 @@ export async function showProgressUntilDone<Result>(
         heardAt = performance.now();
         const { counts, note, result } = progress;
         hasCounts = counts !== null;
+        // `job wait` joins a job that may have run for long.
+        if (isFirst && counts !== null && result === null) bar?.beginAt(counts.done);
+        isFirst = false;
         if (counts !== null) bar?.update(counts.done, counts.total, note, counts.remainingMs);
         if (result !== null) return result;
       } else if (performance.now() - heardAt > absenceMsMax) {

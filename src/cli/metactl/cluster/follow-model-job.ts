@@ -11,6 +11,7 @@ import { EXIT_CODES, isTransientError, NoRespondersError, type ExitCode } from '
 import { fieldColumn, fieldColumns, type OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { showProgressUntilDone, type JobProgress } from './follow-job.js';
+import type { ModelJob } from './model-jobs.js';
 
 /** A handler is retried, so a job is given up only after it has been failing for this long. */
 const failingMsMax = 15_000;
@@ -36,26 +37,9 @@ export async function followModelJob(
   { name, version, id, jobId }: ReadModelJobReply,
 ): Promise<void> {
   const { printer, namespace } = session;
+  const job = { namespace, name, version, id, jobId };
   const startedAt = performance.now();
-  let workingAt = startedAt;
-  const poll = async (): Promise<JobProgress<Result> | null> => {
-    const shown = await session
-      .admin('_any', 'read-model', 'show', { namespace, name, id, jobId })
-      .catch(ignoreAbsence);
-    if (shown === null) return null;
-    const job = shown.job?.jobId === jobId ? shown.job : null;
-    if (job?.isFailing !== true) workingAt = performance.now();
-    const done = job?.handled ?? 0;
-    // Without a total there is no bar, which leaves the line to the error.
-    const total = job?.isFailing ? Infinity : done + (job?.lag ?? Infinity);
-    return {
-      counts: job && { done, total },
-      note: job?.isFailing ? `failing: ${describeModelError(shown)}` : '',
-      result: resultOf(shown, jobId, performance.now() - workingAt >= failingMsMax),
-    };
-  };
-  const absence = `stopped waiting for job ${jobId}: no instance of read model ${name} has responded`;
-  const result = await showProgressUntilDone(`${verb} ${name}`, poll, absence);
+  const { result } = await followUntilStopped(session, `${verb} ${name}`, job);
   const seconds = Number(((performance.now() - startedAt) / 1_000).toFixed(1));
   const about = { model: name, version };
   if (printer.format !== 'table') printer.value({ ...about, ...result, seconds, jobId });
@@ -65,13 +49,53 @@ export async function followModelJob(
     printer.text('');
     printer.rows(differences, DIFFERENCE_COLUMNS);
   }
+  printRemedies(session, job, result);
+  process.exitCode = exitCodeOfModelJob(verb, result);
+}
+
+interface StoppedJob {
+  readonly result: Result;
+  /** The reply from which the result was read. */
+  readonly shown: ReadModelShowReply;
+}
+
+/** Shows the progress of a job until it has ended or needs an administrator. */
+export function followUntilStopped(
+  session: MetactlSession,
+  title: string,
+  selection: ModelJob,
+): Promise<StoppedJob> {
+  const { name, jobId } = selection;
+  let workingAt = performance.now();
+  const poll = async (): Promise<JobProgress<StoppedJob> | null> => {
+    const shown = await session.admin('_any', 'read-model', 'show', selection).catch(ignoreAbsence);
+    if (shown === null) return null;
+    const job = shown.job?.jobId === jobId ? shown.job : null;
+    if (job?.isFailing !== true) workingAt = performance.now();
+    // Without a total there is no bar, which leaves the line to the error.
+    const total = job?.isFailing ? Infinity : (job?.total ?? Infinity);
+    const result = resultOf(shown, jobId, performance.now() - workingAt >= failingMsMax);
+    return {
+      counts: job && { done: job.done ?? job.handled, total },
+      note: job?.isFailing ? `failing: ${describeModelError(shown)}` : '',
+      result: result && { result, shown },
+    };
+  };
+  const absence = `stopped waiting for job ${jobId}: no instance of read model ${name} has responded`;
+  return showProgressUntilDone(title, poll, absence);
+}
+
+export function printRemedies(
+  { printer }: MetactlSession,
+  { namespace, name, version }: ModelJob,
+  result: Result,
+): void {
   const command = (action: string): string =>
     `metactl read-model ${action} ${name} --model-version ${version} -n ${namespace}`;
   if (result.state === 'waiting') printer.note(`to apply the new tables: ${command('activate')}`);
   if (result.gapIfResumed) printer.note(`to keep the rows and continue: ${command('resume')}`);
   if (result.state === 'failing')
     printer.note(`the job keeps trying; to pass the command: ${command('skip')}`);
-  process.exitCode = exitCodeOf(verb, result);
 }
 
 /** Any instance continues a job, so the job outlasts a deployment of its service and a restart of a node. */
@@ -94,8 +118,11 @@ function resultOf(shown: ReadModelShowReply, jobId: string, keepsFailing: boolea
   return keepsFailing ? { state: 'failing', reason: describeModelError(shown) } : null;
 }
 
-function verdictOf(verb: string, { state, reason, report }: Result): OutputTableRow {
-  if (!report) return { state, reason };
+export function verdictOf(
+  verb: string,
+  { state, reason, report }: Omit<Result, 'state'> & { readonly state: string },
+): OutputTableRow {
+  if (!report) return { state, ...(reason !== undefined && { reason }) };
   const { differingRows, notCompared, skippedEntries, firstSkipped } = report;
   const comparison = differingRows === 0 ? 'equal' : 'DIFFERS';
   return {
@@ -119,7 +146,7 @@ export const describeSkippedRecords = ({
 }: Pick<ReadModelFailure, 'record' | 'records'>): string =>
   (records ?? [record]).map((one) => `${one?.kind} ${one?.id}`).join(', ');
 
-function exitCodeOf(verb: string, { state, report }: Result): ExitCode {
+export function exitCodeOfModelJob(verb: string, { state, report }: Result): ExitCode {
   if (state === 'failed' || state === 'failing') return EXIT_CODES.serverFault;
   const isSound = state === 'done' && (verb !== 'verify' || report?.differingRows === 0);
   return isSound ? EXIT_CODES.done : EXIT_CODES.degraded;

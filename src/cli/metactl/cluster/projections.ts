@@ -25,7 +25,7 @@ import {
   replyItemsToTableRows,
   type MetactlSession,
 } from '../session/metactl-session.js';
-import { hasJobEnded, showJobProgressUntilDone, type JobRow } from './follow-job.js';
+import { showJobProgressUntilDone, type JobRow } from './follow-job.js';
 import { RETRY_FLAGS, withRetries } from './scheduled-job.js';
 import { startJobs } from './start-jobs.js';
 
@@ -140,21 +140,6 @@ export const verifyProjection = withRetries(
     const job = { verb: 'verify', node, detach, request: {}, quiet, mayRetry: retries > 0 };
     await runJobs(session, job, { name, all, current });
   }),
-);
-
-export const waitForJob = subcommandWithRequestTimeout(
-  { node: NODE_FLAG },
-  async (session, { node }, jobId = '') => {
-    const answers = await session.each(node, 'job', 'show', { jobId });
-    const found = answers.find(({ error }) => error === null);
-    const facts = found?.reply as JobRow;
-    // `each` has thrown unless a node knows the job. That node need not be the one that runs it.
-    const ended = hasJobEnded(facts)
-      ? facts
-      : await showJobProgressUntilDone(session, String(facts['node']), jobId, `job ${jobId}`);
-    session.printer.value(ended);
-    process.exitCode = exitCodeOf([ended]);
-  },
 );
 
 const REBUILD_FLAGS = {
@@ -338,7 +323,7 @@ async function nodesForJob(
   return verb === 'verify' ? session.nodes() : session.writers();
 }
 
-function exitCodeOf(jobs: readonly JobRow[]): ExitCode {
+export function exitCodeOf(jobs: readonly JobRow[]): ExitCode {
   if (jobs.some(hasFailed)) return EXIT_CODES.serverFault;
   return jobs.every(isSound) ? EXIT_CODES.done : EXIT_CODES.degraded;
 }

@@ -39,10 +39,9 @@ export function ModelPanel(model: ActedModel) {
   );
 }
 
-/** The share is an estimate, because the remaining entries include those that the model ignores. */
-function progressOf({ handled, lag, isFailing, isWaiting }: ReadModelJob) {
+function progressOf({ handled, lag, done = 0, total, isFailing, isWaiting }: ReadModelJob) {
   return {
-    share: isWaiting || lag === 0 ? 1 : lag === null ? 0 : handled / (handled + lag),
+    share: isWaiting || lag === 0 ? 1 : total ? done / total : null,
     isStopped: isFailing || isWaiting,
     figures: {
       Handled: formatCount(handled),

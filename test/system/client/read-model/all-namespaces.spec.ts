@@ -193,3 +193,50 @@ describe('a model over _all', () => {
     );
   });
 });
+
+describe('resume of a model over _all', () => {
+  const namesInSchema = async () =>
+    (await rig.sql('SELECT * FROM bill_v1.metad_namespaces ORDER BY 1, 2')).map(
+      ({ feed, namespace }) => `${feed} ${namespace}`,
+    );
+
+  it('delivers the erasures of namespaces within the gap, and no others', async () => {
+    await use(rig.client, 'n1', 'built', 'kept', 'reused', 'later');
+    const first = await start();
+    await first.ready();
+    await erase('reused');
+    await first.waitFor(await use(rig.client, 'n1', 'followed', 'reused'));
+    await rig.stop(first);
+    await erase('built');
+    await erase('followed');
+    await rig.memory.trim();
+    await erase('later');
+
+    const erased = [];
+    let isFailing = false;
+    const beforeErasure = (one) => {
+      if (isFailing) throw new Error('not now');
+      erased.push(one);
+    };
+    const second = await start({ hooks: { beforeErasure } });
+    await eventually('it can resume', async () => {
+      const { state, gapIfResumed } = await second.status();
+      return state === 'waiting' && gapIfResumed;
+    });
+    isFailing = true;
+    await second.resume();
+    const { lastError } = await untilState(second, 'failing');
+    expect(lastError.record).toEqual({ kind: '_namespace', id: 'built' });
+    await rig.stop(second);
+
+    isFailing = false;
+    erased.length = 0;
+    const third = await start({ hooks: { beforeErasure } });
+    await third.waitFor(await use(rig.client, 'n2', 'kept'));
+    expect(erased).toEqual(['built', 'followed', 'later']);
+    expect(await billsOf(third)).toEqual(['kept*2', 'reused*1']);
+    expect(await namesInSchema()).toEqual(['live kept', 'live reused']);
+    const [{ state }] = await rig.sql(`SELECT state FROM bill_v1.metad_state WHERE name = 'live'`);
+    expect(JSON.parse(state).missedErasures).toEqual([]);
+  });
+});

@@ -620,3 +620,13 @@ describe('verification', () => {
     expect(await shown(false)).toEqual([{ [name]: '1min' }]);
   });
 });
+
+it('leaves the trimmed entries out of the progress of a table of past changes', async () => {
+  work(1, 300);
+  await caughtUp();
+  const run = await begin('history', { source: 'log' });
+  const { total } = run.progress();
+  for (const partition of log.partitions)
+    replayed.horizons.set(partition, { index: asLogIndex(10), at: 0 });
+  expect(run.progress()).toMatchObject({ done: 0, total: total - 10 * log.partitions.length });
+});

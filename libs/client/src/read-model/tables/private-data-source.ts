@@ -1,4 +1,5 @@
 import type { DataSource } from 'typeorm';
+import { omitQuietStatements } from '../../typeorm/quiet-logger.js';
 import { deriveDataSource } from '../../typeorm/typeorm-internals.js';
 import type { EntityType } from './tables.js';
 
@@ -15,7 +16,7 @@ export async function openPrivateDataSource(
     schema,
     entities: [...new Set(entities)],
     namingStrategy: source.namingStrategy,
-    logger: source.logger,
+    logger: omitQuietStatements(source.logger),
     synchronize: false,
     dropSchema: false,
     migrationsRun: false,

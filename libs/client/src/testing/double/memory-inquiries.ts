@@ -4,11 +4,20 @@ import {
   parseWithSchema,
   type DefaultsReply,
   type LineageReply,
+  type RecordCountReply,
 } from '@metad/contract';
-import { defaultsRequestSchema, lineageRequestSchema } from '@metad/contract/requests';
+import {
+  countRequestSchema,
+  defaultsRequestSchema,
+  lineageRequestSchema,
+} from '@metad/contract/requests';
 import { formatIsoTime } from '@metad/eventsourcing';
 import { describeDefaults, parseWatchFilterOptions } from '@metad/kinds/queries';
-import { describeRestoresSince, findErasureIndex } from '@metad/state-machine';
+import {
+  describeErasedNamespaces,
+  describeRestoresSince,
+  findErasureIndex,
+} from '@metad/state-machine';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 export function answerLineageRequest(
@@ -16,7 +25,7 @@ export function answerLineageRequest(
   namespace: string,
   request: object,
 ): LineageReply {
-  const { lineage: since } = parseWithSchema(lineageRequestSchema, request);
+  const { lineage: since, namespaces } = parseWithSchema(lineageRequestSchema, request);
   const { incarnation, forks, restoreTimes } = state;
   const former = forks.map((fork) => fork.incarnation);
   const restored = [...restoreTimes.keys()];
@@ -36,7 +45,23 @@ export function answerLineageRequest(
       namespaceErasureIndex: findErasureIndex(machine.erasures(), { namespace }),
     };
   });
-  return { incarnation, time: formatIsoTime(state.time), restores, partitions };
+  const remembered = new Map(state.partitions().map((one) => [one, state.machine(one).erasures()]));
+  // The layout of a `MemoryMetad` never changes, so its restores are the same for all namespaces.
+  const erased = describeErasedNamespaces(namespace, namespaces, remembered, () => restores);
+  return { incarnation, time: formatIsoTime(state.time), restores, partitions, ...erased };
+}
+
+export function answerCountRequest(
+  state: MemoryPartitions,
+  namespace: string,
+  request: object,
+): RecordCountReply {
+  const { kinds = [] } = parseWatchFilterOptions(parseWithSchema(countRequestSchema, request));
+  const only = namespace === ALL_NAMESPACES ? null : namespace;
+  let records = 0;
+  for (const partition of state.partitions())
+    for (const kind of kinds) records += state.machine(partition).records.countOf(kind, only);
+  return { records };
 }
 
 export function answerDefaultsRequest(state: MemoryPartitions, request: object): DefaultsReply {

@@ -28,7 +28,11 @@ import {
 } from '@metad/kinds/queries';
 import type { WireConnection } from '../../wire/wire-connection.js';
 import { MemoryInbox } from './memory-inbox.js';
-import { answerDefaultsRequest, answerLineageRequest } from './memory-inquiries.js';
+import {
+  answerCountRequest,
+  answerDefaultsRequest,
+  answerLineageRequest,
+} from './memory-inquiries.js';
 import type { MemoryPartitions } from './memory-partitions.js';
 import { createMemoryReaderPorts } from './memory-reader-ports.js';
 import { MemoryWatch } from './memory-watch.js';
@@ -93,6 +97,7 @@ export class MemoryWatchHandler {
     if (value['lineage'] !== undefined)
       return answerLineageRequest(this.partitions, namespace, value);
     if (value['defaults'] !== undefined) return answerDefaultsRequest(this.partitions, value);
+    if (value['count'] !== undefined) return answerCountRequest(this.partitions, namespace, value);
     if (value['close'] !== undefined) return this.close(value['close'] as string);
     const request = this.parseOpenRequest(namespace, value);
     if (request.reader === null) return this.start(request);
