@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
 import { ResourceAssigned } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
+import { startMetactl } from '../../../fixtures/cli/metactl.js';
 import { expectMetactl } from '../../../fixtures/cluster/layout-change.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../../fixtures/eventually.js';
@@ -108,10 +109,11 @@ describe('the job subcommands', () => {
     const jobId = await detach('rebuild');
     await rig.stop(moves);
     await eventually('it is missing', async () => (await list(namespace))[0].state === 'missing');
-    const waiting = metactl(`job wait ${jobId}`);
+    const { url, prefix } = cluster.broker;
+    const waiting = startMetactl(url, ['job', 'wait', jobId], { METAD_SUBJECT_PREFIX: prefix });
     expect((await metactl(`job show ${jobId}`)).err).toContain('no instance of version 1');
     await start(historyModel(), namespace);
-    expect(await waiting).toMatchObject({ code: 0, json: { state: 'done' } });
+    expect(await waiting.ended).toMatchObject({ code: 0, out: expect.stringContaining('"done"') });
   });
 
   it('find an ended job with a random id, as 0.9 gives it, and no unknown job', async () => {
@@ -148,7 +150,8 @@ async function fill(namespace: string, prefix: string): Promise<void> {
         },
       })),
     );
-  for (let at = 0; at < TRANSACTIONS; at += 1) await write(at);
+  for (let at = 0; at < TRANSACTIONS; at += 10)
+    await Promise.all(Array.from({ length: 10 }, (_, offset) => write(at + offset)));
 }
 
 /** Returns the job's progress while its handler fails at the call after `calls`. */
@@ -246,4 +249,12 @@ describe('on a trimmed log', () => {
     const asked = { lineage: 'a', namespaces: ['c0'] };
     expect((await cluster.request('watch.c1', asked)).error.code).toBe('INVALID_ARGUMENT');
   });
+});
+
+it('finds a job through nodes that have no database', async () => {
+  await cluster.close();
+  cluster = await TestCluster.start({});
+  await (await start(historyModel(), 'shop')).ready();
+  const { jobId } = (await metactl('read-model verify moves -n shop --detach')).json;
+  expect(await metactl(`job wait ${jobId}`)).toMatchObject({ code: 0, json: { state: 'done' } });
 });
