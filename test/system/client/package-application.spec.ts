@@ -14,7 +14,7 @@ import { gpuPoolYaml } from './package/guide-snippets.js';
 import { buildGuideApplication } from './package/nest-application.js';
 import { PackedClient } from './package/packed-client.js';
 
-// Runs all modules of the Nest guide in one application: two instances, with three nodes on three
+// Runs all modules of the Nest reference in one application: two instances, with three nodes on three
 // routed brokers. Each test continues from the state that the previous one left.
 
 let packed: PackedClient;
@@ -86,7 +86,7 @@ const allReported = (name: string) =>
     () => new Set(reportedBy(name)).size === history.length,
   );
 
-describeWith(missingNatsServer(), 'the application of the Nest guide', () => {
+describeWith(missingNatsServer(), 'the application of the Nest reference', () => {
   beforeAll(async () => {
     packed = new PackedClient(await tarballOf('client'));
     folder = buildGuideApplication(packed);

@@ -10,7 +10,7 @@ import { repository, runIn } from '../../../fixtures/packages.js';
 import type { PackedClient } from './packed-client.js';
 
 // Compiles the TypeScript snippets of the client's pages against the packed client, with the
-// compiler options of `nest new`, and runs those that need no database. The Nest guide has its own
+// compiler options of `nest new`, and runs those that need no database. The Nest reference has its own
 // suite, package-application.spec.ts.
 
 const read = (page: string) => readFileSync(join(repository, page), 'utf8');
@@ -87,6 +87,8 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
     beforeAll(() => {
       folder = packed().newFolder('@types/node', 'cel-1', '@bufbuild/protobuf');
       const files = filesOf('docs/guides/testing.md');
+      // This test needs Nest and a database, and read-model/guide.spec.ts runs it.
+      delete files['moves.spec.ts'];
       for (const [at, page] of PAGES.entries()) {
         for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;
         const ownKind = declarationsOf(page);

@@ -5,7 +5,7 @@ import { build, filesOf, gpuPoolYaml } from './guide-snippets.js';
 import type { PackedClient } from './packed-client.js';
 
 /**
- * Combines the modules of the Nest guide, and adds a subscription that copies a snapshot to a table
+ * Combines the modules of the Nest reference, and adds a subscription that copies a snapshot to a table
  * without a key. With HANG set, that subscription stops in the middle of the snapshot.
  */
 const MAIN = `
@@ -118,7 +118,7 @@ export function buildGuideApplication(packed: PackedClient): string {
     'reflect-metadata',
     '@types/node',
   );
-  const files = { ...filesOf('docs/guides/nest.md'), ...filesOf('docs/reference/nest-api.md') };
+  const files = filesOf('docs/reference/nest-api.md');
   for (const [name, before, after, imports] of EDITS) {
     if (!files[name]?.includes(before)) throw new Error(`the guide's ${name} lacks ${before}`);
     files[name] = `${imports}\n${files[name].replace(before, after)}`;

@@ -1,5 +1,5 @@
 // Compiles the guide's model against the packed client, with each supported major version of Nest and
-// TypeORM, and runs the guide's own test. examples/read-models runs models on Nest 12.
+// TypeORM, and runs its test from the testing guide. examples/read-models runs models on Nest 12.
 // @covers tools/packages
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,10 @@ import { commonJs, nodeNext } from '../package/nest-projects.js';
 import { PackedClient } from '../package/packed-client.js';
 
 const read = (path: string) => readFileSync(join(repository, path), 'utf8');
-const files = filesOf('docs/guides/read-models.md');
+const files = {
+  ...filesOf('docs/guides/read-models.md'),
+  'src/moves.spec.ts': filesOf('docs/guides/testing.md')['moves.spec.ts'],
+};
 let packed: PackedClient;
 let database;
 
@@ -33,7 +36,7 @@ afterAll(async () => {
 });
 
 it("shows the guide's class in the README", () => {
-  expect(files['moves.ts']).toContain(filesOf('README.md')['main.ts']);
+  expect(files['src/moves.ts']).toContain(filesOf('README.md')['main.ts']);
 });
 
 it.each([
@@ -45,12 +48,11 @@ it.each([
   const kinds = read('examples/kinds/placement.yaml');
   const sources = {
     ...files,
-    'metad-kinds.ts': generatedKinds(kinds),
-    'metad-cqrs.ts': generateCqrsClasses(parseKinds(kinds)),
+    'src/metad-kinds.ts': generatedKinds(kinds),
+    'src/metad-cqrs.ts': generateCqrsClasses(parseKinds(kinds)),
   };
   mkdirSync(join(folder, 'src'));
-  for (const [name, code] of Object.entries(sources))
-    writeFileSync(join(folder, 'src', name), code);
+  for (const [name, code] of Object.entries(sources)) writeFileSync(join(folder, name), code);
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   const jest = { roots: ['dist'], testRegex: 'spec.js$', transform: {}, testTimeout: 240_000 };
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ private: true, jest }));

@@ -9,10 +9,11 @@ import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
 import { filesOf } from '../../client/package/guide-snippets.js';
 import { unpackClient } from './unpack-client.js';
 
-// Runs the guide to declared commands. It replaces the README's kinds, so it cannot share the cluster
-// of guides.spec.ts. The tests build on each other.
+// Runs the guides to declared commands and subscriptions. They replace the README's kinds, so they cannot
+// share the cluster of guides.spec.ts. nest-path.spec.ts runs the controller. The tests build on each other.
 
 const GUIDE = 'docs/guides/commands.md';
+const SUBSCRIPTIONS = 'docs/guides/subscriptions.md';
 
 const folder = new GuideFolder();
 const project = join(folder.path, 'service');
@@ -32,16 +33,18 @@ async function runSection(section: string): Promise<void> {
   await expectGuideOutput(GUIDE, shell, folder.http, section);
 }
 
-it.each(['Declare', 'Send a command', 'Send commands and handle events in Nest'])(
+it.each(['Declare', 'Send a command', 'Generate the classes'])(
   '%s: every command prints what is shown',
   (section) => runSection(section),
 );
 
 it('compiles the program, which prints what is shown', async () => {
-  for (const [name, code] of Object.entries(filesOf(GUIDE)))
+  for (const [name, code] of Object.entries(filesOf(SUBSCRIPTIONS)))
     writeFileSync(join(project, 'src', name), code);
   runIn(project, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
-  const [, shown] = /^```text\n(.*?)^```$/ms.exec(readFileSync(join(repository, GUIDE), 'utf8'));
+  const [, shown] = /^```text\n(.*?)^```$/ms.exec(
+    readFileSync(join(repository, SUBSCRIPTIONS), 'utf8'),
+  );
   const program = new ProcessUnderTest(join(project, 'dist/main.js'), [], {
     NATS_URL: folder.nats,
   });
