@@ -1,7 +1,7 @@
 import { ALL_NAMESPACES } from '@metad/contract';
 import { CheckFailedError, CliRejectedError, UsageError } from '../../errors.js';
 import { booleanFlag, type FlagValues } from '../flags.js';
-import { confirm } from '../input/confirm.js';
+import { confirm } from '../../confirm.js';
 import { Printer } from '../output/printer.js';
 import { formatTableCell } from '../output/table.js';
 import { historyMetadataOf, requireValidMeta } from '../sending/send.js';
