@@ -33,6 +33,8 @@ export class Reader {
   private readonly unsaved = new Map<string, string>();
   /** The sources that the service runs, and the length of its output when it had started. */
   private started = { sources: '', outputLength: 0 };
+  /** Each page needs the earlier ones, and would otherwise wait in vain. */
+  private hasFailed = false;
 
   constructor(
     private readonly project: string,
@@ -46,6 +48,8 @@ export class Reader {
   }
 
   async follow(steps: readonly Step[]): Promise<void> {
+    if (this.hasFailed) throw new Error('an earlier page has failed');
+    this.hasFailed = true;
     for (const step of steps) {
       if (step.type === 'write') this.unsaved.set(step.path, step.text);
       else if (step.type === 'edit')
@@ -56,6 +60,7 @@ export class Reader {
       }
     }
     await this.save();
+    this.hasFailed = false;
   }
 
   read(path: string): string {
