@@ -13,7 +13,7 @@ import {
 import { timerMsMax } from '../../coordination/lease.js';
 import type { MetadClient } from '../../metad-client.js';
 import { WATCH_REQUEST } from '../../watch/watch-wire.js';
-import { METADATA_CLIENT } from '../metadata-client.module.js';
+import { METADATA_CLIENT } from '../client-token.js';
 import {
   findingOf,
   judgeCache,
