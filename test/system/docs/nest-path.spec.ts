@@ -21,11 +21,12 @@ const path = pagesOfPath();
 const pages = path.slice(path.indexOf(INSTALL) + 1);
 
 const installation = newFolder();
-let installed: string;
+let installed: Promise<string>;
 
 beforeAll(async () => {
   const [, section] = readPage(INSTALL).split('## Start a Nest project\n');
-  installed = await installProject(installation, stepsOf(section));
+  installed = installProject(installation, stepsOf(section));
+  await installed;
 }, installTimeoutMs);
 afterAll(() => rmSync(installation, { recursive: true, force: true }));
 
@@ -35,7 +36,7 @@ function followPathOn(database: 'postgres' | 'pglite'): void {
 
   beforeAll(async () => {
     project = newFolder();
-    copyProject(installed, project);
+    copyProject(await installed, project);
     const ports = { http: await testPort(), nats: await testPort(), service: await testPort() };
     reader = new Reader(project, database, ports);
   });
