@@ -140,6 +140,9 @@ export class Reader {
       return (ready.test(text) || failed.test(text)) && text;
     }).catch(() => service.text);
     expect(output).toMatch(ready);
+    // Nest logs its start before it listens.
+    const url = `http://127.0.0.1:${this.ports.service}`;
+    await eventually('the service listens', () => fetch(url, { method: 'HEAD' }));
     this.started = { sources, outputLength: service.text.length };
   }
 }
