@@ -112,7 +112,8 @@ export const showRecordHistory = subcommandWithRequestTimeout(
 
 /**
  * Formats a change as a line with its time, type and actor, followed by a line with its data. Key
- * fields are omitted, because the user supplied the id.
+ * fields are omitted, because the user supplied the id. The others are sorted by name, because the
+ * reply has them in no fixed order.
  */
 function changeText(change: OutputTableRow, key: readonly string[]): string {
   const version = (change['record'] as OutputTableRow | null | undefined)?.['version'];
@@ -120,6 +121,7 @@ function changeText(change: OutputTableRow, key: readonly string[]): string {
   const data = Object.entries((change['data'] ?? {}) as OutputTableRow).filter(
     ([name]) => !key.includes(name),
   );
+  data.sort(([one], [other]) => (one < other ? -1 : 1));
   const said = formatFieldsAsKeyValuePairs(Object.fromEntries(data));
   return said === '' ? first : `${first}\n    ${said}`;
 }
