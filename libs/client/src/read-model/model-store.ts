@@ -57,11 +57,8 @@ class MissingStateError extends Error {
 
 /** Creates the schemas of one version of a read model, and reads and writes its `ModelState`. */
 export class ModelStore {
-<<<<<<< HEAD
   /** Throws if this instance must leave the schema to others. Every update calls it. */
   checkMayUpdate: (state: ModelState) => void = () => undefined;
-=======
->>>>>>> jobs
   /** Null unless the model needs the history of all namespaces. */
   namespaces: KnownNamespaces | null = null;
   private readonly table: string;
