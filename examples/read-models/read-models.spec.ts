@@ -218,12 +218,10 @@ async function restoreCompleteBackup(name: string, env: NodeJS.ProcessEnv = {}):
   await restoreOnlyNode(cluster, backup, { env });
 }
 
-/** The changes of a bill that begins at a horizon. */
-const changesSince = (
-  horizon: string,
-) => `SELECT namespace, record_id, valid_from_index, step, record,
-  CASE type WHEN 'HistoryBegins' THEN '${horizon}' ELSE valid_from END AS valid_from
-  FROM (${CHANGES}) retained`;
+/** The changes of a bill that begins at the present horizons. Each partition has its own. */
+const CHANGES_SINCE_HORIZON = `SELECT namespace, record_id, valid_from_index, step, record::jsonb,
+  CASE type WHEN 'HistoryBegins' THEN horizon.at ELSE valid_from END AS valid_from
+  FROM history LEFT JOIN history_horizon horizon USING (partition) WHERE kind = 'volume'`;
 
 async function createRecords(): Promise<void> {
   await send('fleet', 'PutCell', { cell: 'ber', slots: 100 });
@@ -443,7 +441,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
       'the bill follows',
       async () => (await statusOf('bill')).state === 'following',
     );
-    await expectRightRows(changesSince(await readHistorySince()));
+    await expectRightRows(CHANGES_SINCE_HORIZON);
   });
 
   it('keeps its totals through a restore and a change of the layout, under a retention policy', async () => {
@@ -453,7 +451,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await expectProvisioned(pool);
     // The copy has negative indexes, so that it precedes the later changes in any layout.
     await sql(`CREATE TABLE public.billed AS SELECT namespace, record_id, valid_from_index - 1000000 AS valid_from_index,
-      step, record, valid_from FROM (${changesSince(historySince)}) changes`);
+      step, record, valid_from FROM (${CHANGES_SINCE_HORIZON}) changes`);
     const changes = `TABLE public.billed UNION ALL SELECT namespace, record_id, valid_from_index, step, record, valid_from
       FROM (${CHANGES}) later
       WHERE type <> 'HistoryBegins' AND valid_from > (SELECT max(valid_from) FROM public.billed)`;

@@ -45,8 +45,8 @@ export interface ReadModelHandler {
    */
   onNamespaceErased?(namespace: string, tables: Tables): Promise<void> | void;
   /**
-   * Receives each record that existed at the horizon of a trimmed log, before the retained events. With
-   * `needs: 'records'`, it receives the records of the kinds that have no event for a put.
+   * Receives each record that existed at the horizon of a trimmed log, before the retained events. Each
+   * partition has its own horizon. With `needs: 'records'`, it receives the records of the kinds that have no event for a put.
    */
   onBase?(record: RecordBody, horizon: Date, tables: Tables): Promise<void> | void;
 }
