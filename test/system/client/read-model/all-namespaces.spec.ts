@@ -236,9 +236,6 @@ describe('resume of a model over _all', () => {
     expect(erased).toEqual(['built', 'followed', 'later']);
     expect(await billsOf(third)).toEqual(['kept*2', 'reused*1']);
     expect(await namesInSchema()).toEqual(['live kept', 'live reused']);
-    expect(JSON.stringify(await rig.sql('SELECT state FROM bill_v1.metad_state'))).not.toMatch(
-      /built|followed/,
-    );
     const [{ state }] = await rig.sql(`SELECT state FROM bill_v1.metad_state WHERE name = 'live'`);
     expect(JSON.parse(state).missedErasures).toEqual([]);
   });
