@@ -463,7 +463,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await restoreCompleteBackup('trimmed-backup', gathering.settings);
     await expectModelsToGoOn(historySince, changes);
     await cluster.jobsEnded();
-    await new LayoutChange(cluster, '--gather fleet --partitions 3').run();
+    await new LayoutChange(cluster, '--gather * --partitions 3').run();
     await expectModelsToGoOn(historySince, changes);
   });
 });
