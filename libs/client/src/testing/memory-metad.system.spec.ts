@@ -34,6 +34,47 @@ describe('MemoryMetad', () => {
     expect(() => new MemoryMetad({ kinds: [job] })).toThrow(message);
   });
 
+  describe('shows in GetHistory', () => {
+    const pool = { region: 'eu', pool: 'a' };
+    const historyIn = async (client) =>
+      (await client.query('GetHistory', { kind: 'gpu-pool', id: 'eu/a' })).items;
+
+    it.each([{}, { kind: 'gpu-pool', id: 'eu/a' }])(
+      'nothing of what the erasure %j has removed',
+      async (record) => {
+        for (const client of [metad, metad.in('other')]) {
+          await client.command('PutGpuPool', { ...pool, size: 1 });
+          await client.command('DeleteGpuPool', pool);
+        }
+        await memory.erase({ namespace: 'prod', ...record });
+        await metad.command('PutGpuPool', { ...pool, size: 2 });
+        expect(await historyIn(metad)).toMatchObject([{ record: { data: { size: 2 } } }]);
+        expect(await historyIn(metad.in('other'))).toHaveLength(2);
+      },
+    );
+
+    it('one row for the versions before the horizon', async () => {
+      for (const size of [1, 2]) await metad.command('PutGpuPool', { ...pool, size });
+      await memory.trim();
+      await metad.command('DeleteGpuPool', pool);
+      expect(await historyIn(metad)).toMatchObject([
+        { type: 'HistoryBegins', data: {}, record: { data: { size: 2 } } },
+        { type: 'GpuPoolDeleted', record: null },
+      ]);
+      await memory.trim();
+      expect(await historyIn(metad)).toEqual([]);
+    });
+
+    it('the default of a field that was added later', async () => {
+      const job = { kind: 'job', about: 'A job', key: ['name'] };
+      await memory.applyKind(job);
+      await metad.command('PutJob', { name: 'a' });
+      await memory.applyKind({ ...job, fields: { tries: { type: 'integer', default: 3 } } });
+      const { items } = await metad.query('GetHistory', { kind: 'job', id: 'a' });
+      expect(items[0].record.data).toEqual({ name: 'a', tries: 3 });
+    });
+  });
+
   it('decides by the rules of the service', async () => {
     const { version } = await metad.command('AssignResource', { ...resource, node: 'n1' });
     await metad.command('AssignResource', { ...resource, node: 'n2' }, { expect: { version } });

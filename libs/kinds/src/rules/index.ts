@@ -166,7 +166,7 @@ export {
   withFieldHistory,
 } from './computed/field-history.js';
 export type { FieldHistory } from './computed/field-history.js';
-export { convertPastRecord } from './computed/past-record.js';
+export { convertPastRecord, presentPastRecord } from './computed/past-record.js';
 export {
   changesReferences,
   referenceName,

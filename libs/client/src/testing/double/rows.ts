@@ -1,11 +1,5 @@
-import type { RecordBody } from '@metad/contract';
 import { toApiRecordBody } from '@metad/state-machine';
-import {
-  commandIdOf,
-  formatIsoTime,
-  type RecordChange,
-  type StoredRecord,
-} from '@metad/eventsourcing';
+import { formatIsoTime, type StoredRecord } from '@metad/eventsourcing';
 import {
   awaitedWorkOf,
   buildFieldReader,
@@ -20,6 +14,7 @@ import {
   type ShardMapData,
 } from '@metad/kinds';
 import type { CursorKey, ListQuery } from '@metad/kinds/queries';
+import { listHistory } from './memory-history.js';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 type Params = Readonly<Record<string, unknown>>;
@@ -141,47 +136,6 @@ const countBy =
     }));
   };
 
-/** Implements `GetHistory`: returns one item per change of a record. */
-const history =
-  (partitions: MemoryPartitions): List =>
-  (_records, { kind, id }) =>
-    partitions.partitions().flatMap((partition) => {
-      const past = partitions.after(partition).flatMap((entry) => {
-        const ofIt = ({ key, kind: its }: RecordChange): boolean => its === kind && key === id;
-        return entry.changes.filter(ofIt).map((change, step) => ({ entry, change, step }));
-      });
-      return past.map(({ entry, change, step }) => {
-        const { namespace, type, data, after } = change;
-        const next = past.find(
-          (one) => one.change.namespace === namespace && one.change.version > change.version,
-        );
-        const { index, time, command, actor, provedBy, reason } = entry;
-        const span = {
-          validFrom: formatIsoTime(time),
-          validTo: next === undefined ? null : formatIsoTime(next.entry.time),
-        };
-        const whose = { command, commandId: commandIdOf(change, entry), actor, provedBy, reason };
-        const known = Object.entries(whose).filter(([, value]) => value !== null);
-        const record: RecordBody | null = after && toApiRecordBody(after);
-        return {
-          key: [namespace, id as string, partition, index, step],
-          item: {
-            kind,
-            namespace,
-            id,
-            type,
-            data,
-            record,
-            partition,
-            index,
-            ...span,
-            ...Object.fromEntries(known),
-            ...change.origin,
-          },
-        };
-      });
-    });
-
 /** Returns the implementation of each list query that `MemoryMetad` supports, by query name. */
 export function createListQueries(partitions: MemoryPartitions): ReadonlyMap<string, List> {
   const { declarations, declarationsWithLocks } = partitions.now;
@@ -194,6 +148,9 @@ export function createListQueries(partitions: MemoryPartitions): ReadonlyMap<str
     ['ListRoutes', routes],
     ['ListServices', services],
     ['CountBy', countBy(declarations)],
-    ['GetHistory', history(partitions)],
+    [
+      'GetHistory',
+      (_records, { kind, id }) => listHistory(partitions, kind as string, id as string),
+    ],
   ]);
 }
