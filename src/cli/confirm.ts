@@ -18,10 +18,10 @@ export async function confirm(
   });
   asking.prompt();
   try {
-    const { done, value: answer } = await asking[Symbol.asyncIterator]().next();
+    const line = await asking[Symbol.asyncIterator]().next();
     // Ctrl-C and Ctrl-D leave the cursor after the question.
-    if (done) output.write('\n');
-    else if (/^y(es)?$/i.test(answer.trim())) return;
+    if (line.done) output.write('\n');
+    else if (/^y(es)?$/i.test(line.value.trim())) return;
   } finally {
     // An open readline interface keeps the process alive and the terminal in raw mode.
     asking.close();
