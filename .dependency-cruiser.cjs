@@ -85,6 +85,18 @@ module.exports = {
       to: { path: '^src/dashboard/' },
     },
     {
+      name: 'the-dashboard-imports-only-served-libraries',
+      comment:
+        'A node serves only these folders to the browser, where another import leaves the page blank.',
+      severity: 'error',
+      from: { path: '^src/dashboard/page/', pathNot: SPEC },
+      to: {
+        path: '^libs/',
+        pathNot: ['^libs/contract/src/status/', '^libs/kinds/src/index\\.ts$'],
+        dependencyTypesNot: ['type-only'],
+      },
+    },
+    {
       name: 'jetstream-is-loaded-on-first-use',
       comment: 'A node without buckets must not load the JetStream library.',
       severity: 'error',

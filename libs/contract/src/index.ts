@@ -179,7 +179,6 @@ export {
   formatJobId,
   isJobIdOf,
   JOB_CANCELLED_ERROR,
-  NAMESPACE_ERASURE_KIND,
   READ_MODEL_LIMITS,
   type ModelAnswer,
   type ModelQuestion,

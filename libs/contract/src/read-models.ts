@@ -23,9 +23,6 @@ export const READ_MODEL_LIMITS = {
   problemMs: 60_000,
 } as const;
 
-/** Stands for the kind in a failure at the erasure of a namespace. The id is then the namespace. */
-export const NAMESPACE_ERASURE_KIND = '_namespace';
-
 /** The error in the outcome of a cancelled job. Instances of 0.9 write the same text. */
 export const JOB_CANCELLED_ERROR = 'the job was cancelled';
 

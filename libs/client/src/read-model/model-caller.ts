@@ -1,4 +1,4 @@
-import { NAMESPACE_ERASURE_KIND } from '@metad/contract';
+import { NAMESPACE_ERASURE_KIND } from '@metad/contract/status';
 import { copyData, copyRecord } from '../copy.js';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import { eventArgumentsOf } from '../cqrs/event-arguments.js';

@@ -1,4 +1,5 @@
-import { NAMESPACE_ERASURE_KIND, type ReadModelFailure } from '@metad/contract';
+import type { ReadModelFailure } from '@metad/contract';
+import { NAMESPACE_ERASURE_KIND } from '@metad/contract/status';
 import { formatDateTime } from '../parts/format.js';
 import { TruncatedText } from '../parts/parts.js';
 import { recordSearchToUrlFragment } from '../records/record-address.js';
