@@ -135,6 +135,10 @@ const PREPARATIONS = {
   'recover inspect': () => cluster.kill('n2', 'n3'),
   'secret rotate': () => appendFileSync(join(folder, 'keys'), `\n${generateFieldKey().line}`),
   edit: () => writeRecords(),
+  async 'delete --all -n acme --dry-run'() {
+    await cluster.client.in('acme').command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
+    await cluster.settled();
+  },
 };
 
 async function writeRecords() {
