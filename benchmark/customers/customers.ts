@@ -10,7 +10,7 @@ import { connectBackEnd, createRecord, INBOX_PREFIXES } from './clients.js';
 import { measureCreations } from './creations.js';
 import { measureIdleEntries } from './idle-back-end.js';
 
-const FULL = { customers: 10_000, records: 50_000, idleSeconds: 15 };
+const FULL = { customers: 10_000, records: 50_000, idleSeconds: 30 };
 const QUICK = { customers: 1_500, records: 2_000, idleSeconds: 5 };
 type Size = typeof FULL;
 const databasePort = 20535;

@@ -83,8 +83,8 @@ export async function measureIdleEntries(
     const hasAll = (): true | null => Math.min(billed.size, reconciled.size) >= customers || null;
     await eventually('the back end to catch up', async () => hasAll(), catchUpMsMax);
     await reconciler.idle();
-    // The read model reports its last position.
-    await sleep(2_000);
+    // Up to 10 s after its last command, each partition still logs an entry that compares its replicas.
+    await sleep(12_000);
     const before = await countEntries(servers);
     await sleep(seconds * 1_000);
     const entries = (await countEntries(servers)) - before;

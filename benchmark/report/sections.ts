@@ -877,7 +877,7 @@ export const SECTIONS: readonly Section[] = [
       'alternating turns with 256 commands outstanding. Its requests go through any of three nodes, ' +
       'which have no tables. The first table shows the CPU time per creation, and the ratios compare ' +
       'the sum of nodes and broker. The service then sends one command to each customer at once, ' +
-      'with a timeout of 60 s. The idle back end has a reconciler and a read model over `_all`, and is observed for 15 s.',
+      'with a timeout of 60 s. The idle back end has a reconciler and a read model over `_all`, and is observed for 30 s.',
     grid: {
       subjects: [
         ['spread, one inbox', 'Spread, with the login for all namespaces'],
