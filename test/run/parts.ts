@@ -11,7 +11,8 @@ export const partSecondsMax = 6_500;
 
 /** The areas of each part. All other areas belong to the part `cluster`. */
 const AREAS: Readonly<Record<string, readonly string[]>> = {
-  reads: ['projection', 'query', 'events', 'watch', 'bucket', 'dashboard', 'client', 'go'],
+  reads: ['projection', 'query', 'events', 'watch', 'bucket', 'dashboard'],
+  clients: ['client', 'go'],
   tools: ['cli', 'deploy', 'docs', 'packages', 'dev-cluster', 'demo'],
   operations: ['admin', 'backup'],
   releases: ['releases', 'compat'],
@@ -20,7 +21,7 @@ const AREAS: Readonly<Record<string, readonly string[]>> = {
 /** A suite that boots machines is a part of its own, which has the suite's name. */
 export function partOf(suite: Suite): string {
   if (bootsMachines(suite)) return basename(suite.path, '.machine.spec.ts');
-  if (suite.path.startsWith('examples/')) return 'tools';
+  if (suite.path.startsWith('examples/')) return 'clients';
   const [area = ''] = foldersOf(suite.path);
   return Object.keys(AREAS).find((part) => AREAS[part]?.includes(area)) ?? 'cluster';
 }
