@@ -545,12 +545,13 @@ describe('the secondary indexes of a rebuild', () => {
 
 describe('a switch', () => {
   /** Switches to new tables, and returns the messages of its transaction. Each is a round trip. */
-  async function messagesOfSwitch(name: string): Promise<string[]> {
+  async function messagesOfSwitch(name: string, hasWideRows: boolean): Promise<string[]> {
     work(1, 100);
     await caughtUp();
     const run = await begin(name, { source: 'log' });
     await run.build();
     await run.verify();
+    run.version.hasWideRows = hasWideRows;
     const query = jest.spyOn(Client.prototype, 'query');
     await run.activate();
     const messages = query.mock.calls.map(([one], at) => ({
@@ -564,10 +565,15 @@ describe('a switch', () => {
     return texts.slice(0, texts.indexOf('COMMIT') + 1);
   }
 
-  it.each(['resource', 'history'])('holds its locks on %s for few round trips', async (name) => {
-    const messages = await messagesOfSwitch(name);
+  it.each([
+    ['resource', 11, false],
+    ['history', 11, true],
+    // Below feature level 10, the switch must ask under its lock whether another node has widened the views.
+    ['history', 12, false],
+  ])('holds its locks on %s for %i round trips', async (name, roundTrips, hasWideRows) => {
+    const messages = await messagesOfSwitch(name, hasWideRows);
     const blockingReaders = messages.slice(messages.findIndex((one) => one.includes(' VIEW ')));
-    expect([messages.length, blockingReaders.length]).toEqual([11, 2]);
+    expect([messages.length, blockingReaders.length]).toEqual([roundTrips, 2]);
   });
 
   it('is followed by a reload whose round trips do not grow with the projections', async () => {
