@@ -18,7 +18,7 @@ import {
   Transaction,
 } from './index.js';
 
-let [memory, app, warnings] = [] as any[];
+let memory, app, warnings;
 const resource = (tenantId, resourceId = 'r') => ({ tenantId, resourceId, node: 'n1' });
 
 beforeEach(() => void ([memory, warnings] = [new MemoryMetad(), []]));
