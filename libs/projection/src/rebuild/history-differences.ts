@@ -4,9 +4,11 @@ import { readTableHorizon } from '../checkpoint/history-horizon.js';
 import { findErasedRows } from '../erasure/erased-rows.js';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { VersionedTable } from '../processor/projection-version.js';
+import { RowDigest } from '../table/row-digest.js';
 import { canonicalRowText, parseRowText } from '../table/row-text.js';
 import { rowKeyOf, encodeCopyRow, parseCopyRow, type Row } from '../table/table-shape.js';
 import { identityKey, identityOfRow, startRowOf } from '../trim/base-rows.js';
+import { endOfRange, type RangeDigests } from './range-digests.js';
 import { recordPages } from './record-pages.js';
 import {
   differingColumns,
@@ -15,7 +17,7 @@ import {
   type RowDifference,
   type PartitionRowScanParams,
 } from './row-differences.js';
-import { scanTableRows } from './row-scan.js';
+import { scanTableRows, type LogSpan } from './row-scan.js';
 
 /** Reads the log entries that are still available, for the verification of history tables. */
 export interface RetainedLogEntryReader {
@@ -37,19 +39,19 @@ export interface ComparedLog extends RetainedLogEntryReader, RecordSource {
   isCompacted?(error: unknown): boolean;
 }
 
-/** Number of log entries compared at a time, which limits memory use. */
-const entriesMax = 1_000;
 const END_OF_TABLE = asLogIndex(Number.MAX_SAFE_INTEGER);
 
-type MissingRows = readonly (readonly [VersionedTable, Row])[];
+type TableRows = readonly (readonly [VersionedTable, Row])[];
 
 /**
  * Finds the rows of a history table that differ from the log. `end` is the table's checkpoint. The
  * comparison begins at the table's horizon or at the oldest available entry, whichever is later. A
- * row that a later entry erases is not reported as missing.
+ * row that a later entry erases is not reported as missing. `stored` must come from the same
+ * database snapshot.
  */
 export async function compareHistoryTableWithLog(
   scan: PartitionRowScanParams,
+  stored: RangeDigests,
   log: ComparedLog,
   end: LogIndex,
 ): Promise<readonly RowDifference[]> {
@@ -59,18 +61,17 @@ export async function compareHistoryTableWithLog(
   const horizon = await readTableHorizon(session, version, partition);
   let after = asLogIndex(Math.max(horizon?.index ?? 0, await log.lowestCursor(partition)));
   let isErased: ((row: Row) => boolean) | undefined;
-  const addUnlessErased = async (missing: MissingRows): Promise<void> => {
+  const addUnlessErased = async (missing: TableRows): Promise<void> => {
     for (const [table, row] of missing) {
       isErased ??= await findErasures(scan, log, after, end);
       if (!isErased(row)) found.add(table, rowKeyOf(table.shape, row), 'missing');
     }
   };
   const compareNextEntries = async (): Promise<void> => {
-    const entries = await log.read(partition, after, Math.min(entriesMax, end - after));
-    const to = entries.at(-1)?.index;
-    if (to === undefined)
-      throw new Error(`the log of partition ${partition} has no entry after index ${after}`);
-    await addUnlessErased(await compareRange(scan, found, entries, after, to));
+    const to = asLogIndex(Math.min(endOfRange(after + 1), end));
+    const expected = await regenerateRows(scan, log, { after, to });
+    if (!expected.digest.equals(stored.at(partition, to)))
+      await addUnlessErased(await compareRange(scan, found, expected.rows, { after, to }));
     after = to;
   };
   // If retention overtakes the comparison, a new attempt would only be overtaken again.
@@ -89,26 +90,31 @@ export async function compareHistoryTableWithLog(
   }
   while (after < end && !found.isFull) await compareNextEntries().catch(skipCompactedEntries);
   // No row may lie beyond the checkpoint.
-  await compareRange(scan, found, [], end, END_OF_TABLE);
+  await compareRange(scan, found, [], { after: end, to: END_OF_TABLE });
   return found.all;
 }
 
 /**
- * Compares the stored rows in a range of log indexes with the rows of `entries`. Adds the changed and
+ * Compares the stored rows in a range of log indexes with `expectedRows`. Adds the changed and
  * unexpected rows to `found`, and returns the missing ones.
  */
 async function compareRange(
   scan: PartitionRowScanParams,
   found: RowDifferenceCollector,
-  entries: readonly AppliedEntry[],
-  after: LogIndex,
-  to: LogIndex,
-): Promise<MissingRows> {
-  const { session, partition, slices } = scan;
+  expectedRows: TableRows,
+  span: LogSpan,
+): Promise<TableRows> {
+  const { session, version, partition, slices } = scan;
   const missing: (readonly [VersionedTable, Row])[] = [];
-  for (const [table, expected] of await regenerateRows(scan, entries)) {
+  for (const table of version.tables) {
     const { shape } = table;
-    for await (const rows of scanTableRows(session, table, partition, { after, to })) {
+    const expected = new Map<string, { readonly row: Row; readonly text: string }>();
+    for (const [, row] of expectedRows.filter(([of]) => of === table)) {
+      if (slices.isOver) await slices.next();
+      const text = encodeCopyRow(row);
+      expected.set(keyTextOf(text, shape.keyColumns), { row, text });
+    }
+    for await (const rows of scanTableRows(session, table, partition, span)) {
       for (const { text } of rows) {
         if (slices.isOver) await slices.next();
         const stored = canonicalRowText(shape.columns, text);
@@ -135,7 +141,7 @@ async function findMissingStartRows(
   { session, version, partition, slices }: PartitionRowScanParams,
   log: ComparedLog,
   horizon: LogIndex,
-): Promise<MissingRows> {
+): Promise<TableRows> {
   const [table] = version.tables;
   if (!table) return [];
   const started = new Set<string>();
@@ -163,32 +169,38 @@ async function findMissingStartRows(
 const keyTextOf = (rowText: string, keyColumns: number): string =>
   rowText.split('\t', keyColumns).join('\t');
 
-type RowsByKeyText = Map<string, { readonly row: Row; readonly text: string }>;
-
-/** Returns the rows that the entries produce in each table. */
+/** Returns the rows that the entries in a range of log indexes produce, and their digest. */
 async function regenerateRows(
-  { version, slices }: PartitionRowScanParams,
-  entries: readonly AppliedEntry[],
-): Promise<ReadonlyMap<VersionedTable, RowsByKeyText>> {
-  const rows = new Map<VersionedTable, RowsByKeyText>();
-  for (const table of version.tables) rows.set(table, new Map());
+  { version, partition, slices }: PartitionRowScanParams,
+  log: ComparedLog,
+  { after, to }: LogSpan,
+): Promise<{ rows: TableRows; digest: RowDigest }> {
+  const rows: (readonly [VersionedTable, Row])[] = [];
+  const digest = new RowDigest();
   const sink: RowSink = {
     append: (shape, row) => {
-      const text = encodeCopyRow(row);
-      rows.get(version.tableOf(shape))?.set(keyTextOf(text, shape.keyColumns), { row, text });
+      const table = version.tableOf(shape);
+      rows.push([table, row]);
+      digest.add(table.seed, row);
     },
     replace: () => {
       throw new TypeError(`projection ${version.name} is append-only and cannot replace rows`);
     },
   };
-  for (const entry of entries) {
-    for (const change of [...entry.changes, ...entry.prolonged]) {
-      if (version.handles(change.type))
-        version.definition.handler.handle(createEvent(change, entry), sink);
+  for (let index = after; index < to;) {
+    const entries = await log.read(partition, index, to - index);
+    if (entries.length === 0)
+      throw new Error(`the log of partition ${partition} has no entry after index ${index}`);
+    for (const entry of entries) {
+      for (const change of [...entry.changes, ...entry.prolonged]) {
+        if (version.handles(change.type))
+          version.definition.handler.handle(createEvent(change, entry), sink);
+      }
+      ({ index } = entry);
+      if (slices.isOver) await slices.next();
     }
-    if (slices.isOver) await slices.next();
   }
-  return rows;
+  return { rows, digest };
 }
 
 /**

@@ -6,6 +6,7 @@ import { RowDigest } from '../table/row-digest.js';
 import { canonicalRowText, parseRowText, rowTextSql } from '../table/row-text.js';
 import { quoteIdentifier } from '../table/statements.js';
 import type { Row } from '../table/table-shape.js';
+import type { RangeDigests } from './range-digests.js';
 
 const FETCH_ROWS = 2_000;
 
@@ -19,7 +20,7 @@ interface ScannedRow {
  * A range of log indexes, used to select rows of an append-only table, whose first column is the
  * log index.
  */
-interface LogSpan {
+export interface LogSpan {
   readonly after: LogIndex;
   readonly to: LogIndex;
 }
@@ -85,11 +86,15 @@ export async function* readAppendedRows(
   }
 }
 
-/** Computes each partition's digest from the rows that are stored in the tables. */
+/**
+ * Computes each partition's digest from the rows that are stored in the tables. Pass `ranges` only for
+ * append-only tables.
+ */
 export async function digestStoredRows(
   session: SqlSession,
   tables: readonly VersionedTable[],
   slices: TimeSlicer,
+  ranges?: RangeDigests,
 ): Promise<ReadonlyMap<PartitionId, RowDigest>> {
   const digests = new Map<PartitionId, RowDigest>();
   for (const table of tables) {
@@ -98,8 +103,9 @@ export async function digestStoredRows(
       for (const { partition, text } of rows) {
         let digest = digests.get(partition);
         if (!digest) digests.set(partition, (digest = new RowDigest()));
+        const range = ranges?.at(partition, Number.parseInt(text, 10));
         if (writes === 'sum') digest.include(table, parseRowText(columns, text));
-        else digest.addText(table.seed, canonicalRowText(columns, text));
+        else digest.addText(table.seed, canonicalRowText(columns, text), range);
         if (slices.isOver) await slices.next();
       }
     }

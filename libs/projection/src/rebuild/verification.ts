@@ -27,6 +27,7 @@ import {
   type RowDifference,
 } from './row-differences.js';
 import { findMissingTableIndexes } from './missing-indexes.js';
+import { RangeDigests } from './range-digests.js';
 import type { RecordStream } from './record-pages.js';
 import { digestStoredRows } from './row-scan.js';
 import type { Row } from '../table/table-shape.js';
@@ -233,11 +234,12 @@ async function verify(
   const slices = new ThrottledTimeSlicer(ports);
   const cursors = await frozenCursors(session, version);
   ports.onSnapshot?.();
-  const found = await digestStoredRows(session, version.tables, slices);
-  const partitions: PartitionFinding[] = [];
-  const differences: RowDifference[] = [];
   const isPresent = version.definition.handler.rowsOf !== undefined;
   const isPast = !isPresent && version.tables.every(({ shape }) => shape.writes === 'append');
+  const ranges = isPast ? new RangeDigests() : undefined;
+  const found = await digestStoredRows(session, version.tables, slices, ranges);
+  const partitions: PartitionFinding[] = [];
+  const differences: RowDifference[] = [];
   for (const cursor of cursors) {
     const { partition, index } = cursor;
     const rows = found.get(partition) ?? new RowDigest();
@@ -248,8 +250,8 @@ async function verify(
     if (isPresent && !finding.equal) {
       const expected = createExpectedRowIterator(version, cursor, source, slices);
       differing = (await findRowDifferences(scan, expected)).all;
-    } else if (isPast && !(finding.equal && ports.isFreshlyBuilt === true)) {
-      differing = await compareHistoryTableWithLog(scan, source, index);
+    } else if (ranges && !(finding.equal && ports.isFreshlyBuilt === true)) {
+      differing = await compareHistoryTableWithLog(scan, ranges, source, index);
     }
     partitions.push({ ...finding, equal: finding.equal && differing.length === 0 });
     differences.push(...differing);

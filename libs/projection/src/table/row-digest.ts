@@ -76,9 +76,15 @@ export class RowDigest {
 
   /**
    * Adds a row to the digest, for callers that have already encoded the row in COPY's text format.
+   * The row is also added to `other`, without being hashed again.
    */
-  addText(seed: number, text: string): void {
+  addText(seed: number, text: string, other?: RowDigest): void {
     mix(seed, text);
+    this.addLastHash();
+    other?.addLastHash();
+  }
+
+  private addLastHash(): void {
     this.move(lane.high, lane.low);
     this.rows += 1;
   }
