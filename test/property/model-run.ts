@@ -93,6 +93,7 @@ export class ModelRun {
     const digest = new RecordSetDigest();
     for (const record of recordsOf(machine)) digest.add(recordHash(record));
     same(digest.toString(), machine.digest());
+    this.log.checkReplay();
     const at = cut % (entries.length + 1);
     const copy = await this.log.restored(this.log.replay(asLogIndex(at)));
     for (const entry of entries.slice(at)) copy.apply(entry, undefined);

@@ -209,6 +209,7 @@ describe('a randomly generated dynamic kind', () => {
       const { columns } = tableDefinitionForKind(kind.declaration);
       expect(new Set(columns.map(({ name }) => name)).size).toBe(columns.length);
       mustBeAsDeclared(log, kind);
+      log.checkReplay();
       const at = cut % (log.entries.length + 1);
       const copy = await log.restored(log.replay(at as never));
       for (const entry of log.entries.slice(at)) copy.apply(entry, undefined);

@@ -117,6 +117,11 @@ interface PartitionMachineOptions {
   readonly hashSeed?: number;
   /** The feature levels that this binary supports. */
   readonly levels?: FeatureLevels;
+  /**
+   * True if only the applied entries, the records and the digests are read. They are the same as
+   * on a replica, but the state machine saves the work that only replies and snapshots need.
+   */
+  readonly isReplay?: boolean;
 }
 
 /** What a new layout continues from, if it replaces a partition. */
@@ -411,6 +416,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   capture(): StateSnapshot {
+    invariant(this.options.isReplay !== true, 'a snapshot needs the outcomes that a replay omits');
     return capturePartitionSnapshot(this.state);
   }
 
@@ -729,7 +735,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   private emptyState(): UserPartitionState {
-    const { registry, hashSeed = 0 } = this.options;
+    const { registry, hashSeed = 0, isReplay } = this.options;
     return {
       index: 0 as LogIndex,
       term: 0 as Term,
@@ -739,8 +745,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       settings: DEFAULT_STATE_MACHINE_SETTINGS,
       kinds: ActiveKinds.only(registry),
       partialKindsDiff: null,
-      records: new RecordStore(registry, hashSeed),
-      remembered: new DeduplicationTable(hashSeed),
+      records: new RecordStore(registry, hashSeed, isReplay),
+      remembered: new DeduplicationTable(hashSeed, isReplay),
       latestTime: 0,
       retention: null,
       transactions: new TransactionTable(),

@@ -52,6 +52,7 @@ export class LogReplaySource implements LogReplayDependencies {
       partition,
       registry: this.registry,
       sink: onApplied,
+      isReplay: true,
     });
     return {
       apply: (entry, attachment) => machine.apply(entry, attachment),

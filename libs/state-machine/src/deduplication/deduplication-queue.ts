@@ -111,16 +111,19 @@ export class DeduplicationQueue {
    * determines when the command expires.
    */
   add(command: DeduplicationEntry, namespace: number, age: CumulativeLeaderTimeMs): void {
-    const row = this.next & ROW_NUMBER_WRAP_MASK;
-    parseCommandId(command.commandId);
-    this.rows.put(row, parsedCommandIdBuffer, command, age, namespace);
-    this.index.add(row, this.rows.hashOfId(parsedCommandIdBuffer));
-    this.next += 1;
+    const row = this.addRow(command, namespace, age);
     this.bytes += command.bytes;
     this.rows.setText(
       row,
       this.texts.push(`O${command.bytes} ${encodeCommandOutcome(command.outcome)}\n`),
     );
+  }
+
+  /** Appends an applied command with a brief outcome. The outcomes before it become brief too. */
+  addBrief(command: DeduplicationEntry, namespace: number, age: CumulativeLeaderTimeMs): void {
+    while (this.full > 0) this.shorten();
+    this.addRow(command, namespace, age);
+    this.brief = this.next;
   }
 
   /**
@@ -221,6 +224,19 @@ export class DeduplicationQueue {
       this.rows.setText((this.brief + at) & ROW_NUMBER_WRAP_MASK, text);
       this.bytes += this.texts.numberAt(text);
     }
+  }
+
+  private addRow(
+    command: DeduplicationEntry,
+    namespace: number,
+    age: CumulativeLeaderTimeMs,
+  ): number {
+    const row = this.next & ROW_NUMBER_WRAP_MASK;
+    parseCommandId(command.commandId);
+    this.rows.put(row, parsedCommandIdBuffer, command, age, namespace);
+    this.index.add(row, this.rows.hashOfId(parsedCommandIdBuffer));
+    this.next += 1;
+    return row;
   }
 
   private textOf(number: number): number {

@@ -39,7 +39,11 @@ export class DeduplicationTable {
   private readonly queues: DeduplicationQueue[];
   readonly forgotten = new EvictedCommandIds();
 
-  constructor(private readonly hashSeed: number) {
+  /** A table with `isBrief` recognizes the same retries, but stores no events, records or messages. */
+  constructor(
+    private readonly hashSeed: number,
+    private readonly isBrief = false,
+  ) {
     this.queues = [new DeduplicationQueue(hashSeed)];
   }
 
@@ -71,7 +75,9 @@ export class DeduplicationTable {
     idsPerNamespace: boolean,
   ): void {
     const number = this.forgotten.numberOf(namespace);
-    this.queueOf(idsPerNamespace ? queueNumberOf(number) : 0).add(command, number, age);
+    const queue = this.queueOf(idsPerNamespace ? queueNumberOf(number) : 0);
+    if (this.isBrief) queue.addBrief(command, number, age);
+    else queue.add(command, number, age);
   }
 
   /**
@@ -79,9 +85,7 @@ export class DeduplicationTable {
    * namespace can read another's records. Must precede all calls of `add`.
    */
   addWithoutNamespace(command: DeduplicationEntry, age: CumulativeLeaderTimeMs): void {
-    const queue = this.queueOf(0);
-    queue.add(command, ANY_NAMESPACE_NUMBER, age);
-    queue.shorten();
+    this.queueOf(0).addBrief(command, ANY_NAMESPACE_NUMBER, age);
   }
 
   /**

@@ -39,6 +39,11 @@ import {
   type RecordWithValue,
 } from './stored-record.js';
 
+/** The limit for the deferred writes of a replay. Writing that much takes a few milliseconds. */
+const deferredBytesMax = 1024 * 1024;
+/** Estimated memory use of a deferred write, in addition to the record's JSON. */
+const DEFERRED_RECORD_BYTES = 400;
+
 /**
  * Stores all records of one partition in memory. The store also maintains a hash of each kind's
  * records, the number of children of each parent record and what they consume, the number of
@@ -73,16 +78,25 @@ export class RecordStore {
   /** Total size, in bytes, of all records replaced or removed since the store was created. */
   dropped = 0;
   /**
-   * Updated records that will be serialised when the `withDeferredWrites` callback returns, keyed
-   * by row number. Null outside that callback.
+   * Updated records that have not been serialised yet, keyed by row number. Null while writes are
+   * not deferred.
    */
-  private late: Map<number, DeferredWrite> | null = null;
+  private late: Map<number, DeferredWrite> | null;
+  private lateBytes = 0;
 
-  /** `seed` randomises the key hash, so that clients cannot choose keys that collide. */
+  /**
+   * `seed` randomises the key hash, so that clients cannot choose keys that collide.
+   *
+   * With `alwaysDefers`, updates are serialised only when many have accumulated, or for a snapshot or
+   * a digest. A replay then neither encodes nor parses a record that changes often. The sizes and the
+   * schedule of leases lag behind in such a store, so no leader may use it.
+   */
   constructor(
     registry: KindRegistry,
     private readonly seed = 0,
+    private readonly alwaysDefers = false,
   ) {
+    this.late = alwaysDefers ? new Map<number, DeferredWrite>() : null;
     this.setKinds(registry);
     this.leases = new LeaseSchedule(
       this.rows,
@@ -114,9 +128,9 @@ export class RecordStore {
     return record;
   }
 
-  /** Returns a record with its value as JSON text. Must not be called while writes are deferred. */
+  /** Returns a record with its value as JSON text. */
   getUnparsed(kind: string, namespace: string, key: string): RecordWithValue<string> | null {
-    invariant(this.late === null, 'deferred writes have no JSON text yet');
+    this.writeDeferred();
     const row = this.find(kind, namespace, key);
     return row < 0 ? null : this.decode(row, String, key);
   }
@@ -225,17 +239,12 @@ export class RecordStore {
    */
   withDeferredWrites<Result>(change: () => Result): Result {
     if (this.late !== null) return change();
-    const late = new Map<number, DeferredWrite>();
-    this.late = late;
+    this.late = new Map<number, DeferredWrite>();
     try {
       return change();
     } finally {
+      this.writeDeferred();
       this.late = null;
-      for (const [row, { record, hash, stored }] of late) {
-        if (record === stored) continue;
-        this.write(row, record, hash ?? recordHash(record));
-        this.heap.compact();
-      }
     }
   }
 
@@ -247,6 +256,7 @@ export class RecordStore {
     this.recent.set(row, after);
     this.heap.compact();
     if (row < this.indexedBelow) this.updateIndexes(row, before, after);
+    if (this.alwaysDefers && this.lateBytes > deferredBytesMax) this.writeDeferred();
   }
 
   /**
@@ -292,12 +302,12 @@ export class RecordStore {
   }
 
   digestOf(kind: string): RecordSetDigest {
-    let digest = this.digests.get(kind);
-    if (digest === undefined) this.digests.set(kind, (digest = new RecordSetDigest()));
-    return digest;
+    this.writeDeferred();
+    return this.writtenDigestOf(kind);
   }
 
   digest(): RecordSetDigest {
+    this.writeDeferred();
     const sum = new RecordSetDigest();
     for (const digest of this.digests.values()) sum.merge(digest);
     return sum;
@@ -305,6 +315,7 @@ export class RecordStore {
 
   /** Takes a snapshot of all records and claims. */
   image(): RecordStoreSnapshot {
+    this.writeDeferred();
     return this.heap.image(this.names.select(null, null), this.size);
   }
 
@@ -318,6 +329,7 @@ export class RecordStore {
 
   /** Takes a snapshot of the records that `records` would yield. The caller must release it. */
   imageOf(kind: KindChoice, namespace: string | null): RecordStoreSnapshot {
+    this.writeDeferred();
     const names = this.names
       .select(kind, namespace)
       .map((name) => (kind === null && name?.kind === CLAIM_KIND.kind ? null : name));
@@ -334,6 +346,24 @@ export class RecordStore {
       const record = this.readOfKind(row, kind);
       if (record !== null) yield record;
     }
+  }
+
+  private writeDeferred(): void {
+    const { late } = this;
+    if (late === null || late.size === 0) return;
+    for (const [row, { record, hash, stored }] of late) {
+      if (record === stored) continue;
+      this.write(row, record, hash ?? recordHash(record));
+      this.heap.compact();
+    }
+    late.clear();
+    this.lateBytes = 0;
+  }
+
+  private writtenDigestOf(kind: string): RecordSetDigest {
+    let digest = this.digests.get(kind);
+    if (digest === undefined) this.digests.set(kind, (digest = new RecordSetDigest()));
+    return digest;
   }
 
   private updateIndexes(
@@ -427,7 +457,9 @@ export class RecordStore {
       else {
         const earlier = this.late.get(known);
         const stored = earlier ? earlier.stored : this.recent.inRow(known);
-        this.late.set(known, { record, hash, stored });
+        const bytes = DEFERRED_RECORD_BYTES + (hash?.bytes ?? this.bytesOfRow(known));
+        this.lateBytes += bytes - (earlier?.bytes ?? 0);
+        this.late.set(known, { record, hash, stored, bytes });
       }
       return known;
     }
@@ -442,7 +474,7 @@ export class RecordStore {
    * Replaces the record in `row`, and updates the combined hash of all records of the same kind.
    */
   private write(row: number, record: StoredRecord, hash: ContentHash): void {
-    this.digestOf(record.kind).subtract(this.rows.digestOf(row));
+    this.writtenDigestOf(record.kind).subtract(this.rows.digestOf(row));
     this.drop(row);
     this.writeFirst(row, record, hash);
   }
@@ -457,7 +489,7 @@ export class RecordStore {
     const { rows } = this;
     const name = rows.nameOf(row);
     this.names.grow(name, writeRecord(this.heap, row, name, record));
-    this.digestOf(record.kind).add(hash);
+    this.writtenDigestOf(record.kind).add(hash);
     rows.setDigest(row, hash.high, hash.low);
     this.schedule(row, record);
   }
@@ -472,7 +504,7 @@ export class RecordStore {
     this.late?.delete(row);
     const { rows } = this;
     const name = rows.nameOf(row);
-    this.digestOf(this.names.nameOf(name).kind).subtract(rows.digestOf(row));
+    this.writtenDigestOf(this.names.nameOf(name).kind).subtract(rows.digestOf(row));
     this.index.remove(row);
     this.drop(row);
     rows.release(row);
@@ -505,6 +537,8 @@ interface DeferredWrite {
   readonly hash: ContentHash | undefined;
   /** The record that the heap still holds, if it is known. */
   readonly stored: StoredRecord | null;
+  /** The estimated size of the record in memory. */
+  readonly bytes: number;
 }
 
 /** The number of children of one kind for each parent, keyed by the parent's namespace and key. */

@@ -3,11 +3,12 @@ import {
   asLogTime,
   asPartitionId,
   asRaftTerm,
+  invariant,
   type LogIndex,
   type Term,
 } from '@metad/foundation';
 import { LEVEL_OF, type CommandRequest } from '@metad/contract';
-import type { AppliedEntry } from '@metad/eventsourcing';
+import { isJsonEqual, type AppliedEntry } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { keyFieldsOf, toPascalCase } from '@metad/kinds';
 import {
@@ -192,6 +193,16 @@ export class StateMachineHarness {
     return machine;
   }
 
+  /** Throws unless a state machine with `isReplay` emits the same entries and has the same records. */
+  checkReplay(): void {
+    const applied: AppliedEntry[] = [];
+    const machine = this.newMachine((entry) => applied.push(entry), true);
+    for (const entry of this.entries) machine.apply(entry, undefined);
+    const differing = this.applied.find((entry, at) => !isJsonEqual(entry, applied[at]));
+    invariant(differing === undefined, `a replay must emit the same entry ${differing?.index}`);
+    invariant(machine.digest() === this.machine.digest(), 'a replay must have the same records');
+  }
+
   /** Returns a new state machine restored from a snapshot of `source`. */
   async restored(source: PartitionStateMachine = this.machine): Promise<PartitionStateMachine> {
     const machine = this.newMachine(() => undefined);
@@ -202,9 +213,9 @@ export class StateMachineHarness {
     return machine;
   }
 
-  newMachine(sink: (entry: AppliedEntry) => void): PartitionStateMachine {
+  newMachine(sink: (entry: AppliedEntry) => void, isReplay = false): PartitionStateMachine {
     const { partition, registry, levels } = this;
-    return new PartitionStateMachine({ partition, registry, levels, sink });
+    return new PartitionStateMachine({ partition, registry, levels, sink, isReplay });
   }
 
   private append(what: Pick<Entry, 'kind' | 'data'>): unknown {

@@ -93,6 +93,7 @@ export class FormerHistory {
     const machine: PartitionStateMachine = new PartitionStateMachine({
       partition,
       registry: this.registry,
+      isReplay: true,
       sink: (entry) => {
         if (entry.index > horizon.index) this.add(entry, machine.kinds.generation);
       },
