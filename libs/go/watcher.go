@@ -31,6 +31,9 @@ const (
 	// With confirmationsPerBound requests per bound, reads continue if one request is lost.
 	confirmationsPerBound   = 3
 	confirmationIntervalMax = 5 * time.Second
+	stepsPerInterval        = 3
+	// timerSlack is the time by which a timer can fire early, as the wall clock sees it.
+	timerSlack = 2 * time.Millisecond
 	// denialDelay is the time after which an acknowledgement that was not denied counts as allowed.
 	denialDelay = time.Second
 )
@@ -448,7 +451,8 @@ func (w *watcher[T]) requestConfirmations(ctx context.Context, open *openWatch, 
 		interval = confirmationIntervalMax
 	}
 	for {
-		request := Fields{"confirm": watchID, "inbox": open.inbox, "node": open.node, "token": w.cache.now().token()}
+		now := w.cache.now()
+		request := Fields{"confirm": watchID, "inbox": open.inbox, "node": open.node, "token": now.token()}
 		running.Add(1)
 		go func() {
 			defer running.Done()
@@ -456,10 +460,18 @@ func (w *watcher[T]) requestConfirmations(ctx context.Context, open *openWatch, 
 				w.recordConfirmationFailure(open.node, err)
 			}
 		}()
-		if !sleep(ctx, interval) {
+		if !sleep(ctx, delayOfNextConfirmation(now.wall, interval)) {
 			return
 		}
 	}
+}
+
+// delayOfNextConfirmation returns at most interval. The next request falls on a step of the wall
+// clock, as in the Node client, so that the nodes ask the leaders once for many caches.
+func delayOfNextConfirmation(wall, interval time.Duration) time.Duration {
+	step := ((interval - timerSlack) / stepsPerInterval).Truncate(time.Millisecond)
+	latest := stepsPerInterval*step + timerSlack
+	return latest - (wall+latest).Abs()%step
 }
 
 // recordConfirmationFailure keeps the error for the reads that fail. It also reports an error that

@@ -193,7 +193,7 @@ describe('a cache with maxStaleMs', () => {
       () => cache.size,
       () => cache.by('a', 'b'),
     ])
-      expect(read).toThrow(/last confirmed as current 1110 ms ago, and maxStaleMs is 900/);
+      expect(read).toThrow(/last confirmed as current 1114 ms ago, and maxStaleMs is 900/);
     faults.isPaused = false;
     expect(await load(1_000, () => cache.get('acme'))).toEqual({ failed: 0, violations: 0 });
   });
@@ -244,6 +244,16 @@ describe('a cache with maxStaleMs', () => {
     await clock.advance(50);
     expect(caches.map(({ size }) => size)).toEqual(Array(20).fill(0));
     expect(counts.barriers).toBe(1);
+  });
+
+  it('asks at the same moments as the caches that were opened at other times', async () => {
+    const { clock, counts, open } = await start();
+    for (let count = 0; count < 12; count += 1) await open();
+    await clock.advance(maxStaleMs);
+    counts.barriers = 0;
+    await clock.advance(10 * 297);
+    // An interval has three steps of 99 ms. The caches were opened 50 ms apart.
+    expect(counts.barriers).toBe(30);
   });
 
   it('fails closed on a node that cannot confirm, until that node is upgraded', async () => {

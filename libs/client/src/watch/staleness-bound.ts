@@ -9,6 +9,20 @@ const boundMsMin = 100;
 /** With this many requests per bound, reads continue if one request is lost. */
 const requestsPerBound = 3;
 const intervalMsMax = 5_000;
+const stepsPerInterval = 3;
+/** A timer can fire this much before its time on the wall clock. */
+const timerSlackMs = 2;
+
+/**
+ * Returns the delay of the next request, which is at most `intervalMs`. The request falls on a step of
+ * the wall clock, so that caches with the same bound ask together, also on different machines. The
+ * nodes then ask the leaders once for all of them, and everybody reads and writes messages in batches.
+ */
+function delayOfNextRequest(wallMs: number, intervalMs: number): number {
+  const stepMs = Math.floor((intervalMs - timerSlackMs) / stepsPerInterval);
+  const latestMs = stepsPerInterval * stepMs + timerSlackMs;
+  return latestMs - (Math.abs(Math.floor(wallMs) + latestMs) % stepMs);
+}
 
 export function checkMaxStaleMs(maxStaleMs: number | undefined): void {
   if (maxStaleMs === undefined || (Number.isFinite(maxStaleMs) && maxStaleMs >= boundMsMin)) return;
@@ -78,8 +92,8 @@ export class StalenessBound {
     const { clock, watch } = this;
     this.cancelRequest?.();
     const intervalMs = Math.min(Math.floor(this.maxStaleMs / requestsPerBound), intervalMsMax);
-    this.cancelRequest = clock.after(intervalMs, () => this.request());
     const { monotonic, wall } = instantOf(clock);
+    this.cancelRequest = clock.after(delayOfNextRequest(wall, intervalMs), () => this.request());
     const reply = watch.requestConfirmation(`${monotonic} ${wall}`);
     if (reply === null) return;
     this.requestedOpening = watch.reopened;
