@@ -3,6 +3,7 @@
 // @covers libs/client/src/call libs/client/src/wire src/command
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { LinkProxy } from '../../cluster/topology/link-proxy.js';
 import { connectTo } from '../../fixtures/broker/test-broker.js';
 import { CAPACITY_KINDS } from '../../fixtures/capacity-kinds.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
@@ -63,14 +64,23 @@ let cluster;
 let namespaces = 0;
 const cleanups = [];
 
+async function addressAt(roundTripMs) {
+  const { url } = cluster.nodes.broker;
+  if (roundTripMs === 0) return url;
+  const link = await LinkProxy.listen(0, Number(new URL(url).port));
+  link.roundTripMs = roundTripMs;
+  cleanups.push(() => link.close());
+  return `nats://127.0.0.1:${link.port}`;
+}
+
 /** Checks that each call took effect once, and that a watch and a cache followed. */
-async function runBurst(build, { calls, send, changesPerCall = 1, isFirst, quota }) {
+async function runBurst(build, { calls, send, changesPerCall = 1, isFirst, quota }, servers) {
   const namespace = `burst-${(namespaces += 1)}`;
   if (quota) {
     await cluster.metactl(build, `quota set ${namespace} ${quota}`);
     await cluster.nodes.settled();
   }
-  const reader = await cluster.connect(build, { namespace });
+  const reader = await cluster.connect(build, { servers, namespace });
   const cached = [];
   const cache = reader.cache('tenant', { onChange: (change) => cached.push(change) });
   await cache.ready();
@@ -80,6 +90,7 @@ async function runBurst(build, { calls, send, changesPerCall = 1, isFirst, quota
   let isRouted = false;
   const retries = new Set();
   const writer = await cluster.connect(build, {
+    servers,
     namespace,
     attemptTimeoutMs: patienceMs,
     onCall: ({ partition }) => (isRouted = partition !== null),
@@ -110,10 +121,12 @@ async function runBurst(build, { calls, send, changesPerCall = 1, isFirst, quota
     () => cached.length >= calls * changesPerCall,
   );
   expect(cached).toHaveLength(calls * changesPerCall);
-  for (const [tenantId, record] of latest) {
-    expect(cache.get(tenantId)).toEqual(record);
-    expect((await reader.query('GetTenant', { tenantId })).item).toEqual(record);
-  }
+  await Promise.all(
+    [...latest].map(async ([tenantId, record]) => {
+      expect(cache.get(tenantId)).toEqual(record);
+      expect((await reader.query('GetTenant', { tenantId })).item).toEqual(record);
+    }),
+  );
   await Promise.all([reader.close(), writer.close()]);
   return { overtaken, retries };
 }
@@ -175,10 +188,12 @@ describeWith(missingHistory(commit) ?? missingNatsServer(), 'bursts', () => {
       while (cleanups.length > 0) await cleanups.pop()();
     });
 
-    describe.each(BUILDS)('from a client of %s', (clientLabel) => {
+    const distances = size === 1 ? [0] : [0, 100];
+    const clients = BUILDS.flatMap((label) => distances.map((ms) => [label, ms]));
+    describe.each(clients)('from a client of %s with a round trip of %d ms', (clientLabel, ms) => {
       it.each(Object.entries(BURSTS))('%s', async (_title, burst) => {
         const build = await buildOf(clientLabel);
-        const { overtaken, retries } = await runBurst(build, burst);
+        const { overtaken, retries } = await runBurst(build, burst, await addressAt(ms));
         if (burst.quota) expect(retries).toContain('OVERLOADED');
         expect(overtaken).toBe(0);
       });

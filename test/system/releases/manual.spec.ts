@@ -38,6 +38,15 @@ const SUITES = {
   'test/system/telemetry/observability.spec.ts': 'name only metrics and labels',
 };
 
+/** These suites run once more with a round trip of 100 ms. They get their brokers from the fixtures. */
+const DISTANT_SUITES = [
+  ...['control-plane', 'go-router', 'managed-databases', 'read-models', 'shard-workers'].map(
+    (example) => `examples/${example}/${example}.spec.ts`,
+  ),
+  'test/system/docs/guides.spec.ts',
+  'test/system/go/guide.spec.ts',
+];
+
 const RELEASED_PATHS = [
   ...['README.md', 'docs', 'examples', 'deploy'],
   // The relative imports of the compiled examples lead to the links, and so to the current libraries.
@@ -93,9 +102,13 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
 
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-  it.each([...exampleSuites().map((path) => [path, '.']), ...Object.entries(SUITES)])(
-    'pass %s',
-    async (path, names) => {
+  it.each([
+    ...exampleSuites().map((path) => [path, 0, '.']),
+    ...Object.entries(SUITES).map(([path, names]) => [path, 0, names]),
+    ...DISTANT_SUITES.map((path) => [path, 100, '.']),
+  ])(
+    'pass %s with a round trip of %d ms',
+    async (path, roundTripMs, names) => {
       const { suites, error } = await runJest({
         program: join(currentBuild.root, 'node_modules/jest/bin/jest.js'),
         args: [
@@ -104,7 +117,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
         ],
         cwd: root,
         // With UPDATE_GUIDES, the suites would accept any output.
-        env: { UPDATE_GUIDES: '0' },
+        env: { UPDATE_GUIDES: '0', TEST_ROUND_TRIP_MS: String(roundTripMs) },
         folder: mkdtempSync(join(root, 'results-')),
       });
       expect(error).toBeNull();

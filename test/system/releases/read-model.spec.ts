@@ -1,0 +1,177 @@
+// Upgrades three nodes of a release one by one, raises the feature level, and then replaces the application
+// of the release with a current one. Meanwhile writes go on, and two read models follow them.
+// @covers libs/client/src/read-model src/watch/readers libs/state-machine/src/readers
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { FEATURE_LEVELS } from '@metad/state-machine';
+import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
+import { LoadPace } from '../../fixtures/load-pace.js';
+import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
+import {
+  buildRelease,
+  buildTimeoutMs,
+  currentBuild,
+  missingHistory,
+  testedReleasesWith,
+} from '../../fixtures/releases.js';
+import { Cluster, members } from './cluster.js';
+
+const NEEDS = ['history', 'records'];
+const pauseMs = 20;
+const pace = new LoadPace();
+/** The last acknowledged cell of each tenant. A tenant's cells count up from 1. */
+let cells;
+let cluster, applications, client, load, isWriting, errors;
+
+/** Starts a Nest application with the packages of a build. Its `history` model counts each tenant's placements. */
+async function startApplication(build) {
+  const importFile = (path) => import(pathToFileURL(path).href);
+  const { resolve } = createRequire(join(build.root, 'package.json'));
+  const importPackage = (specifier) => importFile(resolve(specifier));
+  const importClient = (entry) => importFile(join(build.client, '..', entry, 'index.js'));
+  const { NestFactory } = await importPackage('@nestjs/core');
+  const { CqrsModule, EventsHandler } = await importPackage('@nestjs/cqrs');
+  const { TypeOrmModule } = await importPackage('@nestjs/typeorm');
+  const { Column, Entity, PrimaryColumn } = await importPackage('typeorm');
+  const { TenantEvicted, TenantPlaced } = await importClient('cqrs');
+  const { MetadataClientModule } = await importClient('nest');
+  const { getReadModelToken, MetadataReadModelModule, ReadModel } =
+    await importClient('read-model');
+
+  class Tally {}
+  PrimaryColumn('text')(Tally.prototype, 'id');
+  Column('integer')(Tally.prototype, 'count');
+  Entity()(Tally);
+  const models = NEEDS.map((needs) => {
+    class Model {
+      async handle({ change: { id }, data }, tables) {
+        const counted = async () => ((await tables.get(Tally, { id }))?.count ?? 0) + 1;
+        tables.put(Tally, { id, count: needs === 'history' ? await counted() : Number(data.cell) });
+      }
+
+      onErased({ id }, tables) {
+        tables.delete(Tally, { id });
+      }
+    }
+    EventsHandler(TenantPlaced, TenantEvicted)(Model);
+    ReadModel({ name: needs, version: 1, entities: [Tally], needs })(Model);
+    return Model;
+  });
+  const imports = [
+    CqrsModule.forRoot(),
+    TypeOrmModule.forRoot({ type: 'postgres', url: cluster.nodes.database.url }),
+    MetadataClientModule.forRoot({ servers: cluster.nodes.broker.url, namespace: 'prod' }),
+    MetadataReadModelModule.forRoot({ backoff: { baseMs: 5, capMs: 500 } }),
+    MetadataReadModelModule.forFeature(models),
+  ];
+  const logger = { log() {}, warn() {}, error: (text) => errors.push(text) };
+  const module = { module: class Application {}, imports, providers: models };
+  const nest = await NestFactory.createApplicationContext(module, { logger, abortOnError: false });
+  const handles = models.map((model) => nest.get(getReadModelToken(model)));
+  applications.push({ nest, handles });
+  for (const handle of handles) await handle.ready();
+}
+
+async function place(tenantId) {
+  const cell = (cells.get(tenantId) ?? 0) + 1;
+  const { position } = await client.command('PlaceTenant', { tenantId, cell: String(cell) });
+  cells.set(tenantId, cell);
+  return position;
+}
+
+async function write() {
+  for (let round = 0; isWriting; round += 1) {
+    await place(`tenant-${round % 16}`);
+    await pause(pauseMs);
+    await pace.next();
+  }
+}
+
+async function readRows(needs) {
+  const rows = await cluster.sql(`SELECT id, count FROM ${needs}_v1.tally`);
+  return new Map(rows.map(({ id, count }) => [id, count]));
+}
+
+/** The row of a tenant that is placed only once keeps its transaction id, unless a rebuild writes it again. */
+const readUntouchedRows = () =>
+  Promise.all(
+    NEEDS.map((needs) =>
+      cluster.sql(`SELECT tableoid, xmin::text FROM ${needs}_v1.tally WHERE id = 'untouched'`),
+    ),
+  );
+
+async function expectModelsToFollow() {
+  const position = await place('awaited');
+  for (const handle of applications.flatMap(({ handles }) => handles))
+    await handle.waitFor(position, { timeoutMs: patienceMs });
+  for (const needs of NEEDS)
+    expect((await readRows(needs)).get('awaited')).toBe(cells.get('awaited'));
+}
+
+function testUpgradeFrom(commit, featureLevel) {
+  beforeAll(async () => {
+    [cells, applications, errors, isWriting] = [new Map(), [], [], true];
+    const release = await buildRelease(commit);
+    cluster = await Cluster.open();
+    await cluster.start(release);
+    client = await cluster.connect(release);
+    await place('untouched');
+    await startApplication(release);
+  }, buildTimeoutMs);
+
+  afterAll(async () => {
+    isWriting = false;
+    for (const { nest } of applications) await nest.close();
+    await cluster?.close();
+  });
+
+  it('lets the read models continue without a rebuild', async () => {
+    load = write();
+    await expectModelsToFollow();
+    const untouched = await readUntouchedRows();
+    expect(untouched.flat()).toHaveLength(NEEDS.length);
+
+    for (const node of members) {
+      await cluster.nodes.stop(node);
+      await pace.slowlyDuring(cluster.nodes.launch(node, { program: currentBuild.node }).ready());
+      await expectModelsToFollow();
+    }
+    if (FEATURE_LEVELS.length > featureLevel) {
+      const raise = 'cluster level --raise --backup backup';
+      expect(await cluster.tryMetactl(currentBuild, raise)).toMatchObject({ code: 0 });
+    }
+    await expectModelsToFollow();
+    await startApplication(currentBuild);
+    await expectModelsToFollow();
+    await applications.shift().nest.close();
+    await expectModelsToFollow();
+
+    isWriting = false;
+    await load;
+    for (const handle of applications[0].handles) {
+      await eventually('the model has caught up', async () => (await handle.status()).lag === 0);
+      expect(await handle.status()).toMatchObject({ state: 'following', progress: null });
+    }
+    for (const needs of NEEDS) {
+      await eventually('the model has counted each placement once', async () => {
+        expect(await readRows(needs)).toEqual(cells);
+        return true;
+      });
+    }
+    expect(await readUntouchedRows()).toEqual(untouched);
+    for (const handle of applications[0].handles)
+      expect(await handle.verify()).toMatchObject({ differingRows: 0, notCompared: null });
+    expect(errors).toEqual([]);
+  });
+}
+
+const missingServers = missingNatsServer() ?? (await missingPostgres());
+
+for (const { name, commit, featureLevel } of testedReleasesWith(9)) {
+  const title = `a rolling upgrade from release ${name} under load`;
+  describeWith(missingHistory(commit) ?? missingServers, title, () =>
+    testUpgradeFrom(commit, featureLevel),
+  );
+}
