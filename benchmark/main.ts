@@ -30,7 +30,7 @@ import { manyPartitions } from './measures/partitions.js';
 import { placement } from './measures/placement.js';
 import { profile } from './measures/profile.js';
 import { projection } from './measures/projection.js';
-import { rebuild, rebuildAsLogGrows } from './measures/rebuild.js';
+import { rebuild, rebuildAsLogGrows, rebuildBesideRelease } from './measures/rebuild.js';
 import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
 import { trimming } from './measures/retention/retention.js';
 import { backup } from './measures/lifecycle/backup.js';
@@ -45,6 +45,7 @@ import { tenants } from './measures/tenants.js';
 import { transactions } from './measures/transactions.js';
 import { wholeReads } from './measures/whole-reads.js';
 import { versus } from './measures/versus.js';
+import { lists } from './projection/lists.js';
 import { selectors } from './projection/selectors.js';
 import type { VersusOptions } from './measures/versus.js';
 import { assertCurrentEtcd, assertInstalled, CannotStart } from './peers/packages.js';
@@ -59,6 +60,7 @@ import { writePages } from './report/write-pages.js';
 const usage = `usage: npm run bench -- <what> [options]
   projection | failover | idle | growth
   rebuild                 metactl's rebuilds and verifications of a real log, beside PostgreSQL's copies
+  rebuild <release>       rebuild placement and verify --all in turn with a release; nothing is saved
   rebuild age             the jobs with --current after 300,000 and 900,000 moves
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
   read-model [part]       a read model's rebuild beside subscriptions and a watch, and waitFor (rates);
@@ -75,7 +77,9 @@ const usage = `usage: npm run bench -- <what> [options]
                           selected parts are not saved
   bucket                  commands while a KV bucket of 100,000 keys is filled, and the delay of changes
   idle-watches            CPU time and messages of 1,000 idle watches
-  idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000
+  idle-bounded-caches [release]  the same for 1,000 idle caches with maxStaleMs: 2000, on one
+                          connection and on 1,000; a comparison with a release is not saved
+  lists                   indexed list queries through the client, beside a bare SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
   restart                 CPU time of a restart with a million records
@@ -140,16 +144,23 @@ const MEASURES: Readonly<Record<string, Measure>> = {
     parts ? nothing(fleet(options, parts).then(printFigures)) : fleet(options, parts),
   bucket,
   'idle-watches': idleWatches,
-  'idle-bounded-caches': idleBoundedCaches,
+  'idle-bounded-caches': (options, release) =>
+    release
+      ? nothing(idleBoundedCaches(options, release).then(printFigures))
+      : idleBoundedCaches(options, release),
   instructions: (options, path) => nothing(instructions(options, path).then(printFigures)),
   consensus: (options) => nothing(consensus(options).then(printFigures)),
   projection,
+  lists,
   selectors,
   rebuild: (options, load) => {
     const count = /^load-(\d+)$/.exec(load)?.[1];
     if (count) return nothing(rebuildUnderLoad(options, Number(count)).then(printFigures));
     if (load === 'age') return rebuildAsLogGrows(options);
-    return load === 'load' ? rebuildUnderLoad(options, null) : rebuild(options);
+    if (load === 'load') return rebuildUnderLoad(options, null);
+    return load
+      ? nothing(rebuildBesideRelease(options, load).then(printFigures))
+      : rebuild(options);
   },
   'read-model': (options, part) =>
     part ? nothing(readModel(options, part).then(printFigures)) : readModel(options, part),

@@ -6,10 +6,10 @@ import { MetadClient } from '@metad/client';
 import { parseLogPosition } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
 import { packageRoot } from '../../test/cluster/process/metad-node.js';
-import { currentBuild } from '../../test/cluster/process/release-builds.js';
+import { currentBuild, type Build } from '../../test/cluster/process/release-builds.js';
 import { forEachConcurrently } from '../../tools/demo/control-plane.js';
 import type { VersusOptions } from '../measures/versus.js';
-import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { startMetad, type MetadOptions, type MetadServers } from '../peers/metad/servers.js';
 import { deployedNode } from '../peers/packages.js';
 
 const cells = 300;
@@ -26,11 +26,12 @@ export class PlacementCluster {
     readonly servers: MetadServers,
     readonly client: MetadClient,
     private readonly binary: string,
+    private readonly build: Build,
   ) {}
 
   /** Starts a cluster, runs `work` and stops the cluster. */
   static async run<T>(
-    options: VersusOptions & { readonly members: number },
+    options: VersusOptions & Pick<MetadOptions, 'members' | 'build' | 'place'>,
     work: (cluster: PlacementCluster) => Promise<T>,
   ): Promise<T> {
     const { binary = await deployedNode() } = options;
@@ -40,7 +41,7 @@ export class PlacementCluster {
     const connection = { servers: servers.natsUrl, namespace: 'prod', timeoutMs: 60_000 };
     const client = await MetadClient.connect(connection);
     try {
-      const cluster = new PlacementCluster(servers, client, binary);
+      const cluster = new PlacementCluster(servers, client, binary, options.build ?? currentBuild);
       const kinds = join(packageRoot(), 'examples/kinds/placement.yaml');
       await cluster.metactl('kind', 'apply', '-f', kinds);
       return await work(cluster);
@@ -53,7 +54,7 @@ export class PlacementCluster {
   /** Runs `metactl`. Rejects unless it succeeds, which a job does only if its rows were proved equal. */
   async metactl(...args: string[]): Promise<void> {
     const env = { ...process.env, NATS_URL: this.servers.natsUrl };
-    await promisify(execFile)(this.binary, [currentBuild.metactl, ...args], { env });
+    await promisify(execFile)(this.binary, [this.build.metactl, ...args], { env });
   }
 
   async place(placements: number): Promise<void> {

@@ -120,6 +120,9 @@ async function watchFromStart({ client }: PlacementCluster, events: number): Pro
     if (event === 'change' && (left -= 1) === 0) return;
 }
 
+/** Each sample collects the garbage, which delays the build. */
+const heapSamples = 6;
+
 /** Returns the rate from a subscription's first event to its last, which leaves out the start of the replay. */
 async function timeSubscription(
   cluster: PlacementCluster,
@@ -140,7 +143,10 @@ async function timeSubscription(
   return ((events - 1) * 1_000) / ((times[events - 1] ?? 0) - (times[0] ?? 0));
 }
 
-/** Measures a first build, and the growth of the heap up to its last event. */
+/**
+ * Measures a first build, and the largest growth of the heap from one sample to a later one. A single
+ * difference could be negative, because the memory of an earlier model is freed during the build.
+ */
 async function measureBuild(
   cluster: PlacementCluster,
   name: string,
@@ -150,11 +156,14 @@ async function measureBuild(
   setFlagsFromString('--expose-gc');
   const collectGarbage = runInNewContext('gc') as () => void;
   const heapBytes = (): number => (collectGarbage(), process.memoryUsage().heapUsed);
-  const before = heapBytes();
-  let [handled, grownBytes] = [0, 0];
+  let [handled, lowestBytes, grownBytes] = [0, heapBytes(), 0];
+  const eventsPerSample = Math.floor(events / heapSamples);
   const options = { schemaPrefix: `${name.replace(' ', '_')}_`, bufferBytesMax };
   const model = await startReadModel(...urlsOf(cluster), options, () => {
-    if ((handled += 1) === events) grownBytes = heapBytes() - before;
+    if ((handled += 1) % eventsPerSample > 0) return;
+    const bytes = heapBytes();
+    lowestBytes = Math.min(lowestBytes, bytes);
+    grownBytes = Math.max(grownBytes, bytes - lowestBytes);
   });
   const value = await rateOf(events, () => model.handle.ready());
   assert.equal(await model.handle.repository(TenantMoves).sum('count'), events);

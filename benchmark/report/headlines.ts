@@ -24,13 +24,14 @@ const versusEtcd = (label: string, load: string): SummaryRow =>
 export const README_TABLE: Summary = {
   head: ['Task', 'metad', 'Compared with', '`npm run bench --`'],
   rows: [
-    versusEtcd('Writes per second, minimal client', 'commands@256'),
+    versusEtcd('Writes per second, minimal clients; metad also fills its tables', 'commands@256'),
+    versusEtcd('The same through the Node libraries', "commands@256, the package's client"),
     readmeRow('moves', ({ figure, peer }) => [
       'Moves between cells per second',
       figure('metad: moves'),
       `${peer('PostgreSQL')}: ${figure('PostgreSQL: moves')}`,
     ]),
-    versusEtcd('Linearizable lookups per second, minimal client', 'reads@256'),
+    versusEtcd('Linearizable lookups per second, minimal clients', 'reads@256'),
     readmeRow('rebuild', ({ figure, peer }) => [
       '`metactl projection rebuild placement`, 30,000 rows',
       `${figure('rebuild placement')} s, or ${figure('rebuild placement --current')} s with \`--current\``,

@@ -474,6 +474,21 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'lists',
+    group: 'reads',
+    title: 'Lists',
+    method:
+      'Each of 64 outstanding queries reads 50 of 100,000 rows through an index. ' +
+      'The `SELECT` is a prepared statement on the same view, sent with `pg`. The three forms take turns.',
+    figures: [
+      ['a bare select', '`SELECT` sent directly to PostgreSQL', 'per second'],
+      ['the client, any', 'Through metad, consistency `any`', 'per second'],
+      ['the client, any, of a bare select', 'The same, relative to the `SELECT`', ''],
+      ['the client, linearizable', 'Through metad, consistency `linearizable`', 'per second'],
+      ['the client, linearizable, of a bare select', 'The same, relative to the `SELECT`', ''],
+    ],
+  },
+  {
     what: 'selectors',
     group: 'reads',
     title: 'Selectors, ranges and sorting',
@@ -650,12 +665,16 @@ export const SECTIONS: readonly Section[] = [
     what: 'idle-bounded-caches',
     group: 'reads',
     title: 'Idle caches with a bound on staleness',
-    method: 'One process has 1,000 caches with `maxStaleMs: 2000`, and nothing is written.',
+    method:
+      'One process has 1,000 caches with `maxStaleMs: 2000`, and nothing is written. The caches share one connection, or each has its own.',
     figures: [
       ['0 watches: nodes', 'Three nodes without caches', '% of a core'],
-      ['1000 watches: nodes', 'Three nodes', '% of a core'],
-      ['1000 watches: broker', 'Broker', '% of a core'],
-      ['1000 watches: client', 'Client', '% of a core'],
+      ['1000 watches: nodes', 'One connection: three nodes', '% of a core'],
+      ['1000 watches: broker', 'One connection: broker', '% of a core'],
+      ['1000 watches: client', 'One connection: client', '% of a core'],
+      ['1000 connections: nodes', '1,000 connections: three nodes', '% of a core'],
+      ['1000 connections: broker', '1,000 connections: broker', '% of a core'],
+      ['1000 connections: client', '1,000 connections: client', '% of a core'],
     ],
   },
   {
@@ -729,13 +748,13 @@ export const SECTIONS: readonly Section[] = [
       ['projection rebuild', '`metactl projection rebuild placement`', 'events/s'],
       ['bare watch', 'Watch of that kind', 'events/s'],
       ['many rows', 'Build of 300,000 rows', 'events/s'],
-      ['heap with many rows', 'Its memory', 'MB'],
+      ['heap with many rows', 'Growth of its heap', 'MB'],
       [
         'small buffer',
         'Build with a `bufferBytesMax` of 640 kB, which the rows exceed',
         'events/s',
       ],
-      ['heap with small buffer', 'Its memory', 'MB'],
+      ['heap with small buffer', 'Growth of its heap', 'MB'],
       ['waitFor after a change', '`waitFor` after a change', 'ms'],
       ['waitFor after no change', '`waitFor` after a write that changed nothing', 'ms'],
     ],
