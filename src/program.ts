@@ -29,7 +29,7 @@ const USAGE = `metad — run one node of a metad cluster
                 [--partitions <n>] [--gather <namespaces>|none]
                 [--keep-history|--drop-history]
   metad migrate <old directory>… <target>
-  metad config print [--output table|json] [flags of serve]
+  metad config print [--settings <file>] [--output table|json] [flags of serve]
   metad schema print [--schema metad] [--role metad_node] [--upgrade]
                      [--level <feature level>]
   metad token create --role reader|writer|operator [--namespace prod] …

@@ -1,5 +1,5 @@
 /** Reads the settings of the node for which `metad restore` or `metad migrate` creates a directory. */
-import { basename, dirname, isAbsolute, resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { findUnprivilegedOwner, type FileOwner } from '../backup/restore/file-owner.js';
 import { flagsToEnvironment, UnknownFlagError } from '../config/command-line.js';
 import {
@@ -10,10 +10,13 @@ import {
   type NodeIdentityAndDataDirectory,
 } from '../config/configuration.js';
 import { SECRET_FILE_VARIABLES } from '../config/secrets.js';
+import {
+  readServiceVariables,
+  requireAbsolutePath,
+  takeSettingsFlag,
+} from '../config/service-settings.js';
 import { mergeSettingsFromAllSources } from '../config/sources.js';
 import { misspeltVariables } from '../config/unknown-variables.js';
-import { parseEnvironmentFile } from '../files/environment-file.js';
-import { FILE_BYTES_MAX, readTextFile } from '../files/text-file.js';
 
 interface TargetNode extends NodeIdentityAndDataDirectory {
   readonly environment: NodeJS.ProcessEnv;
@@ -23,16 +26,9 @@ interface TargetNode extends NodeIdentityAndDataDirectory {
   readonly owner?: FileOwner | undefined;
 }
 
-/**
- * The file of `--settings` replaces the environment, because a service does not inherit the
- * variables of the operator's shell. Throws `UnknownFlagError` or `ConfigurationError`.
- */
+/** The file of `--settings` replaces the environment. Throws `UnknownFlagError` or `ConfigurationError`. */
 export function readTargetNode(args: readonly string[], process: NodeJS.ProcessEnv): TargetNode {
-  const flags = args.flatMap((arg) => /^(--settings)=(.*)/s.exec(arg)?.slice(1) ?? arg);
-  const at = flags.indexOf('--settings');
-  const file = at < 0 ? null : (flags.splice(at, 2)[1] ?? '');
-  if (file === '' || file?.startsWith('--') || flags.includes('--settings'))
-    throw new UnknownFlagError('--settings needs one file, such as /etc/metad/n1.env');
+  const { file, flags } = takeSettingsFlag(args);
   const explicit = flagsToEnvironment(flags);
   const environment =
     file === null
@@ -46,15 +42,9 @@ export function readTargetNode(args: readonly string[], process: NodeJS.ProcessE
 }
 
 function readServiceSettings(file: string): NodeJS.ProcessEnv {
-  let variables: NodeJS.ProcessEnv;
-  try {
-    variables = parseEnvironmentFile(readTextFile(file, FILE_BYTES_MAX.settings));
-  } catch (error) {
-    throw new UnknownFlagError(`--settings ${file}: ${(error as Error).message}`);
-  }
+  const variables = readServiceVariables(file);
   const misspelt = misspeltVariables(variables, Object.keys(environmentSchema.shape));
   if (misspelt.length > 0) throw new ConfigurationError(misspelt);
-  requireAbsolutePath(file, variables, 'METAD_CONFIG_FILE');
   // A restore needs none of these secrets, and their files may exist only while the service runs.
   for (const variable of SECRET_FILE_VARIABLES) variables[variable] = '';
   return mergeSettingsFromAllSources([], variables).environment;
@@ -89,11 +79,4 @@ function overrideSettings(
     );
   }
   return merged;
-}
-
-function requireAbsolutePath(file: string, settings: NodeJS.ProcessEnv, variable: string): void {
-  const path = readNonEmptyEnvVariable(settings, variable);
-  if (path === undefined || isAbsolute(path)) return;
-  const reason = `in ${file} must be an absolute path, because the node's working directory is unknown`;
-  throw new ConfigurationError([{ variable, reason }]);
 }

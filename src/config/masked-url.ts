@@ -1,8 +1,8 @@
 export const SECRET_MASK = '***';
 /** Matches the `user:password@` part of a URL. */
-export const URL_CREDENTIALS_PATTERN = /\/\/([^\s/?#@"',]*)@/g;
+const URL_CREDENTIALS_PATTERN = /\/\/([^\s/?#@"',]*)@/g;
 /** Matches a password or token in a URL's query parameters. */
-export const PASSWORD_PARAMETER_PATTERN = /([?&](?:password|pass|token|sslpassword)=)[^&\s"']*/gi;
+const PASSWORD_PARAMETER_PATTERN = /([?&](?:password|pass|token|sslpassword)=)[^&\s"']*/gi;
 
 /**
  * Masks the secrets in a URL: `nats://user:password@host` becomes `nats://user:***@host`. A token

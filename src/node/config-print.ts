@@ -17,9 +17,10 @@ import {
   type MergedSettings,
   type SettingSource,
 } from '../config/sources.js';
+import { readServiceVariables, takeSettingsFlag } from '../config/service-settings.js';
 import { readKeyFile } from '../secrets/key-file.js';
 
-interface PrintedSetting {
+export interface MaskedSetting {
   readonly variable: EnvironmentVariable;
   /** The setting's value with secrets masked, or null if it is not set and has no default. */
   readonly value: string | null;
@@ -27,7 +28,7 @@ interface PrintedSetting {
 }
 
 /** Returns the value and source of every setting that a node would use. */
-function effectiveSettings({ environment, sources }: MergedSettings): PrintedSetting[] {
+export function effectiveSettings({ environment, sources }: MergedSettings): MaskedSetting[] {
   return (Object.keys(environmentSchema.shape) as EnvironmentVariable[]).map((variable) => {
     const source = sources.get(variable) ?? 'default';
     const value =
@@ -65,7 +66,7 @@ export const isRequiredEnvironmentVariable = (variable: EnvironmentVariable): bo
   !environmentSchema.shape[variable].safeParse(undefined).success;
 
 /** Formats the settings as a table with one line for each. */
-function settingsTable(settings: readonly PrintedSetting[]): string {
+function settingsTable(settings: readonly MaskedSetting[]): string {
   const rows = settings.map(({ variable, value, source }) => {
     const absent = isRequiredEnvironmentVariable(variable) ? '(missing)' : '(not set)';
     return [variable, value ?? absent, source];
@@ -82,9 +83,9 @@ function settingsTable(settings: readonly PrintedSetting[]): string {
 const OUTPUT_FLAG = /^--output(=|$)/;
 
 /**
- * Implements `metad config print [--output json] [flags…]`. Returns the effective settings as text,
- * the warnings about their files, and the configuration errors, which the caller prints before
- * exiting with code 1. Throws the same errors as `mergeSettingsFromAllSources`.
+ * Implements `metad config print [--output json] [--settings <file>] [flags…]`. Returns the effective
+ * settings as text, the warnings about their files, and the configuration errors, which the caller
+ * prints before exiting with code 1. Throws the same errors as `mergeSettingsFromAllSources`.
  */
 export function formatConfiguration(
   args: readonly string[],
@@ -102,7 +103,9 @@ export function formatConfiguration(
     throw new UnknownFlagError('--output must be table or json');
   }
   const rest = at < 0 ? args : args.filter((_, i) => i !== at && (inline || i !== at + 1));
-  const gathered = mergeSettingsFromAllSources(rest, environment);
+  const { file, flags } = takeSettingsFlag(rest);
+  const variables = file === null ? environment : readServiceVariables(file);
+  const gathered = mergeSettingsFromAllSources(flags, variables);
   const settings = effectiveSettings(gathered);
   const out = output === 'json' ? JSON.stringify(settings, null, 2) : settingsTable(settings);
   const warnings = [...gathered.warnings, ...keyFileWarnings(gathered.environment)];

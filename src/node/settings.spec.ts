@@ -187,6 +187,42 @@ describe('the source of a setting', () => {
     expect(table.out + json.out).not.toMatch(/hunter22|alsosecret|sixteen|another/);
   });
 
+  it.each([
+    ['DATABASE_URL', `postgres://metad:it's,a@secret@db/m`, 'postgres://metad:***@db/m'],
+    [
+      'DATABASE_URL',
+      `postgres://db/m?password=it's@secret&a=b`,
+      'postgres://db/m?password=***&a=b',
+    ],
+    ['NATS_URL', 'user:secret@a:4222, tls://secret@b,c:1', 'user:***@a:4222, tls://***@b,c:1'],
+    ['OTEL_EXPORTER_OTLP_ENDPOINT', 'https://user:secret@traces', 'https://user:***@traces'],
+  ])('is printed without the password in %s=%s', (variable, given, value) => {
+    const { out } = formatConfiguration(['--output=json'], { [variable]: given });
+    expect(JSON.parse(out)).toContainEqual({ variable, value, source: 'environment' });
+  });
+
+  it('is printed from the file of --settings, which replaces the environment', () => {
+    const secretFile = fileOf('service-secret', 'sixteen characters');
+    const text = `NATS_URL="nats://u:hunter22@a"\nMETAD_NODE_SECRET_FILE=${secretFile}\n`;
+    const flags = ['--settings', fileOf('n1.env', text), '--node', 'n1'];
+    const { out, faults } = formatConfiguration(flags, { METAD_CLUSTER: 'shell' });
+    expect(faults).toEqual([]);
+    expect(out).toMatch(/^NATS_URL +nats:\/\/u:\*\*\*@a +environment$/m);
+    expect(out).toMatch(/^METAD_NODE_SECRET +\*\*\* +environment$/m);
+    expect(out).toMatch(/^METAD_NODE +n1 +flag$/m);
+    expect(out).toMatch(/^METAD_CLUSTER +metad +default$/m);
+  });
+
+  it('reports the errors in the file of --settings', () => {
+    const print = (text) => formatConfiguration([`--settings=${fileOf('n2.env', text)}`], sealed);
+    expect(print('METAD_HTTP_PROT=1').faults.map(({ variable }) => variable)).toEqual([
+      'METAD_NODE',
+      'NATS_URL',
+      'METAD_HTTP_PROT',
+    ]);
+    expect(() => print('METAD_NODE: n1')).toThrow('n2.env: line 1 must be');
+  });
+
   it('may be a file for each secret, whose content is never shown', () => {
     const environment = {
       METAD_CONFIG_FILE: file,

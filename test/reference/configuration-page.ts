@@ -16,8 +16,15 @@ A node (\`metad serve\`) reads each setting from these sources; the first one th
 2. An environment variable. An empty variable counts as unset.
 3. The YAML or JSON file that \`METAD_CONFIG_FILE\` names, which maps variables to values.
 
-\`metad config print\` shows the effective settings, their sources and any errors. A node with an
-invalid configuration reports all errors at once and exits with code 1. A \`METAD_…\` variable that
+\`metad config print\` shows the effective settings, their sources and any errors. It masks secrets, and takes the same flags as a node.
+To check the settings of a systemd service, name its environment file:
+
+    metad config print --settings /etc/metad/n1.env
+
+The file replaces the environment of your shell, and its variables have the source \`environment\`. If the unit sets \`METAD_NODE\` and
+\`METAD_DATA_DIR\` and the file does not, add \`--node\` and \`--data-dir\`. The command reads the files that the settings name as your user.
+
+A node with an invalid configuration reports all errors at once and exits with code 1. A \`METAD_…\` variable that
 resembles the name of a setting is an error; any other unknown one causes a warning. So does a
 \`NATS_…\` or \`DATABASE_…\` variable that resembles a setting.
 
