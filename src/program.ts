@@ -3,6 +3,7 @@ import { loadKeyHashFunction, MetadError } from '@metad/contract';
 import { compileKinds } from '@metad/kinds/custom';
 import { UnknownFlagError } from './config/command-line.js';
 import { ConfigurationError, type Configuration } from './config/configuration.js';
+import { writeAtLevel, type JournalLevel } from './common/journal.js';
 import { createLogger } from './common/logger.js';
 import { withFlatViews } from './compat/sql/flat-tables.js';
 import { KnownKinds } from './consensus/known-kinds.js';
@@ -117,7 +118,7 @@ function orReportErrors<Result>(read: () => Result): Result | null {
     const problems = configurationErrorsOf(error);
     for (const problem of problems) {
       const line = JSON.stringify({ level: 'fatal', msg: 'configuration error', ...problem });
-      printError(process.stderr.isTTY ? formatLogLine(line, false).trimEnd() : line);
+      printError(process.stderr.isTTY ? formatLogLine(line, false).trimEnd() : line, 'fatal');
     }
     return null;
   }
@@ -148,7 +149,7 @@ async function writeSetup(command: 'init' | 'setup', args: readonly string[]): P
     command === 'init'
       ? (await import('./cli/setup/init.js')).runInit(args)
       : (await import('./cli/setup/setup-command.js')).runSetup(args);
-  for (const warning of warnings) printError(`warning: ${warning}`);
+  for (const warning of warnings) printError(`warning: ${warning}`, 'warn');
   return isDone ? printResult(text) : printError(text);
 }
 
@@ -167,7 +168,8 @@ function printConfiguration([subcommand, ...flags]: readonly string[]): number {
   const printed = orReportErrors(() => formatConfiguration(flags, process.env));
   if (printed === null) return 1;
   printResult(printed.out);
-  for (const { variable, reason } of printed.warnings) printError(`warning: ${variable} ${reason}`);
+  for (const { variable, reason } of printed.warnings)
+    printError(`warning: ${variable} ${reason}`, 'warn');
   for (const { variable, reason } of printed.faults) printError(`${variable} ${reason}`);
   return printed.faults.length === 0 ? 0 : 1;
 }
@@ -217,7 +219,7 @@ function printResult(text: string): number {
   return 0;
 }
 
-function printError(text: string): number {
-  process.stderr.write(`${escapeControlCharactersInLines(text)}\n`);
+function printError(text: string, level: JournalLevel = 'error'): number {
+  writeAtLevel(process.stderr, level, `${escapeControlCharactersInLines(text)}\n`);
   return 1;
 }

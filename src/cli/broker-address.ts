@@ -15,6 +15,7 @@ import {
   splitBrokerUrls,
   type BrokerOptions,
 } from '@metad/foundation';
+import { writeAtLevel } from '../common/journal.js';
 import { maskedUrl } from '../config/masked-url.js';
 import {
   credsFileAuthenticator,
@@ -177,7 +178,7 @@ function checked(file: string, authenticator: Authenticator): Authenticator {
 }
 
 function printNote(message: string): void {
-  process.stderr.write(`${message}\n`);
+  writeAtLevel(process.stderr, 'warn', `${message}\n`);
 }
 
 function textOf(error: unknown): string {

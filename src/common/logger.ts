@@ -2,6 +2,7 @@ import { pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
 import type { Configuration } from '../config/configuration.js';
 import { SECRET_MASK, maskedUrl } from '../config/masked-url.js';
 import { escapeControlCharactersInLines, formatLogLine } from '@metad/foundation';
+import { isJournal, withPriority, type JournalLevel } from './journal.js';
 import { LogOutput } from './log-output.js';
 
 /**
@@ -51,11 +52,22 @@ export function createLogger(
   };
   if (terminal !== null) return pino(options, humanReadable(terminal));
   standardOutput ??= openStandardOutput();
-  const logger = pino(options, standardOutput);
+  const logger = pino(
+    options,
+    isJournal(process.stdout) ? forJournal(standardOutput) : standardOutput,
+  );
   standardOutput.onResumed = (lines) =>
     logger.warn({ lines }, 'log lines were dropped because standard output did not accept them');
   return logger;
 }
+
+/** pino begins each line with the level. */
+const LEVEL = /^\{"level":"(\w+)"/;
+
+const forJournal = (output: LogOutput): Pick<LogOutput, 'write'> => ({
+  write: (line) =>
+    output.write(withPriority((LEVEL.exec(line)?.[1] ?? 'info') as JournalLevel, line)),
+});
 
 function humanReadable(terminal: LogTerminal): LogTerminal {
   const isColourful = process.env['NO_COLOR'] === undefined;

@@ -27,7 +27,9 @@ function printCheckResult(
     printer.value({ check, ok, faults, ...(warnings.length > 0 && { warnings }) });
   } else {
     const result = ok ? `ok: ${check}` : `degraded: ${faults.join('; ')}`;
-    printer.text([result, ...warnings.map((warning) => `warning: ${warning}`)].join('; '));
+    const line = [result, ...warnings.map((warning) => `warning: ${warning}`)].join('; ');
+    if (ok) printer.text(line);
+    else printer.failure(line);
   }
   if (!ok) throw new CheckFailedError(`check ${check} failed`);
 }

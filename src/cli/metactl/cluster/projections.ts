@@ -299,9 +299,10 @@ function printSummary(printer: Printer, jobs: readonly JobRow[]): void {
     printer.record({ node, projection, ...verdictOf(job), jobId });
     printer.text('');
   }
-  for (const failure of describeFailures(jobs)) printer.text(failure);
+  for (const failure of describeFailures(jobs)) printer.failure(failure);
   const passed = `${jobs.length - bad.length} of ${jobs.length} verifications have passed`;
-  printer.text(`${ok ? 'ok' : 'failed'}: ${passed}`);
+  if (ok) printer.text(`ok: ${passed}`);
+  else printer.failure(`failed: ${passed}`);
 }
 
 /** Returns one line for each node and cause, because an outage fails all jobs of a node alike. */

@@ -1,6 +1,7 @@
 import { MetadError } from '@metad/contract';
 import type { ErrorCode, FieldError } from '@metad/contract';
 import { escapeControlCharacters, escapeControlCharactersInLines } from '@metad/foundation';
+import { writeAtLevel } from '../../../common/journal.js';
 import { formatRecordSummary } from './record-text.js';
 import { formatTableCell, type OutputTableRow } from './table.js';
 import { CliError, EXIT_CODES, LOGIN_HINT, NotPermitted, type ExitCode } from '../../errors.js';
@@ -29,7 +30,7 @@ const DATA_HINT = 'write numbers and lists as key:=json, and nested fields with 
 
 /** Prints an error to stderr and sets the matching exit code. */
 export function printErrorAndSetExitCode(error: unknown): void {
-  process.stderr.write(`metactl: ${formatCliError(error)}\n`);
+  writeAtLevel(process.stderr, 'error', `metactl: ${formatCliError(error)}\n`);
   process.exitCode = exitCodeOf(error);
 }
 

@@ -1,4 +1,5 @@
 import { escapeControlCharacters, escapeControlCharactersInLines } from '@metad/foundation';
+import { writeAtLevel } from '../../../common/journal.js';
 import { formatYaml } from '../../../files/yaml-text.js';
 import {
   formatTableCell,
@@ -54,8 +55,13 @@ export class Printer {
 
   /** Prints any value as YAML if that format was requested, and as JSON otherwise. */
   value(value: unknown): void {
-    if (this.format === 'yaml') this.text(formatYaml(value));
-    else this.text(JSON.stringify(value, null, 2));
+    this.out.write(this.formatValue(value));
+  }
+
+  /** Returns the text that `value` prints. */
+  formatValue(value: unknown): string {
+    const text = this.format === 'yaml' ? formatYaml(value) : JSON.stringify(value, null, 2);
+    return `${escapeControlCharactersInLines(text)}\n`;
   }
 
   /** Returns the terminal width, falling back to the COLUMNS variable and then to a default. */
@@ -68,8 +74,13 @@ export class Printer {
     this.out.write(`${escapeControlCharactersInLines(text)}\n`);
   }
 
-  /** Prints one line to stderr. */
+  /** Like `text`, for a result that reports a failure. In systemd's journal, it is an error. */
+  failure(text: string): void {
+    writeAtLevel(this.out, 'error', `${escapeControlCharactersInLines(text)}\n`);
+  }
+
+  /** Prints one line to stderr. In systemd's journal, it is a warning. */
   note(text: string): void {
-    this.err.write(`${escapeControlCharacters(text)}\n`);
+    writeAtLevel(this.err, 'warn', `${escapeControlCharacters(text)}\n`);
   }
 }

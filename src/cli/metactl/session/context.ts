@@ -15,6 +15,7 @@ import { lineOfJsonKey, parseJsonText } from '../../../files/json-file.js';
 import { FILE_BYTES_MAX, readTextFile } from '../../../files/text-file.js';
 import { UsageError } from '../../errors.js';
 import { createWarningPrinter } from '../output/file-warnings.js';
+import { writeAtLevel } from '../../../common/journal.js';
 
 const defaultServer = 'nats://127.0.0.1:4222';
 
@@ -104,7 +105,9 @@ function selectedContext(env: NodeJS.ProcessEnv): string | null {
     // A user without access to its home folder may have no context at all, so this is no error.
     const { code, message } = error as NodeJS.ErrnoException;
     if (code !== 'ENOENT' && code !== 'ENOTDIR') {
-      process.stderr.write(
+      writeAtLevel(
+        process.stderr,
+        'warn',
         `warning: cannot look for the selected NATS context (${message}), so the broker is ${defaultServer}\n`,
       );
     }
