@@ -4,6 +4,7 @@ import { escapeControlCharacters, invariant } from '@metad/foundation';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import type { HandlerFailure } from '../cqrs/handler-failure.js';
 import { attemptEntry, type EntryTransaction, type Fault } from './entry-attempt.js';
+import { namedRecordsMax } from './erased-reports.js';
 import type { FeedName, FeedTransaction } from './feed-checkpoints.js';
 import { createBuildRow, recordBatch } from './feed-row.js';
 import { recordOf, type ModelCaller, type RecordMessage } from './model-caller.js';
@@ -22,9 +23,8 @@ interface Reporting {
   readonly logger: Pick<LoggerService, 'warn'>;
 }
 
-/** The state keeps this much of an error's message, and this many records of its command. */
+/** The state keeps this much of an error's message. */
 const errorLengthMax = 1_000;
-const namedRecordsMax = 10;
 const firstSkippedMax = 10;
 
 const isOfRecord = (message: BatchMessage): message is RecordMessage =>

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import type { ChangeMessage, SnapshotEndMessage } from '../watch/watch-types.js';
 import type { OmittingBaseEnd } from './all-namespace-messages.js';
+import { mayConcern } from './erased-reports.js';
 import { namespaceOf, recordOf, type RecordMessage } from './model-caller.js';
 import { createFeedRow, type FeedRow } from './model-state.js';
 import { partitionOf } from './positions.js';
@@ -48,7 +49,7 @@ export function recordBatch(
   const isSeeking = Object.values(sought).includes(false);
   const lastChanges = new Map<string, ChangeMessage>();
   let { horizon, defaults, omitsErasedThrough, isErased, hasBaseRecords, handled, start } = row;
-  let { missedErasures } = row;
+  let { missedErasures, lastErasure, firstSkipped } = row;
   for (const message of messages) {
     if (message.event === 'change') {
       handled += 1;
@@ -64,15 +65,19 @@ export function recordBatch(
       ({ defaults, omitsErasedThrough } = message as OmittingBaseEnd);
       for (const { position } of message.horizons ?? [])
         lastEvents[partitionOf(position)] = BASE_KEY;
-    } else if (message.event === 'erasure' && message.kind === null) {
+    } else if (message.event === 'erasure') {
+      lastErasure = message.position;
+      firstSkipped = firstSkipped.filter((error) => !mayConcern(error, message));
+      if (message.kind !== null) continue;
       isErased ||= over === undefined;
       missedErasures = missedErasures?.filter((namespace) => namespace !== message.namespace);
     }
   }
   for (const [partition, change] of lastChanges) lastEvents[partition] = eventKeyOf(change);
   const contents = { lastEvents, horizon, defaults, received: addReceived(row, messages) };
-  const counts = { hasBaseRecords, handled, start };
-  return { ...row, ...contents, ...counts, sought, omitsErasedThrough, isErased, missedErasures };
+  const counts = { hasBaseRecords, handled, start, firstSkipped };
+  const erasures = { omitsErasedThrough, isErased, missedErasures, lastErasure };
+  return { ...row, ...contents, ...counts, ...erasures, sought };
 }
 
 const latestHorizonOf = ({ horizons = [] }: SnapshotEndMessage): string | null =>

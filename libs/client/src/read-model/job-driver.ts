@@ -6,6 +6,11 @@ import type { ClusterInquiries } from './cluster-inquiries.js';
 import { retryConflict } from './conflict-retries.js';
 import { continueRow, type Continuation } from './continuation.js';
 import {
+  clearReportsAfterRebuild,
+  clearReportsIfErased,
+  JOB_FAILED_ERROR,
+} from './erased-reports.js';
+import {
   findJobCause,
   findReasonNotToResume,
   findReasonToWait,
@@ -118,7 +123,8 @@ export class JobDriver {
 
   /** Returns the rows after the job has ended. The caller holds all rows. */
   async end(state: ModelState, manager: EntityManager, result: JobResult): Promise<ModelState> {
-    const { model, live } = state;
+    const { live } = state;
+    const model = clearReportsIfErased(state);
     const { job } = model;
     if (job === null) return state;
     await this.dependencies.store.dropBuildSchema(manager);
@@ -212,7 +218,7 @@ export class JobDriver {
       });
     } catch (error) {
       if (!isPermanent(error)) throw error;
-      const result = { error: `the job has failed: ${error.message}` };
+      const result = { error: `${JOB_FAILED_ERROR}: ${error.message}` };
       return this.step(seen, (state, manager) => this.end(state, manager, result));
     }
   }
@@ -238,7 +244,8 @@ export class JobDriver {
     const received = receivedBy(build);
     const live = { ...createFeedRow(), checkpoint, lastEvents, horizon, defaults, received };
     const report = reportOf(state, differences, findReasonNotToCompare(state));
-    return this.end({ ...state, live }, manager, { report });
+    const cleared = clearReportsAfterRebuild(state, report);
+    return this.end({ ...state, model: cleared.model, live }, manager, { report: cleared.report });
   }
 
   private async readFacts(state: ModelState, manager: EntityManager): Promise<RebuildFacts> {

@@ -3,6 +3,7 @@ import { parseLogPosition } from '@metad/contract';
 import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
 import { ClusterInquiries, type ModelClient } from './cluster-inquiries.js';
 import { isBehindPeer } from '../typeorm/lock-watch.js';
+import { clearReportsIfErased, mustClearReports } from './erased-reports.js';
 import { JobDriver } from './job-driver.js';
 import { measureProgress } from './job-progress.js';
 import { describeWaiting, findJobCause } from './job-rules.js';
@@ -207,11 +208,13 @@ export class ModelRunner {
     return false;
   }
 
-  /** Removes what a job or a slow handler could not remove at its end. */
+  /** Removes what a job, a slow handler or an erasure could not remove itself. */
   private async tidy(state: ModelState): Promise<void> {
     const { store } = this.dependencies;
     const { generation } = state.build;
     await deleteOutdatedNotes(store, state);
+    if (mustClearReports(state))
+      await store.update(['model'], (now) => ({ model: clearReportsIfErased(now) }));
     if (state.model.job !== null || generation === this.tidyGeneration) return;
     if (await store.dropUnusedBuildSchema()) this.tidyGeneration = generation;
   }

@@ -40,6 +40,8 @@ export interface ModelRow extends ModelIdentity {
   readonly halt: { readonly cause: JobCause; readonly reason: string } | null;
   /** How the latest jobs ended, for the instances that wait for them. */
   readonly outcomes: readonly JobOutcome[];
+  /** The `lastErasure` of the live tables after which the details of the outcomes were removed. */
+  readonly clearedErasure?: string;
   /** The keys of the entries that an operator has skipped. */
   readonly skips: readonly string[];
   /** The key of the latest conflict in the live tables. It starts no further rebuild. */
@@ -101,6 +103,8 @@ export interface FeedRow {
   readonly lastEvents: Readonly<Record<string, string>>;
   /** The latest horizon at which a partition's events began, or null if the whole log was read. */
   readonly horizon: string | null;
+  /** The position of the latest erasure that the tables have received. An instance of 0.9 omits it. */
+  readonly lastErasure?: string | undefined;
   /** Read it with `receivedBy`. */
   readonly received?: Received;
   /** The defaults of the snapshot from which a `records` model's tables were built. */

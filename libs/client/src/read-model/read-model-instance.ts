@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import type { DataSource, Repository } from 'typeorm';
+import type { DataSource } from 'typeorm';
 import { MetadError, type ReadModelGap } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
 import type { BackoffOptions } from '../call/backoff.js';
@@ -11,6 +11,7 @@ import { AdministratorRequests } from './administrator-requests.js';
 import { findDatabaseWarnings } from './database-warnings.js';
 import { checkHandler, schemasOf, scopeOf, type ModelDefinition } from './model-definition.js';
 import { stayRegistered } from './model-registration.js';
+import { createModelRepository } from './model-repository.js';
 import { ModelRequests, refusal } from './model-requests.js';
 import { ModelRunner, type RunnerDependencies } from './model-runner.js';
 import { registeredIdOf } from './model-state.js';
@@ -18,15 +19,14 @@ import { ModelStore, UNDEFINED_TABLE } from './model-store.js';
 import { ModelTransactions } from './model-transactions.js';
 import { describeIgnoredEvents } from './model-warnings.js';
 import { openSchema } from './open-schema.js';
-import {
-  READING_METHODS,
-  type ReadModelError,
-  type ReadModelHandle,
-  type ReadModelReport,
-  type ReadModelRepository,
-  type ReadModelStatus,
-  type ReadModelWaitOptions,
-  type ResumableReadModelHandle,
+import type {
+  ReadModelError,
+  ReadModelHandle,
+  ReadModelReport,
+  ReadModelRepository,
+  ReadModelStatus,
+  ReadModelWaitOptions,
+  ResumableReadModelHandle,
 } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
 import { SchemaLease } from './schema-lease.js';
@@ -180,6 +180,10 @@ export class ReadModelInstance implements ResumableReadModelHandle {
     return new Error(`${this.model.title} has stopped`);
   }
 
+  private get unbuiltError(): MetadError {
+    return new MetadError('RESTORING', `${this.model.title} has no tables yet; await its ready()`);
+  }
+
   private async releaseLease(): Promise<void> {
     const timer = setInterval(() => this.transactions?.interrupt(), releaseMsMax);
     await this.opened?.lease.release();
@@ -267,34 +271,19 @@ export class ReadModelInstance implements ResumableReadModelHandle {
 
   /** A provider may ask for a repository in its constructor, before the model's data source exists. */
   private createRepository(entity: EntityType): object {
-    const repositoryOf = ({ store }: Running): Repository<object> =>
-      store.live.dataSource.getRepository(entity);
-    const unbuilt = (): MetadError =>
-      new MetadError('RESTORING', `${this.model.title} has no tables yet; await its ready()`);
-    const read = async (
-      method: (typeof READING_METHODS)[number],
-      args: unknown[],
-    ): Promise<unknown> => {
-      const running = await this.start();
-      const repository = repositoryOf(running);
-      try {
-        return (await Reflect.apply(repository[method], repository, args)) as unknown;
-      } catch (error) {
-        const isUndefined = (error as { code?: unknown } | null)?.code === UNDEFINED_TABLE;
-        if (!isUndefined) throw error;
-        // A model that was ready has no tables either if its database has gone back.
-        const { runner, store } = running;
-        throw !runner.isReady || (await store.read()).live.checkpoint === null ? unbuilt() : error;
-      }
-    };
-    return {
-      ...Object.fromEntries(
-        READING_METHODS.map((method) => [method, (...args: unknown[]) => read(method, args)]),
-      ),
-      createQueryBuilder: (alias?: string) => {
-        if (this.running === null) throw unbuilt();
-        return repositoryOf(this.running).createQueryBuilder(alias);
+    return createModelRepository({
+      start: () => this.start(),
+      open: () => {
+        if (this.running === null) throw this.unbuiltError;
+        return this.running.store.live.dataSource.getRepository(entity);
       },
-    };
+      explain: async (error) => {
+        if ((error as { code?: unknown } | null)?.code !== UNDEFINED_TABLE) throw error;
+        // A model that was ready has no tables either if its database has gone back.
+        const { runner, store } = await this.start();
+        const isUnbuilt = !runner.isReady || (await store.read()).live.checkpoint === null;
+        throw isUnbuilt ? this.unbuiltError : error;
+      },
+    });
   }
 }

@@ -132,8 +132,8 @@ export function verdictOf(
     ...((differingRows ?? 0) > 0 && {
       [verb === 'verify' ? 'differing rows' : 'changed rows']: differingRows,
     }),
-    ...(skippedEntries > 0 && {
-      'skipped entries': skippedEntries,
+    ...(skippedEntries > 0 && { 'skipped entries': skippedEntries }),
+    ...(firstSkipped.length > 0 && {
       'first skipped': firstSkipped.map(describeSkippedRecords).join('; '),
     }),
     ...(report.outsideTables && { 'changed outside tables': report.outsideTables.join(', ') }),

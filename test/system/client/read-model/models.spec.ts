@@ -61,10 +61,27 @@ describe('a read model', () => {
       code: 'RESTORING',
       message: expect.stringContaining('read model moves has no tables yet'),
     });
+    const query = moves
+      .repository(Assignment)
+      .createQueryBuilder('a')
+      .where('a.count > :n', { n: 0 });
+    for (const method of [
+      'getOne',
+      'getMany',
+      'getCount',
+      'getRawMany',
+      'getManyAndCount',
+      'execute',
+    ])
+      await expect(query.clone().take(5)[method]()).rejects.toMatchObject({ code: 'RESTORING' });
     expect([moves.isReady(), (await moves.status()).state]).toEqual([false, 'building']);
     await expect(moves.verify()).rejects.toThrow('no tables to verify');
     hooks.open();
     await moves.ready();
+    expect(await query.getManyAndCount()).toMatchObject([[{ id: 'a/a' }], 1]);
+    await expect(query.innerJoin('absent', 'b', 'true').getRawMany()).rejects.toMatchObject({
+      code: '42P01',
+    });
     expect(await rowsOf(moves)).toEqual(['a@1*1']);
   });
 
@@ -395,6 +412,71 @@ describe('an erasure', () => {
     await moves.waitFor(await rig.assign('b@2'));
     expect(await rowsOf(moves)).toEqual(['b@2*2']);
     expect(await moves.rebuild()).toMatchObject(equal);
+  });
+
+  describe('leaves no id in the state', () => {
+    const readState = async (schema = 'moves_v1') =>
+      JSON.stringify(await rig.sql(`SELECT state FROM ${schema}.metad_state`));
+    const untilForgotten = (schema?: string) =>
+      eventually('the id is gone', async () => !(await readState(schema)).includes('gone'));
+    const eraseRecord = async () => {
+      await rig.release('gone');
+      await rig.memory.erase({ namespace: 'prod', kind: 'resource', id: 'gone/gone' });
+    };
+    const failAt =
+      (id) =>
+      ({ change }) => {
+        if (change.id === id) throw new Error(`cannot handle ${id}`);
+      };
+
+    it.each([
+      ['history', historyModel, 'moves_v1'],
+      ['records', recordsModel, 'current_v1'],
+    ])('of a %s model whose jobs have found differences', async (_needs, model, schema) => {
+      await rig.assign('gone@1', 'b@1');
+      const handle = await startReady(model());
+      await rig.sql(`UPDATE ${schema}.assignment SET count = 7`);
+      await handle.verify();
+      await handle.rebuild();
+      expect(await readState(schema)).toContain('gone');
+      await eraseRecord();
+      await untilForgotten(schema);
+      // A later report has its details again.
+      await rig.sql(`UPDATE ${schema}.assignment SET count = 7`);
+      expect((await handle.verify()).firstDifferences).toMatchObject([{ key: { id: 'b/b' } }]);
+    });
+
+    it('after a skip, although a replay skips the same entry', async () => {
+      const moves = await startReady(historyModel({ hooks: { before: failAt('gone/gone') } }));
+      await rig.assign('gone@1');
+      await moves.skip((await untilState(moves, 'failing')).lastError);
+      expect((await moves.verify()).firstSkipped).toHaveLength(1);
+      await eraseRecord();
+      await untilForgotten();
+      expect(await moves.rebuild()).toMatchObject({ skippedEntries: 1, firstSkipped: [] });
+      expect(await readState()).not.toContain('gone');
+    });
+
+    it('if only a rebuild has reached it', async () => {
+      await rig.assign('gone@1');
+      const hooks = { before: (event) => event.isReplay || failAt('b/b')(event) };
+      const moves = await startReady(historyModel({ hooks }));
+      await rig.assign('b@1');
+      await untilState(moves, 'failing');
+      await eraseRecord();
+      const report = await moves.rebuild();
+      expect(report).toMatchObject({ differingRows: 2, firstDifferences: [{ type: 'missing' }] });
+      expect(await readState()).not.toContain('gone');
+    });
+
+    it('if the namespace is erased', async () => {
+      await rig.assign('gone@1');
+      const moves = await startReady(historyModel());
+      await moves.waitFor(await rig.release('gone'));
+      await rig.memory.erase({ namespace: 'prod' });
+      await eventually('the tables are empty', async () => (await rowsOf(moves)).length === 0);
+      expect(await readState()).not.toContain('gone');
+    });
   });
 
   it('of the namespace empties the tables unasked, also those of a later version', async () => {
