@@ -14,7 +14,7 @@ import { readPackageVersion } from './cli/version.js';
 import { runNode } from './run-node.js';
 import type { ServeOptions } from './serve.js';
 import { readAndCheckConfiguration } from './node/checked-configuration.js';
-import { formatConfiguration } from './node/config-print.js';
+import { effectiveSettings, formatConfiguration } from './node/config-print.js';
 import { collectSecrets } from './config/masking.js';
 import { mergeSettingsFromAllSources } from './config/sources.js';
 import { configurationWarnings } from './config/warnings.js';
@@ -85,6 +85,7 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
   }
   const code = await runNode({
     configuration,
+    maskedSettings: effectiveSettings(settings),
     logger,
     version: readPackageVersion(),
     kinds,

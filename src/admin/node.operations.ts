@@ -34,8 +34,8 @@ const rulesBody = z.strictObject({
 });
 
 /**
- * Describes this node to operators and peers. `DrainOperations` and `NodeReportOperations`, which
- * belong to higher layers, implement the other `node.*` operations.
+ * Describes this node to operators and peers. `DrainOperations`, `SettingsOperations` and
+ * `NodeReportOperations`, which belong to higher layers, implement the other `node.*` operations.
  */
 @Injectable()
 export class NodeOperations {

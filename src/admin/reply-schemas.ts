@@ -247,6 +247,15 @@ export const ADMIN_REPLY_SCHEMAS: {
   'cluster.placement': clusterReplicas,
   'node.describe': anyObject,
   'node.report': anyObject,
+  'node.settings': itemsOf(
+    z.object({
+      variable: text,
+      value: text
+        .nullable()
+        .describe('The value with which the node has started, with secrets masked'),
+      source: z.enum(['default', 'file', 'environment', 'flag']),
+    }),
+  ),
   'node.drain': anyObject,
   'node.undrain': anyObject,
   'member.list': anyObject,

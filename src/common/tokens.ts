@@ -2,6 +2,8 @@
 
 /** Injection token for this node's `Configuration`. */
 export const NODE_CONFIGURATION_TOKEN = Symbol('Configuration');
+/** Injection token for the text of each setting, with its secrets masked. */
+export const MASKED_SETTINGS_TOKEN = Symbol('MaskedSettings');
 /** Injection token for this node's name. */
 export const NODE_NAME = Symbol('NodeName');
 /** Injection token for the version string of the running binary. */

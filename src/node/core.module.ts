@@ -22,10 +22,12 @@ import { ClusterClock } from '../common/cluster-clock.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import type { CommandTracer } from '../telemetry/tracing/command-tracer.js';
 import * as tokens from '../common/tokens.js';
+import type { MaskedSetting } from './config-print.js';
 
 /** The values that exist before the Nest application is created. */
 export interface NodeBootstrapOptions {
   readonly configuration: Configuration;
+  readonly maskedSettings: readonly MaskedSetting[];
   readonly logger: Logger;
   readonly connection: NatsConnection;
   readonly version: string;
@@ -40,6 +42,7 @@ export interface NodeBootstrapOptions {
 export class CoreModule {
   static forRoot({
     configuration,
+    maskedSettings,
     logger,
     connection,
     version,
@@ -50,6 +53,7 @@ export class CoreModule {
     const inbox = randomBytes(16).toString('hex');
     const providers = [
       { provide: tokens.NODE_CONFIGURATION_TOKEN, useValue: configuration },
+      { provide: tokens.MASKED_SETTINGS_TOKEN, useValue: maskedSettings },
       { provide: tokens.NODE_NAME, useValue: configuration.node },
       { provide: tokens.SERVER_VERSION_TOKEN, useValue: version },
       { provide: tokens.LOGGER, useValue: logger },

@@ -6,12 +6,20 @@ import { FaultMonitor } from './fault-monitor.js';
 import { NodeLifecycle } from './node-lifecycle.js';
 import { QueueGroupKeeper } from './queue-group/queue-group-keeper.js';
 import { ServiceDiscovery } from './service-discovery.js';
+import { SettingsOperations } from './settings.operations.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [NodeLifecycle, DrainOperations, FaultMonitor, QueueGroupKeeper, ServiceDiscovery],
+  providers: [
+    NodeLifecycle,
+    DrainOperations,
+    FaultMonitor,
+    QueueGroupKeeper,
+    ServiceDiscovery,
+    SettingsOperations,
+  ],
   exports: [NodeLifecycle],
 })
 export class LifecycleModule implements OnModuleInit {

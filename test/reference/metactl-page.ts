@@ -64,6 +64,33 @@ const ENVIRONMENT = [
   ],
 ];
 
+/** The sections of `metactl cluster report`. */
+const REPORT_SECTIONS = [
+  ['`metactl`', 'The version of metactl.'],
+  [
+    '`missing`',
+    'Each request that has failed, with its node and the cause. The section that needs the reply is null or incomplete.',
+  ],
+  ['`health`', 'The faults and warnings of `check health`.'],
+  ['`members`', 'The rows of `member list`, which needs a quorum.'],
+  [
+    '`nodes`',
+    "Each node's version, feature level, status and projections, and the settings that it was given, with secrets masked.",
+  ],
+  [
+    '`partitions`, `placement`, `openTransactions`',
+    "Each partition's leader, replicas and problems, where the replicas are placed, and the oldest open transactions.",
+  ],
+  [
+    '`jobs`',
+    "The rebuilds and verifications of metad's tables, with the tables and columns of the first 10 differences.",
+  ],
+  [
+    '`readModels`',
+    "The read models of all namespaces, with the result of each running version's latest job.",
+  ],
+];
+
 /** How `metactl delete --all` can end. */
 const DELETE_ALL_OUTCOMES = [
   ['`empty`', 'A final list found no record.', '0'],
@@ -196,6 +223,25 @@ ${table(['Variable', 'Meaning'], ENVIRONMENT)}
 ## Exit codes
 
 ${table(['Code', 'Meaning'], exits)}
+
+## Reporting a problem
+
+When you ask for help or report a bug, attach a description of the cluster:
+
+    metactl cluster report --file report.json
+
+The command needs an administrator's login, and changes nothing. Without \`--file\`, it prints the report. The format is JSON, or YAML with \`-o yaml\`.
+The report is meant for people, and its fields may change between releases.
+
+${table(['Section', 'Content'], REPORT_SECTIONS)}
+
+**The report holds no secret, and no key or value of a record.** An error message can quote a record, so the report has \`(omitted)\` in place of
+such messages and of the ids of records. It keeps the error's kind of record, position and SQLSTATE. To read the message, use \`check health\`, \`job show\`
+or \`read-model list\`, and review it before you pass it on. The report does contain the names of hosts, users, files, namespaces, kinds, tables and columns.
+
+The command also works while nodes are down or the cluster has no quorum, and then exits with code 0. It waits up to \`--timeout\` for each reply.
+If no node answers, the command writes a report that says so, and exits with code 2. If the broker is unreachable, it writes nothing.
+A node of release 0.9 or earlier cannot send its settings; run \`metad config print\` on that node's machine instead.
 
 ## Emptying a namespace
 

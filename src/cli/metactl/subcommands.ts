@@ -180,9 +180,14 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'cluster',
-    'show the status, pause writes, or set the level or replication factor',
+    'show the status, write a report, pause writes, or set the level or replication factor',
     [
       ['status', 'show nodes, partition leaders and problems', from(cluster, 'showClusterStatus')],
+      [
+        'report',
+        'write the versions, settings, members, partitions, health, jobs and read models to one file, without secrets or records',
+        from(() => import('./cluster/report.js'), 'writeClusterReport'),
+      ],
       [
         'level',
         'show the active feature level and the level that each node supports, or raise it',

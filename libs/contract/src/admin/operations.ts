@@ -152,6 +152,7 @@ export interface AdminOperations {
   'cluster.placement': Operation<NoArguments, ClusterReplicasReply>;
   'node.describe': Operation<NoArguments>;
   'node.report': Operation<Fields>;
+  'node.settings': Operation<NoArguments>;
   'node.drain': Operation<NoArguments>;
   'node.undrain': Operation<NoArguments>;
   'member.list': Operation<NoArguments>;
@@ -244,6 +245,12 @@ interface DetailedReplies {
   'kind.list': KindList;
   'log.copies': HistoryCopies;
   'member.list': Items<MemberStatus>;
+  'node.settings': Items<{
+    readonly variable: string;
+    /** The value with its secrets masked, or null if the setting has none. */
+    readonly value: string | null;
+    readonly source: string;
+  }>;
 }
 
 /** The reply of the operation `<noun>.<verb>`, or `object` if its fields are not declared. */

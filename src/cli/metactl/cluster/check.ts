@@ -2,7 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { HistoryCopies } from '@metad/contract';
 import { describeSlowness, type PartitionView, maxReplicaLag } from '@metad/contract/status';
 import { deriveFindings, fetchFindings } from '../../../admin/health/cluster-findings.js';
-import { mergeFindings } from '../../../admin/health/findings.js';
+import {
+  mergeFindings,
+  type AdminRequester,
+  type Findings,
+} from '../../../admin/health/findings.js';
 import { holdsCurrentRecords } from '../../../admin/projections/job-selection.js';
 import { fetchTableReports, findTableProblems } from '../../../admin/health/table-problems.js';
 import { subcommandWithRequestTimeout } from '../action.js';
@@ -67,17 +71,24 @@ export function findHealthProblems({
 export const findHealthWarnings = (reports: ClusterOverview['reports']): string[] =>
   reports.flatMap(({ node, facts }) => describeSlowness(facts).map((text) => `${node} ${text}`));
 
+/** Returns the faults and warnings of `check health`. */
+export const findHealth = async (
+  requester: AdminRequester,
+  overview: ClusterOverview,
+): Promise<Findings> =>
+  mergeFindings(
+    { faults: findHealthProblems(overview), warnings: findHealthWarnings(overview.reports) },
+    deriveFindings(overview),
+    await fetchFindings(requester, overview),
+  );
+
 export const checkHealth = subcommandWithRequestTimeout(
   { strict: booleanFlag('also fail if there is a warning') },
   async (session, { strict }) => {
     const overview = await fetchClusterOverview(session).catch((error: unknown) =>
       session.rethrowWithWaitingReason(error),
     );
-    const { faults, warnings } = mergeFindings(
-      { faults: findHealthProblems(overview), warnings: findHealthWarnings(overview.reports) },
-      deriveFindings(overview),
-      await fetchFindings(session, overview),
-    );
+    const { faults, warnings } = await findHealth(session, overview);
     if (strict) printCheckResult(session, 'health', [...faults, ...warnings]);
     else printCheckResult(session, 'health', faults, warnings);
   },

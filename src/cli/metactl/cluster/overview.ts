@@ -26,9 +26,23 @@ export interface ClusterOverview {
 
 export async function fetchClusterOverview(session: MetactlSession): Promise<ClusterOverview> {
   const answers = await session.each(undefined, 'node', 'report');
-  const reports = answers
-    .filter(({ error }) => error === null)
-    .map(({ reply }) => nodeReportSchema.parse(reply));
+  return buildClusterOverview(
+    answers.map(({ node, reply, error }) => {
+      const report = error === null ? nodeReportSchema.parse(reply) : null;
+      return { node, report, error };
+    }),
+  );
+}
+
+/** A node's report, or the reason why the node has sent none. */
+interface ReportAnswer {
+  readonly node: string;
+  readonly report: NodeReport | null;
+  readonly error: string | null;
+}
+
+export function buildClusterOverview(answers: readonly ReportAnswer[]): ClusterOverview {
+  const reports = answers.flatMap(({ report }) => report ?? []);
   const partitions = buildPartitionViews(reports);
   const nodes = answers.map(({ node, error }): OutputTableRow => {
     const facts = reports.find((report) => report.node === node)?.facts;

@@ -242,7 +242,7 @@ export class MetactlSession {
   }
 
   /** Rejects if the user may not use service discovery. A node's login may not, but its settings have a name. */
-  private async findAnyNode(): Promise<string> {
+  async findAnyNode(): Promise<string> {
     const own = process.env['METAD_NODE'];
     if (own) return own;
     const { metadata } = await this.request('$SRV.PING.metad', {});
