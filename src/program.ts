@@ -3,6 +3,7 @@ import { loadKeyHashFunction, MetadError } from '@metad/contract';
 import { compileKinds } from '@metad/kinds/custom';
 import { UnknownFlagError } from './config/command-line.js';
 import { ConfigurationError, type Configuration } from './config/configuration.js';
+import { writeAtLevel, type JournalLevel } from './common/journal.js';
 import { createLogger } from './common/logger.js';
 import { withFlatViews } from './compat/sql/flat-tables.js';
 import { KnownKinds } from './consensus/known-kinds.js';
@@ -13,7 +14,7 @@ import { readPackageVersion } from './cli/version.js';
 import { runNode } from './run-node.js';
 import type { ServeOptions } from './serve.js';
 import { readAndCheckConfiguration } from './node/checked-configuration.js';
-import { formatConfiguration } from './node/config-print.js';
+import { effectiveSettings, formatConfiguration } from './node/config-print.js';
 import { collectSecrets } from './config/masking.js';
 import { mergeSettingsFromAllSources } from './config/sources.js';
 import { configurationWarnings } from './config/warnings.js';
@@ -29,7 +30,7 @@ const USAGE = `metad — run one node of a metad cluster
                 [--partitions <n>] [--gather <namespaces>|none]
                 [--keep-history|--drop-history]
   metad migrate <old directory>… <target>
-  metad config print [--output table|json] [flags of serve]
+  metad config print [--settings <file>] [--output table|json] [flags of serve]
   metad schema print [--schema metad] [--role metad_node] [--upgrade]
                      [--level <feature level>]
   metad token create --role reader|writer|operator [--namespace prod] …
@@ -84,6 +85,7 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
   }
   const code = await runNode({
     configuration,
+    maskedSettings: effectiveSettings(settings),
     logger,
     version: readPackageVersion(),
     kinds,
@@ -117,7 +119,7 @@ function orReportErrors<Result>(read: () => Result): Result | null {
     const problems = configurationErrorsOf(error);
     for (const problem of problems) {
       const line = JSON.stringify({ level: 'fatal', msg: 'configuration error', ...problem });
-      printError(process.stderr.isTTY ? formatLogLine(line, false).trimEnd() : line);
+      printError(process.stderr.isTTY ? formatLogLine(line, false).trimEnd() : line, 'fatal');
     }
     return null;
   }
@@ -148,7 +150,7 @@ async function writeSetup(command: 'init' | 'setup', args: readonly string[]): P
     command === 'init'
       ? (await import('./cli/setup/init.js')).runInit(args)
       : (await import('./cli/setup/setup-command.js')).runSetup(args);
-  for (const warning of warnings) printError(`warning: ${warning}`);
+  for (const warning of warnings) printError(`warning: ${warning}`, 'warn');
   return isDone ? printResult(text) : printError(text);
 }
 
@@ -167,7 +169,8 @@ function printConfiguration([subcommand, ...flags]: readonly string[]): number {
   const printed = orReportErrors(() => formatConfiguration(flags, process.env));
   if (printed === null) return 1;
   printResult(printed.out);
-  for (const { variable, reason } of printed.warnings) printError(`warning: ${variable} ${reason}`);
+  for (const { variable, reason } of printed.warnings)
+    printError(`warning: ${variable} ${reason}`, 'warn');
   for (const { variable, reason } of printed.faults) printError(`${variable} ${reason}`);
   return printed.faults.length === 0 ? 0 : 1;
 }
@@ -217,7 +220,7 @@ function printResult(text: string): number {
   return 0;
 }
 
-function printError(text: string): number {
-  process.stderr.write(`${escapeControlCharactersInLines(text)}\n`);
+function printError(text: string, level: JournalLevel = 'error'): number {
+  writeAtLevel(process.stderr, level, `${escapeControlCharactersInLines(text)}\n`);
   return 1;
 }
