@@ -1,7 +1,9 @@
 import { Injectable } from '@nestjs/common';
-import { parseWithSchema, unknownNameError, type MetadError } from '@metad/contract';
+import { parseWithSchema, unknownNameError, MetadError } from '@metad/contract';
 import { omitZeroValues } from '@metad/contract/requests';
 import { invariant } from '@metad/foundation';
+import { describeFailure, isDatabaseOutage } from '@metad/projection';
+import { databaseUnusableError } from '../projection/projection-table-reader.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { findAdminOperations, type AdminOperation } from './admin-operation.js';
 
@@ -137,5 +139,16 @@ const perform = async (
 ): Promise<unknown> => {
   const { schema } = operation;
   const request = caller.via === 'node' ? body : omitZeroValues(schema, body);
-  return operation.handle(parseWithSchema(schema, request), caller);
+  try {
+    return await operation.handle(parseWithSchema(schema, request), caller);
+  } catch (error) {
+    throw isDatabaseOutage(error) ? outageError(operation, error) : error;
+  }
 };
+
+/** A change may have been committed before its connection failed. */
+function outageError({ changes, isPeerOnly }: AdminOperation, cause: unknown): MetadError {
+  const reason = describeFailure(cause);
+  if (!changes && !isPeerOnly) return databaseUnusableError(reason);
+  return new MetadError('OUTCOME_UNKNOWN', `the operation may not have taken effect: ${reason}`);
+}

@@ -12,8 +12,8 @@ class SimulatedNode {
   isCaughtUp = true;
   /** False for a node that does not know the operation of the peers. */
   answersPeers = true;
-  probes = 0;
   reconnects = 0;
+  silences = 0;
   readonly withdrawals: boolean[] = [];
   /** The value of `isWithdrawn` in the last request from each peer. */
   readonly notices = new Map<string, boolean>();
@@ -41,6 +41,7 @@ class SimulatedNode {
       },
       isCaughtUp: () => this.isCaughtUp,
       reconnect: () => void (this.reconnects += 1),
+      onSilence: () => void (this.silences += 1),
       onTrouble: () => undefined,
     });
     this.monitor.onChange(() => this.withdrawals.push(this.monitor.reason !== null));
@@ -53,7 +54,6 @@ class SimulatedNode {
   }
 
   private async probe(): Promise<void> {
-    this.probes += 1;
     if (this.link === 'refused') throw new Error('connection refused');
     if (this.link !== 'silent') return delay(this.clock, this.link);
     return new Promise((resolve, reject) => {
@@ -173,8 +173,36 @@ it('a node waits for its tables before it returns, but for a limited time', asyn
   expect(n1.withdrawals).toEqual([true, false]);
 });
 
-it('healthy nodes send each other nothing, and a single node does not probe', async () => {
+it.each([
+  [1, 'silent', 'PostgreSQL does not reply to this node'],
+  [3, 'silent', 'PostgreSQL does not reply to this node'],
+  [1, 'refused', 'connection refused'],
+  [3, 'refused', 'connection refused'],
+  [3, 2_000, null],
+] as const)('%i nodes whose links are %s report the outage %s', async (count, link, outage) => {
+  const { clock, all } = await startNodes(count);
+  for (const node of all) node.link = link;
+  await clock.advance(7_000);
+  for (let second = 0; second < 10; second += 1) {
+    expect(all.map(({ monitor }) => monitor.outage)).toEqual(all.map(() => outage));
+    await clock.advance(1_000);
+  }
+  expect(all.map(({ silences }) => silences)).toEqual(all.map(() => Number(link === 'silent')));
+  for (const node of all) node.resume();
+  await clock.advance(3_000);
+  expect(all.map(({ monitor }) => monitor.outage)).toEqual(all.map(() => null));
+});
+
+it('a silent connection is no outage if its replacement works', async () => {
+  const { clock, n1 } = await startNodes(1);
+  n1.link = 'silent';
+  await clock.advance(2_500);
+  n1.link = 1;
+  await clock.advance(10_000);
+  expect(n1.silences).toBe(0);
+});
+
+it('healthy nodes send each other nothing', async () => {
   const { all } = await startNodes();
   expect(all.map(({ notices }) => notices.size)).toEqual([0, 0, 0]);
-  expect((await startNodes(1)).n1.probes).toBe(0);
 });

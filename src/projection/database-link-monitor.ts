@@ -11,6 +11,8 @@ const slowMs = 100;
 const silenceMs = 500;
 /** After this many periods without a reply, the probe's connection is replaced. */
 const silencesMax = 6;
+/** After this many periods without any reply, the second connection of the probe is silent too. */
+const outageSilences = silencesMax + 2;
 /** Number of consecutive failures that confirm a problem. */
 const failuresMin = 3;
 /** A node withdraws only if it reaches a database this many times faster through a peer. */
@@ -21,6 +23,8 @@ const peerReplyMs = 500;
 const successesMin = 5;
 /** Number of consecutive good probes after which a node returns in any case. */
 const successesMax = 60;
+
+const SILENCE = 'PostgreSQL does not reply to this node';
 
 /** The other members of the cluster. */
 export interface DatabaseLinkPeers {
@@ -43,6 +47,8 @@ export interface DatabaseLinkMonitorDependencies {
   isCaughtUp(): boolean;
   /** Closes the connections of the writer and of queries. New ones are opened on demand. */
   reconnect(): void;
+  /** Called when `silence` begins. */
+  onSilence(): void;
   onTrouble(reason: string, error: unknown): void;
 }
 
@@ -51,8 +57,8 @@ export interface DatabaseLinkMonitorDependencies {
  * The node then *withdraws*: it passes its lists to such peers, its *substitutes*, and leaves the
  * writing of shared tables to other nodes.
  *
- * A node is judged against its peers. If no peer does better, the node does not withdraw, and its
- * statements fail or wait as usual. Three rules keep a common cause from looking like a bad link:
+ * A node is judged against its peers. If no peer does better, the node does not withdraw, and only
+ * reports the `outage`. Three rules keep a common cause from looking like a bad link:
  * - A peer answers with a new probe, and not from memory.
  * - The node withdraws only if its own probe fails again after a peer has answered.
  * - The peer's time is measured on this node, so a busy event loop lengthens both times.
@@ -65,6 +71,10 @@ export class DatabaseLinkMonitor {
   /** The durations of the latest consecutive failures, at most `failuresMin` of them. */
   private failures: number[] = [];
   private successes = 0;
+  /** The number of periods of silence since the latest reply or refusal. */
+  private silences = 0;
+  /** The errors of the latest consecutive probes that were refused, at most `failuresMin` of them. */
+  private refusals: string[] = [];
   /** True if a probe has been aborted during a withdrawal, and no good probe has followed. */
   private wasSilent = false;
   /** The reply time of each peer whose last answer was that it can read its tables. */
@@ -82,6 +92,16 @@ export class DatabaseLinkMonitor {
   stop(): void {
     this.isStopped = true;
     this.cancelTimer();
+  }
+
+  /** Says that PostgreSQL has not replied for about five seconds, or is null. */
+  get silence(): string | null {
+    return this.silences >= outageSilences ? SILENCE : null;
+  }
+
+  /** Why the probe keeps failing, whether or not this node has withdrawn. Null for a slow link. */
+  get outage(): string | null {
+    return this.silence ?? this.refusals[failuresMin - 1] ?? null;
   }
 
   /** Registers a listener that is called when this node withdraws or returns. */
@@ -113,7 +133,7 @@ export class DatabaseLinkMonitor {
   }
 
   private async probeAndSchedule(): Promise<void> {
-    if (this.reason !== null || this.ports.peers.names().length > 0) await this.probe();
+    await this.probe();
     const isSuspect = this.failures.length > 0 && this.failures.length < failuresMin;
     this.schedule(isSuspect ? suspectIntervalMs : probeIntervalMs);
   }
@@ -125,7 +145,9 @@ export class DatabaseLinkMonitor {
     const countSilence = (): void => {
       this.cancelTimer = clock.after(silenceMs, countSilence);
       silences += 1;
-      this.recordFailure(silences * silenceMs, 'PostgreSQL does not reply to this node in time');
+      this.silences += 1;
+      this.recordFailure(silences * silenceMs, `${SILENCE} in time`);
+      if (this.silences === outageSilences) this.ports.onSilence();
       if (silences % silencesMax !== 0) return;
       this.wasSilent ||= this.reason !== null;
       this.ports.abortProbe();
@@ -133,10 +155,14 @@ export class DatabaseLinkMonitor {
     this.cancelTimer = clock.after(silenceMs, countSilence);
     const error = await this.ports.probe().then(() => null, describeFailure);
     this.cancelTimer();
+    if (error === null || silences === 0) {
+      this.silences = 0;
+      this.refusals = error === null ? [] : [...this.refusals, error].slice(-failuresMin);
+    }
     // A late result has been counted already.
     if (this.isStopped || silences > 0) return;
     const ms = Math.round(clock.monotonic() - startedAt);
-    if (error !== null) this.recordFailure(Infinity, `this node cannot use PostgreSQL: ${error}`);
+    if (error !== null) this.recordFailure(Infinity, error);
     else if (ms > slowMs) this.recordFailure(ms, `PostgreSQL takes ${ms} ms to reply to this node`);
     else this.recordSuccess();
   }

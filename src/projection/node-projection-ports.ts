@@ -36,6 +36,7 @@ import { TransactionBarrier } from '../consensus/transactions/transaction-barrie
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { CommandTracer } from '../telemetry/tracing/command-tracer.js';
 import { BestEffortBroadcaster } from '../transport/nats/best-effort-broadcaster.js';
+import type { WriteFailureNotice } from './database-failure-monitor.js';
 import { NodeReplicaPlacement } from './node-replica-placement.js';
 import type { ProjectionEngineDependencies } from './projection-ports.js';
 
@@ -47,6 +48,8 @@ const readIndexMs = 2_000;
 const LOG_HOLDER = 'projection';
 
 /** The schema of the notifications that nodes with shared tables send each other. */
+const noticeTimeoutMs = 1_000;
+
 const hintSchema = z.object({
   what: z.enum(['written', 'awaited', 'switched', 'linked']),
   partitions: z.array(z.int().transform(asPartitionId)).max(PARTITIONS_MAX),
@@ -138,6 +141,7 @@ export class NodeProjectionPorts {
             : [],
         checkLink: (peer, isWithdrawn, timeoutMs) => this.checkLink(peer, isWithdrawn, timeoutMs),
       },
+      notifyOfWriteFailures: (notice) => this.notifyOfWriteFailures(notice),
       ...(tracing && {
         onWritten: (entries: readonly AppliedEntry[]) => tracing.projected(entries),
       }),
@@ -167,6 +171,17 @@ export class NodeProjectionPorts {
       timeoutMs,
     );
     return reply.isUsable === true;
+  }
+
+  private notifyOfWriteFailures(notice: WriteFailureNotice): void {
+    const { node } = this.configuration;
+    const body = { ...notice, node };
+    for (const peer of this.directory.members().filter((one) => one !== node)) {
+      // The notice is repeated, and a node of release 0.9 does not know it.
+      this.replicaLocator
+        .askNode(peer, null, 'tables', 'note-failures', body, noticeTimeoutMs)
+        .catch(() => undefined);
+    }
   }
 
   private async readErasures(partition: PartitionId): Promise<RememberedErasures> {

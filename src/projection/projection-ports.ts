@@ -11,6 +11,7 @@ import type {
   SharedTableHintBroadcaster,
   WholeReadPorts,
 } from '@metad/projection';
+import type { WriteFailureNotice } from './database-failure-monitor.js';
 import type { DatabaseLinkPeers } from './database-link-monitor.js';
 import type { ProjectionAdapter } from './projection-adapter.js';
 import type { ClusterLogIdentity } from './schema/schema-membership.js';
@@ -97,6 +98,8 @@ export interface ProjectionEngineDependencies {
   readonly peers?: PeerNodeAdminClient;
   /** The nodes with which this node compares its link to the database. Defaults to none. */
   readonly linkPeers?: DatabaseLinkPeers;
+  /** Tells the other nodes that this node cannot write. The notice may be lost. */
+  notifyOfWriteFailures?(notice: WriteFailureNotice): void;
   /**
    * Called with log entries after this node has committed their rows to PostgreSQL. Must not throw.
    */

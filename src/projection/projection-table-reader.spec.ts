@@ -11,6 +11,7 @@ function selecting(found) {
     queries: { run: () => new Promise((resolve) => setImmediate(resolve, { rows: found })) },
     processor: { isLoaded: true, versions: [{ name: 'item', version: 1 }], durable: () => [] },
     incarnation: 'abc',
+    link: { silence: null },
     isSettled: () => true,
     definitionIfViewIsBehind: () => null,
   });
@@ -80,5 +81,32 @@ describe('the first lists of a node', () => {
 
   it('wait for a silent database only for a limited time', async () => {
     expect(await waitedMs(() => undefined)).toBe(10_000);
+  });
+});
+
+describe('a list that needs rows which PostgreSQL refuses', () => {
+  function awaitRows({ silence = null, own = null, ofPeer = null }, index = 9) {
+    const reader = new ProjectionTableReader();
+    const watermark = () => ({ at: () => 5, wait: () => Promise.reject(new Error('it waits')) });
+    reader.open({
+      processor: { isLoaded: true, versions: [{ name: 'item' }], watermark },
+      link: { silence },
+      failures: { findOwnFailure: () => own, findPeerFailure: () => ofPeer },
+    });
+    return reader.awaitAbsorbed('item', 1, index, 5_000);
+  }
+
+  it.each([
+    [{ silence: 'the cause' }, 'RESTORING'],
+    [{ own: { projection: null, reason: 'the cause' } }, 'RESTORING'],
+    [{ own: { projection: 'item', reason: 'the cause' } }, 'POSITION_NOT_REACHED'],
+    [{ ofPeer: 'the cause' }, 'POSITION_NOT_REACHED'],
+  ])('fails without a wait after %j', async (state, code) => {
+    const message = expect.stringMatching(/the cause$/);
+    await expect(awaitRows(state)).rejects.toMatchObject({ code, message });
+  });
+
+  it('is unaffected if its rows were written before', async () => {
+    await expect(awaitRows({ ofPeer: 'the cause' }, 5)).resolves.toBeUndefined();
   });
 });

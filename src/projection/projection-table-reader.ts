@@ -22,6 +22,8 @@ import {
   StatementNames,
   type SqlSession,
 } from '@metad/projection';
+import type { DatabaseFailureMonitor } from './database-failure-monitor.js';
+import type { DatabaseLinkMonitor } from './database-link-monitor.js';
 import { isCompiledInProjection } from './projection-supervisor.js';
 import { isMissingSchemaObjectError } from './schema/projection-schema.js';
 
@@ -30,6 +32,8 @@ export interface TableReaderDependencies {
   readonly queries: SqlDatabase;
   readonly processor: ProjectionProcessor;
   readonly incarnation: string;
+  readonly link: Pick<DatabaseLinkMonitor, 'silence'>;
+  readonly failures: Pick<DatabaseFailureMonitor, 'findOwnFailure' | 'findPeerFailure'>;
   /** Returns why no node can write a partition's rows, or null if some node can. */
   whyUnwritten(partition: PartitionId): string | null;
   /**
@@ -199,6 +203,7 @@ export class ProjectionTableReader {
       return attempt();
     });
     return translateErrors(result, (error) => {
+      if (serving.link.silence !== null) throw tablesUnreadableError(serving.link.silence);
       const reason = describeFailure(error);
       if (lacksColumn(error) || (isChanging && isMissingSchemaObjectError(error))) {
         throw tablesUnreadableError(
@@ -219,6 +224,9 @@ export class ProjectionTableReader {
    * Waits up to `timeoutMs` for the projection to reach `index`, without querying the database.
    * Throws RESTORING if the tables are behind because no replica can use the database, and
    * POSITION_NOT_REACHED if the projection is still stopped at the end. Both name the cause.
+   *
+   * While PostgreSQL is known to refuse the rows, it throws without a wait. A client's last attempt
+   * would otherwise time out, and the client would report only that.
    */
   async awaitAbsorbed(
     projection: string,
@@ -232,20 +240,24 @@ export class ProjectionTableReader {
       const { processor } = serving;
       const version = readable(serving, projection);
       const watermark = processor.watermark(projection);
+      if (!watermark || watermark.at(partition) >= index) return;
+      const notReached = (cause: string): MetadError =>
+        notWrittenError(partition, index, watermark.at(partition), cause);
+      const own = serving.failures.findOwnFailure(projection);
+      if (own?.projection === null) throw tablesUnreadableError(own.reason);
+      if (own !== null) throw notReached(`projection ${projection} is stopped: ${own.reason}`);
+      const ofPeer = serving.failures.findPeerFailure(projection, partition);
+      if (ofPeer !== null) throw notReached(ofPeer);
       const waitMs = Math.min(leftMs, writerCheckIntervalMs);
-      if (!watermark || (await watermark.wait(partition, index, waitMs))) return;
+      if (await watermark.wait(partition, index, waitMs)) return;
       if (processor.state === 'waiting' && processor.reason !== null) {
         throw tablesUnreadableError(processor.reason);
       }
       const unwritten = serving.whyUnwritten(partition);
       if (unwritten !== null) throw tablesUnreadableError(unwritten);
       leftMs -= waitMs;
-      if (leftMs <= 0 && version.fault) {
-        const absorbed = watermark.at(partition);
-        const message = `the tables have reached index ${absorbed} of partition ${partition}, but the query needs index ${index}, and projection ${projection} is stopped: ${version.fault.reason}`;
-        const details = { partition, index, absorbed, retryAfterMs: 500 };
-        throw new MetadError('POSITION_NOT_REACHED', message, details);
-      }
+      if (leftMs <= 0 && version.fault)
+        throw notReached(`projection ${projection} is stopped: ${version.fault.reason}`);
     } while (leftMs > 0);
   }
 
@@ -292,6 +304,8 @@ export class ProjectionTableReader {
 
   private mustServe(): TableReaderDependencies {
     if (!this.serving) throw tablesUnreadableError(this.reason);
+    const { silence } = this.serving.link;
+    if (silence !== null) throw tablesUnreadableError(silence);
     const { isLoaded, reason } = this.serving.processor;
     if (!isLoaded)
       throw tablesUnreadableError(reason ?? 'the projection checkpoints are still being loaded');
@@ -426,6 +440,22 @@ function invalidQueryValue(error: unknown): MetadError {
   const reason = `contain a value that is not valid for the column being searched: ${describeFailure(error)}`;
   return invalidFieldError('params', reason);
 }
+
+function notWrittenError(
+  partition: PartitionId,
+  index: LogIndex,
+  absorbed: LogIndex,
+  cause: string,
+): MetadError {
+  const message = `the tables have reached index ${absorbed} of partition ${partition}, but the query needs index ${index}, and ${cause}`;
+  const details = { partition, index, absorbed, retryAfterMs: 500 };
+  return new MetadError('POSITION_NOT_REACHED', message, details);
+}
+
+export const databaseUnusableError = (reason: string): MetadError =>
+  new MetadError('RESTORING', `the projection database cannot be used now: ${reason}`, {
+    retryAfterMs: 1_000,
+  });
 
 export const tablesUnreadableError = (reason: string): MetadError =>
   new MetadError('RESTORING', `the tables cannot be read now: ${reason}`, { retryAfterMs: 500 });

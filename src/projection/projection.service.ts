@@ -10,6 +10,7 @@ import {
   type ProjectionVersion,
   type SqlDatabase,
 } from '@metad/projection';
+import { DatabaseFailureMonitor, type WriteFailure } from './database-failure-monitor.js';
 import { DatabaseLinkMonitor, type DatabaseLinkPeers } from './database-link-monitor.js';
 import { ORIGIN_LEVEL } from './history/stored-origin.js';
 import { readTrimmedThrough } from './history/trimmed-through.js';
@@ -34,7 +35,7 @@ import { ProjectionRuntime } from './projection-runtime.js';
 import { adoptSchema, type ClusterLogIdentity } from './schema/schema-membership.js';
 import { readSchemaId } from './schema/schema-id.js';
 import { generateSchemaSetupScript } from './schema/schema-script.js';
-import { ProjectionTableReader } from './projection-table-reader.js';
+import { databaseUnusableError, ProjectionTableReader } from './projection-table-reader.js';
 import { canBePaused, OPERATOR_PAUSE_STOP_REASON } from './projection-supervisor.js';
 
 interface SchemaStatus {
@@ -87,6 +88,7 @@ export class ProjectionService {
   /** Identifies the schema that this node opened last. See `readSchemaId`. */
   schemaId: string | null = null;
   readonly link: DatabaseLinkMonitor;
+  readonly failures: DatabaseFailureMonitor;
   private readonly probePool: PgDatabase;
   private pools: ProjectionPools | null = null;
   private running: ProjectionRuntime | null = null;
@@ -96,6 +98,8 @@ export class ProjectionService {
   private readonly stopping = new Promise<void>((resolve) => (this.stopRequested = resolve));
   private stopped = false;
   private reason = 'starting';
+  /** Why the latest attempt to open the database has failed, or null if it has succeeded. */
+  private openFailure: string | null = null;
   /** The last `reason` that was a misconfiguration of the database. */
   private misconfiguration: string | null = null;
 
@@ -115,7 +119,20 @@ export class ProjectionService {
         this.pools?.database.dropConnections();
         this.pools?.queries.dropConnections();
       },
+      // The lists that are running would otherwise outlast their callers.
+      onSilence: () => this.pools?.queries.dropConnections(),
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
+    });
+    this.failures = new DatabaseFailureMonitor({
+      clock: ports.clock,
+      linkOutage: () => this.link.outage,
+      openFailure: () => this.openFailure,
+      pools: () => (this.session && this.pools ? [this.pools.queries, this.pools.database] : []),
+      writeFailures: () => this.findWriteFailures(),
+      writtenPartitions: () =>
+        ports.partitions().filter((one) => this.running?.membership.writes(one)),
+      notifyPeers: (notice) => ports.notifyOfWriteFailures?.(notice),
+      isWriter: (peer) => this.running?.membership.isAvailable(peer) === true,
     });
     this.link.onChange(() => this.running?.processor.followWriters());
   }
@@ -125,6 +142,7 @@ export class ProjectionService {
     this.tables.beginOpening(this.ports.clock);
     this.ended = this.run().catch((error: unknown) => this.reportFailure(error));
     this.link.start();
+    this.failures.start();
   }
 
   /** Returns true if this node can answer lists for a peer that has withdrawn from its database. */
@@ -286,6 +304,12 @@ export class ProjectionService {
     return items.map((item) => ({ ...item, name: this.publicName(item.name) }));
   }
 
+  /** Throws RESTORING while PostgreSQL is silent, because a read would outlast its caller's timeout. */
+  requireReplies(): this {
+    if (this.link.silence !== null) throw databaseUnusableError(this.link.silence);
+    return this;
+  }
+
   /** The projection jobs of this node. Throws RESTORING while the database is not open. */
   get jobs(): ProjectionJobRunner {
     return this.mustRun().jobs;
@@ -397,6 +421,15 @@ export class ProjectionService {
     await adoptSchema(this.settings, history);
   }
 
+  private findWriteFailures(): WriteFailure[] {
+    const processor = this.running?.processor;
+    if (processor === undefined) return [];
+    if (processor.outage !== null) return [{ projection: null, reason: processor.outage }];
+    return processor.versions.flatMap(({ name, fault }) =>
+      fault?.kind === 'unavailable' ? { projection: name, reason: fault.reason } : [],
+    );
+  }
+
   private isCaughtUp(): boolean {
     const processor = this.running?.processor;
     if (this.session === null || processor?.state !== 'running') return false;
@@ -409,6 +442,7 @@ export class ProjectionService {
   /** Does not wait for the database, because a probe on a silent link would delay the shutdown. */
   private stopProbing(): void {
     this.link.stop();
+    this.failures.stop();
     void this.probePool.close();
     this.probePool.dropConnections();
   }
@@ -427,8 +461,7 @@ export class ProjectionService {
   }
 
   private unreachable(): MetadError {
-    const message = `the projection database cannot be used now: ${this.reason}`;
-    return new MetadError('RESTORING', message, { retryAfterMs: 1_000 });
+    return databaseUnusableError(this.reason);
   }
 
   private async run(): Promise<void> {
@@ -442,6 +475,7 @@ export class ProjectionService {
         () => this.stopped,
         (reason, isMisconfigured) => {
           this.reason = reason;
+          this.openFailure = reason;
           if (isMisconfigured) this.misconfiguration = reason;
           this.tables.close(reason);
         },
@@ -474,6 +508,7 @@ export class ProjectionService {
       isWithdrawn,
     );
     this.running = running;
+    this.openFailure = null;
     void readSchemaId(open.database).then((id) => (this.schemaId = id));
     this.session = {
       database: open.database,
@@ -500,6 +535,8 @@ export class ProjectionService {
     this.tables.open({
       queries: open.queries,
       processor: running.processor,
+      link: this.link,
+      failures: this.failures,
       whyUnwritten: (partition) => running.membership.whyUnwritten(partition),
       incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,
@@ -526,6 +563,7 @@ export class ProjectionService {
     this.tables.close(reason);
     if (reason !== this.reason) this.ports.onTrouble(reason, error);
     this.reason = reason;
+    this.openFailure = reason;
   }
 
   private async knownHistory(): Promise<ClusterLogIdentity | null> {

@@ -57,6 +57,7 @@ export { NO_HORIZON, raiseTableHorizon, readTableHorizon } from './checkpoint/hi
 export type { HistoryHorizon, TableHorizon } from './checkpoint/history-horizon.js';
 export { HistoryTrimmer } from './trim/history-trimmer.js';
 export { classifyTableError } from './processor/batch-writer.js';
+export { isDatabaseOutage } from './postgres/database-outage.js';
 export {
   classifySqlError,
   isMisconfiguration,

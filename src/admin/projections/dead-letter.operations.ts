@@ -20,13 +20,14 @@ export class DeadLetterOperations {
 
   @ReadOnlyAdminOperation('dead-letter.list', listBody)
   async list({ state }: z.infer<typeof listBody>): Promise<object> {
-    const items = await requireProjectionService(this.projections).letters.list(listMax, state);
+    const { letters } = requireProjectionService(this.projections).requireReplies();
+    const items = await letters.list(listMax, state);
     return { items: items.map((letter) => this.withPublicName(letter)) };
   }
 
   @ReadOnlyAdminOperation('dead-letter.show', showBody)
   async show(body: z.infer<typeof showBody>): Promise<StoredDeadLetter> {
-    const { letters } = requireProjectionService(this.projections);
+    const { letters } = requireProjectionService(this.projections).requireReplies();
     return this.withPublicName(await found(letters, body.id));
   }
 

@@ -20,7 +20,8 @@ export class JobOperations {
 
   @ReadOnlyAdminOperation('job.show', jobBody)
   async show({ jobId }: JobBody): Promise<DetailedJobReply> {
-    return this.describe(await requireProjectionService(this.projections).jobs.show(jobId));
+    const { jobs } = requireProjectionService(this.projections).requireReplies();
+    return this.describe(await jobs.show(jobId));
   }
 
   @MutatingAdminOperation('job.pause', jobBody)
@@ -40,7 +41,7 @@ export class JobOperations {
 
   @ReadOnlyAdminOperation('job.list', EMPTY_BODY_SCHEMA)
   async list(): Promise<AdminReply<'job.list'>> {
-    const projections = requireProjectionService(this.projections);
+    const projections = requireProjectionService(this.projections).requireReplies();
     const items = (await projections.jobs.list()).map((job) => this.describe(job));
     const erasureBlockers = await projections.erasureBlockers();
     return { items, ...(erasureBlockers.length > 0 && { erasureBlockers }) };

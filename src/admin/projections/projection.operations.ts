@@ -93,7 +93,7 @@ export class ProjectionOperations {
 
   @ReadOnlyAdminOperation('projection.verifications', EMPTY_BODY_SCHEMA)
   async verifications(): Promise<AdminReply<'projection.verifications'>> {
-    const { projections } = this;
+    const projections = this.projections?.requireReplies();
     return { items: projections?.withPublicNames(await projections.jobs.verifications()) ?? [] };
   }
 

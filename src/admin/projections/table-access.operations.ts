@@ -11,13 +11,18 @@ import { PeerOperation } from '../admin-operation.js';
 import { memberNameSchema } from '../schemas.js';
 
 const checkLinkBody = z.strictObject({ node: memberNameSchema, isWithdrawn: z.boolean() });
+const noteFailuresBody = z.object({
+  node: memberNameSchema,
+  partitions: z.array(z.int()),
+  failures: z.array(z.object({ projection: z.string().nullable(), reason: z.string() })),
+});
 const queryBody = z.strictObject({
   namespace: z.string(),
   name: z.string(),
   request: z.record(z.string(), z.unknown()),
 });
 
-/** Serves the nodes whose own link to PostgreSQL is bad; see `DatabaseLinkMonitor`. */
+/** Serves the nodes that cannot use PostgreSQL; see `DatabaseLinkMonitor` and `DatabaseFailureMonitor`. */
 @Injectable()
 export class TableAccessOperations {
   constructor(
@@ -36,6 +41,14 @@ export class TableAccessOperations {
     const isMember = directory.members().some((member) => member === node);
     if (isMember) projections.noteWithdrawal(node, isWithdrawn);
     return { isUsable: this.nodeInfo.state === 'serving' && (await projections.checkLink()) };
+  }
+
+  @PeerOperation('tables.note-failures', noteFailuresBody)
+  noteFailures({ node, ...notice }: z.infer<typeof noteFailuresBody>): object {
+    const { projections, directory } = this;
+    if (directory.known && directory.members().some((member) => member === node))
+      projections?.failures.noteFailuresOf(node, notice);
+    return {};
   }
 
   @PeerOperation('tables.query', queryBody)

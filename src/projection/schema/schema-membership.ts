@@ -258,6 +258,11 @@ export class SchemaMembership {
     if (this.writers.noteWithdrawal(node, isWithdrawn)) this.ports.onWritersChanged();
   }
 
+  /** Returns true if another node has a recent heartbeat in this schema, and has not withdrawn. */
+  isAvailable(node: string): boolean {
+    return this.writers.has(node);
+  }
+
   /** Returns why no node can write a partition's rows, or null if some node can. */
   whyUnwritten(partition: PartitionId): string | null {
     const replicas = this.ports.placement?.standIns(partition) ?? null;

@@ -2,6 +2,7 @@ import { Client, Pool, TypeOverrides, types } from 'pg';
 import type { ClientConfig, CustomTypesConfig, DatabaseError, PoolClient, QueryResult } from 'pg';
 import { parseJson } from '@metad/foundation';
 import { CopyFromStdinQuery } from './copy-from-stdin-query.js';
+import { markAndRethrow } from './database-outage.js';
 import { quoteIdentifier } from '../table/statements.js';
 import {
   describePreparedStatement,
@@ -110,6 +111,8 @@ export class PgDatabase implements SqlDatabase {
   private readonly schema: string;
   /** The SQL that marks a transaction with its owner, or null if the pool has no owner. */
   private readonly ownerMark: string | null;
+  /** True if the latest attempt to open a connection has failed. */
+  private cannotConnect = false;
 
   constructor(options: PgDatabaseOptions) {
     const { schema, owner } = options;
@@ -134,7 +137,7 @@ export class PgDatabase implements SqlDatabase {
 
   /** Finds the first usable server of the URL, for a caller that opens its own connection. */
   static findServer(options: Omit<PgDatabaseOptions, 'connectionsMax'>): Promise<UsableServer> {
-    return selectorOf(options).find();
+    return selectorOf(options).find().catch(markAndRethrow);
   }
 
   async run<R extends object>(statement: SqlStatement): Promise<SqlResult<R>> {
@@ -146,7 +149,7 @@ export class PgDatabase implements SqlDatabase {
       );
     } catch (error) {
       const { name, ...unnamed } = statement;
-      if (name === undefined || !mayBeStaleStatement(error)) throw error;
+      if (name === undefined || !mayBeStaleStatement(error)) return markAndRethrow(error);
       return this.run(unnamed);
     }
   }
@@ -182,6 +185,16 @@ export class PgDatabase implements SqlDatabase {
     for (const client of this.clients) client.connection.stream.destroy();
   }
 
+  /**
+   * If the pool's latest attempt to open a connection has failed, opens and closes another one. Rejects
+   * if that fails too.
+   */
+  async recheckConnecting(): Promise<void> {
+    if (!this.cannotConnect) return;
+    await this.selector.find().catch(markAndRethrow);
+    this.cannotConnect = false;
+  }
+
   /** Closes the pool after the connections in use have been released. */
   close(): Promise<void> {
     return this.pool.end();
@@ -206,12 +219,13 @@ export class PgDatabase implements SqlDatabase {
     const opening = [begin, ...settings.map((one) => `SET LOCAL ${one}`)];
     if (this.ownerMark !== null && !frozen && !isExclusive) opening.push(this.ownerMark);
     try {
-      await client.query(opening.join('; '));
+      await client.query(opening.join('; ')).catch(markAndRethrow);
       const result = await work({
         isExclusive,
-        run: (statement) => this.runOn(client, statement),
+        run: <R extends object>(statement: SqlStatement) =>
+          this.runOn<R>(client, statement).catch(markAndRethrow),
       });
-      await client.query('COMMIT');
+      await client.query('COMMIT').catch(markAndRethrow);
       return result;
     } catch (error) {
       // A read-only connection is closed with its transaction open, so that a pooler discards its
@@ -257,7 +271,7 @@ export class PgDatabase implements SqlDatabase {
    * failure other than an ordinary SQL error.
    */
   private async withConnection<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
-    const client = await this.acquire();
+    const client = await this.acquire().catch(markAndRethrow);
     let broken = false;
     const onError = (): void => {
       broken = true;
@@ -282,6 +296,7 @@ export class PgDatabase implements SqlDatabase {
         return await this.connect();
       } catch (error) {
         if (this.pool.ending || isPoolExhausted(error)) throw error;
+        this.cannotConnect = true;
         if (isRetry) throw toConnectionFailure(error);
         await this.selector.replace(selected, error);
       }
@@ -299,6 +314,7 @@ export class PgDatabase implements SqlDatabase {
         await client.query(settings.map((one) => `SET ${one}`).join('; '));
         this.prepared.set(client, { byName: new Map(), count: 0 });
       }
+      this.cannotConnect = false;
       return client;
     } catch (error) {
       client.release(true);

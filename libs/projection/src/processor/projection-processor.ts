@@ -23,6 +23,7 @@ import {
 } from './processor-options.js';
 import type { ProjectionVersion } from './projection-version.js';
 import { RejectedRows } from './rejected-rows.js';
+import { isDatabaseOutage } from '../postgres/database-outage.js';
 import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
 import { widenViews } from '../rebuild/widen-views.js';
 import { SharedCursors } from '../shared/shared-cursors.js';
@@ -72,6 +73,8 @@ const stopping = (): Error => new Error('the projection processor is stopping');
 export class ProjectionProcessor {
   state: ProcessorState = 'starting';
   reason: string | null = null;
+  /** True if `reason` is an outage of PostgreSQL. */
+  private isOutage = false;
   /** Monotonic time at which the processor's loop was last active. */
   heartbeat: number;
   private readonly checkpointCache: CheckpointCache;
@@ -135,6 +138,11 @@ export class ProjectionProcessor {
 
   get versions(): readonly ProjectionVersion[] {
     return this.live;
+  }
+
+  /** The outage of PostgreSQL for which all projections wait, or null. */
+  get outage(): string | null {
+    return this.isOutage ? this.reason : null;
   }
 
   /**
@@ -306,6 +314,7 @@ export class ProjectionProcessor {
     if (error instanceof DatabaseWentBack) this.checkpointCache.forget();
     this.state = 'waiting';
     this.reason = describeFailure(error);
+    this.isOutage = isDatabaseOutage(error);
     this.isWriteFailing = classifySqlError(error) !== 'unavailable';
     const isNews = this.failures === 0 || this.reason !== this.lastReportedFailure;
     if (isNews) this.ports.onTrouble?.(this.reason, error);
@@ -442,6 +451,7 @@ export class ProjectionProcessor {
           if (reason && this.state === 'running') this.ports.onTrouble?.(reason, null);
           this.state = reason ? 'waiting' : 'running';
           this.reason = reason;
+          this.isOutage = true;
           this.heartbeat = this.ports.clock.monotonic();
         },
       },

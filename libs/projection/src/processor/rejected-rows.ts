@@ -1,5 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
 import { ProjectionCursor } from '../checkpoint/checkpoint.js';
+import { nameOutage } from '../postgres/database-outage.js';
 import {
   classifySqlError,
   sqlStateOf,
@@ -52,13 +53,14 @@ export class RejectedRows extends Error {
    */
   holdBack(ports: { onTrouble?(reason: string, error: unknown): void }): void {
     const { version, record, code, message, persists } = this;
-    const reason = code === null ? message : `${code}: ${message}`;
+    const sqlFailure = classifySqlError(this.cause);
+    const text = code === null ? message : `${code}: ${message}`;
+    const reason = sqlFailure === 'unavailable' ? `${nameOutage(this.cause)}: ${text}` : text;
     ports.onTrouble?.(reason, null);
     if (FOREIGN_KEY_ERRORS.includes(code ?? '')) {
       version.fault = { kind: 'referenced', reason, failure: { sqlState: code, record }, persists };
       return;
     }
-    const sqlFailure = classifySqlError(this.cause);
     if (record && sqlFailure === 'badData' && version.definition.onFailure === 'park') {
       version.parked.set(recordKey(record), { reason, hasLetter: false });
       return;
