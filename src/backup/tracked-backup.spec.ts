@@ -7,11 +7,16 @@ import { InMemoryBackupSource } from './testing/in-memory-backup-source.js';
 import { TrackedBackup } from './tracked-backup.js';
 
 const directory = '/backups/prod';
-let source, disk, reported, warnings;
+let source, disk, reported, runs, warnings;
 
-const reachable = { read: async () => reported, write: async (result) => void (reported = result) };
+const reachable = {
+  read: async () => reported,
+  write: async (result) => void (reported = result),
+  noteFailure: async (step, error) => void runs.push(`${step}: ${error}`),
+  noteSuccess: async () => void runs.push('success'),
+};
 const refuse = () => Promise.reject(new Error('no broker'));
-const unreachable = { read: refuse, write: refuse };
+const unreachable = { read: refuse, write: refuse, noteFailure: refuse, noteSuccess: refuse };
 
 const backup = (cluster = reachable, fileSystem = disk) =>
   new TrackedBackup(directory, {
@@ -31,7 +36,7 @@ function damage({ manifest }, start) {
 beforeEach(async () => {
   source = new InMemoryBackupSource(7);
   disk = new SimulatedDisk({ clock: source.clock, seed: 1 });
-  [reported, warnings] = [null, []];
+  [reported, runs, warnings] = [null, [], []];
   source.write(20);
   await source.snapshot();
   source.write(20);
@@ -118,4 +123,32 @@ it('names the keys in snapshots and in entries, also of overwritten values', asy
   expect(findBackedUpLogRange((await backup().status()).manifest, 1).after).toBeGreaterThan(0);
   await new BackupNotes(directory, disk).writeFieldKeysByFile({});
   expect((await backup().status()).fieldKeys).toBeNull();
+});
+
+it.each(['cluster', 'note'])('reports an update that fails in source.%s', async (method) => {
+  source[method] = () => Promise.reject(new Error('no majority'));
+  await expect(update()).rejects.toThrow('no majority');
+  delete source[method];
+  await update();
+  expect(runs).toEqual(['create: no majority', 'success']);
+});
+
+it('keeps the error of a backup whose failure cannot be reported', async () => {
+  const fail = () => Promise.reject(new Error('disk full'));
+  await expect(backup(unreachable).track(fail)).rejects.toThrow('disk full');
+  expect(warnings).toEqual(['the failure was not reported to the cluster: no broker']);
+});
+
+it('does not report a backup that was interrupted', async () => {
+  await expect(backup().track(refuse, AbortSignal.abort())).rejects.toThrow('no broker');
+  expect(runs).toEqual([]);
+});
+
+it('reports a verification that cannot finish as a failure, and not as damage', async () => {
+  await update();
+  const onProgress = () => {
+    throw new Error('the store is unreachable');
+  };
+  await expect(backup().verify({ onProgress })).rejects.toThrow('the store is unreachable');
+  expect([runs, reported]).toEqual([['success', 'verify: the store is unreachable'], null]);
 });

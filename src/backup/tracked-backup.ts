@@ -1,4 +1,9 @@
-import { LEVEL_OF, supersedesVerification, type BackupVerificationResult } from '@metad/contract';
+import {
+  LEVEL_OF,
+  supersedesVerification,
+  type BackupFailure,
+  type BackupVerificationResult,
+} from '@metad/contract';
 import { BackupNotes } from './backup-notes.js';
 import { makeBackup, type MakeBackupOptions } from './create/make-backup.js';
 import { BackupFault, type BackupManifest } from './manifest.js';
@@ -15,12 +20,16 @@ export interface BackupStatus {
   readonly fieldKeys: readonly string[] | null;
 }
 
-/** What the cluster knows about one backup. Both methods reject if the cluster is out of reach. */
+/** What the cluster knows about one backup. The methods reject if the cluster is out of reach. */
 export interface VerificationRecord {
   /** Returns null if `incarnation` is given and is not the cluster's. */
   read(incarnation?: string): Promise<BackupVerificationResult | null>;
   /** `incarnation` is that of the backup, or null if its manifest does not show one. */
   write(result: BackupVerificationResult, incarnation: string | null): Promise<void>;
+  /** Reports a step that could not finish. Does nothing if `incarnation` is given and is not the cluster's. */
+  noteFailure(step: BackupFailure['step'], error: string, incarnation?: string): Promise<void>;
+  /** Reports that the backup was created or updated. */
+  noteSuccess(): Promise<void>;
 }
 
 interface TrackingOptions extends Pick<VerifyOptions, 'clock' | 'secret' | 'fileSystem'> {
@@ -58,8 +67,27 @@ export class TrackedBackup {
     return { manifest, fieldKeys, damage: (await this.readDamage(manifest))?.fault ?? null };
   }
 
-  /** Creates or updates the backup. If it is known to be damaged, repairs and verifies it. */
-  async update(making: MakeBackupOptions): Promise<BackupStatus> {
+  /** Runs a part of a backup, and reports its failure to the cluster unless `signal` has aborted. */
+  async track<Result>(part: () => Result | Promise<Result>, signal?: AbortSignal): Promise<Result> {
+    try {
+      return await part();
+    } catch (error) {
+      if (signal?.aborted !== true) await this.reportFailure('create', error);
+      throw error;
+    }
+  }
+
+  /** Creates or updates the backup, and reports to the cluster whether that has succeeded. */
+  async update(making: MakeBackupOptions, signal?: AbortSignal): Promise<BackupStatus> {
+    const status = await this.track(() => this.updateAndRepair(making), signal);
+    await this.attempt('the success was not reported to the cluster', async () =>
+      this.options.cluster?.noteSuccess(),
+    );
+    return status;
+  }
+
+  /** If the backup is known to be damaged, the update repairs and verifies it. */
+  private async updateAndRepair(making: MakeBackupOptions): Promise<BackupStatus> {
     const { clock } = this.options;
     const known = await this.readDamage();
     const repairs = known !== null && clock.monotonic() >= this.repairDueAt;
@@ -98,8 +126,23 @@ export class TrackedBackup {
       return { manifest, fieldKeys, damage: await this.record({ fault: null, replayed }) };
     } catch (error) {
       if (isDamage(error)) await this.record({ fault: error.message, replayed });
+      else {
+        const manifest = await readManifest(place, options).catch(() => null);
+        await this.reportFailure('verify', error, manifest?.incarnation);
+      }
       throw error;
     }
+  }
+
+  private reportFailure(
+    step: BackupFailure['step'],
+    error: unknown,
+    incarnation?: string,
+  ): Promise<void> {
+    const text = (error as Error).message || String(error);
+    return this.attempt('the failure was not reported to the cluster', async () =>
+      this.options.cluster?.noteFailure(step, text, incarnation),
+    );
   }
 
   private async readDamage(

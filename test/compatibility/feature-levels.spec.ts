@@ -53,6 +53,7 @@ const GOLDEN_FILE_OF = {
   defaultHistory: 'default-history',
   modelErasures: 'model-erasures',
   modelsOverAll: 'models-over-all',
+  backupFailures: 'backup-failures',
   restoreBounds: 'restore-bounds',
   declaredCommands: 'declared-commands',
   changeOrigins: 'change-origins',

@@ -12,7 +12,16 @@ export interface BackupVerification {
 
 export type BackupVerificationResult = Pick<BackupVerification, 'fault' | 'replayed'>;
 
-/** Maximum length of a place and of a fault. `metactl` shortens longer ones. */
+/** A run of `metactl backup create` or `backup verify` that could not finish. */
+export interface BackupFailure {
+  readonly place: string;
+  readonly step: 'create' | 'verify';
+  /** When the failure was reported, in milliseconds since 1970. */
+  readonly at: number;
+  readonly error: string;
+}
+
+/** Maximum length of a place, a fault and an error. `metactl` shortens longer ones. */
 export const BACKUP_TEXT_CHARS_MAX = 1_000;
 
 /** A fault that only a replay could find stays until a replay succeeds. */

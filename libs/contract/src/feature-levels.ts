@@ -168,4 +168,6 @@ export const LEVEL_OF = {
   changeOrigins: 10,
   /** The registration of a read model may have `over`, and `read-model.list` may select by it. */
   modelsOverAll: 10,
+  /** Partition 0 records the backups that have failed. */
+  backupFailures: 10,
 } as const;

@@ -140,6 +140,7 @@ export { LEVEL_OF } from './feature-levels.js';
 export {
   BACKUP_TEXT_CHARS_MAX,
   supersedesVerification,
+  type BackupFailure,
   type BackupVerification,
   type BackupVerificationResult,
 } from './backup-verification.js';

@@ -29,7 +29,7 @@ export const FEATURE_LEVELS: FeatureLevels = [
   'gathered namespaces, KV buckets and secret fields',
   'named readers, conditions on references, paused writes, changes of the layout that keep the history, verifications of backups that outlast a restart, checks that bind changes of secrets, and remembered replies without the values of dropped fields',
   'watches that name several kinds, start at the base or report erasures, and registered read models',
-  'declared commands, the origins of changes, ordered commands across partitions, long series of ordered commands with their own ids, remembered first defaults, erasures that concern only read models, read models over all namespaces, and restores that record what read models need to continue',
+  'declared commands, the origins of changes, ordered commands across partitions, long series of ordered commands with their own ids, remembered first defaults, erasures that concern only read models, read models over all namespaces, failures of backups that outlast a restart, and restores that record what read models need to continue',
 ];
 
 /** Creates the error for a request that uses a feature above the cluster's active level. */

@@ -101,6 +101,7 @@ export {
 export { declaredBucketsOf } from './system/bucket-rules.js';
 export type { BucketDeclaration, DeclaredBuckets } from './system/bucket-rules.js';
 export { decideKindCommand } from './system/kind-rules.js';
+export { withBackupRun, withoutVerifiedFailures } from './system/backup-failure-rules.js';
 export { withBackupVerification } from './system/backup-verification-rules.js';
 export { decideSystemCommand, newestBackupTime } from './system/system-rules.js';
 export { WILDCARD_NAMESPACE, effectiveQuotas } from './system/quota-rules.js';

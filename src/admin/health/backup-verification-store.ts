@@ -1,6 +1,11 @@
 import { Injectable, type OnModuleInit } from '@nestjs/common';
-import type { BackupVerification } from '@metad/contract';
-import { withBackupVerification } from '@metad/state-machine';
+import type { BackupFailure, BackupVerification } from '@metad/contract';
+import { latestBackupFailures } from '@metad/contract/status';
+import {
+  withBackupRun,
+  withBackupVerification,
+  withoutVerifiedFailures,
+} from '@metad/state-machine';
 import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
 
@@ -18,12 +23,14 @@ export const backupVerificationMetrics = (
 });
 
 /**
- * The verifications of backups that this node knows. Partition 0 cannot store them below feature
- * level 8, so each node then keeps them in memory.
+ * The verifications and failures of backups that this node knows. Each node keeps in memory what
+ * partition 0 cannot store: verifications below feature level 8, and failures below level 10 or while
+ * the partition has no majority.
  */
 @Injectable()
 export class BackupVerificationStore implements OnModuleInit {
   private inMemory: readonly BackupVerification[] = [];
+  private failuresInMemory: readonly BackupFailure[] = [];
 
   constructor(
     private readonly machines: PartitionStateMachines,
@@ -41,5 +48,18 @@ export class BackupVerificationStore implements OnModuleInit {
 
   setInMemory(place: string, result: Omit<BackupVerification, 'place'> | null): void {
     this.inMemory = withBackupVerification(this.inMemory, { place, result });
+  }
+
+  failures(): BackupFailure[] {
+    const stored = this.machines.system.state()?.backupFailures ?? [];
+    return latestBackupFailures([{ backupFailures: [...this.failuresInMemory, ...stored] }]);
+  }
+
+  noteRunInMemory(run: Parameters<typeof withBackupRun>[1]): void {
+    this.failuresInMemory = withBackupRun(this.failuresInMemory, run, this.list());
+  }
+
+  clearFailuresInMemory(verification: Parameters<typeof withoutVerifiedFailures>[1]): void {
+    this.failuresInMemory = withoutVerifiedFailures(this.failuresInMemory, verification);
   }
 }

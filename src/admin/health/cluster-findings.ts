@@ -3,17 +3,16 @@
  * both show it. Each of them describes only the states of nodes and partitions in its own words.
  */
 import type { NodeReport } from '@metad/contract/node-report';
-import {
-  buildOpenTransactionViews,
-  latestBackupVerifications,
-  type PartitionView,
-} from '@metad/contract/status';
+import { buildOpenTransactionViews, type PartitionView } from '@metad/contract/status';
+import { findDamagedBackups, findFailedBackups } from './backup-problems.js';
 import { checkBuckets } from './bucket-problems.js';
+import { findDatabaseFailures } from './database-problems.js';
 import { findExpiringCertificates, findOverdueBackup } from './expiry-problems.js';
 import { checkFieldKeys } from './field-key-problems.js';
 import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
 import { findHandlerWarnings } from './handler-problems.js';
 import { findCutLinks, findDistantLeaders } from './link-problems.js';
+import { findMissingMembers } from './member-problems.js';
 import { findPauseWarnings } from './pause-status.js';
 import { findReadModelWarnings } from './read-model-problems.js';
 import { findReaderWarnings } from './reader-problems.js';
@@ -32,9 +31,12 @@ export const deriveFindings = ({ reports, partitions }: ClusterReports): Finding
     ...findTransactionProblems(buildOpenTransactionViews(reports, partitions)),
   ],
   warnings: [
+    ...findMissingMembers(reports, partitions),
+    ...findDatabaseFailures(reports),
     ...findPauseWarnings(reports, partitions),
     ...findDistantLeaders(reports, partitions),
     ...findDamagedBackups(reports),
+    ...findFailedBackups(reports),
     ...findOverdueBackup(reports),
     ...findExpiringCertificates(reports),
     ...findSampleSecrets(reports),
@@ -51,8 +53,8 @@ export async function fetchFindings(
   { reports, partitions }: ClusterReports,
 ): Promise<Findings> {
   const nodes = reports.map(({ node }) => node);
-  // The health check ignores failed requests for table status, which `check tables` reports. The
-  // cluster serves commands without its database, and older releases do not report verifications.
+  // The health check ignores failed requests for table status, which `check tables` reports. A node's
+  // report says if it cannot use its database, and older releases do not report verifications.
   const listJobs = (node: string): Promise<JobList> =>
     requester.admin(node, 'job', 'list').catch(() => ({}));
   const withDatabase = reports.filter(({ facts }) => facts.withdrawal === null);
@@ -74,11 +76,6 @@ export async function fetchFindings(
   const warnings = [...findViewWaits(tables), ...readers, ...models];
   return mergeFindings({ faults, warnings }, buckets, fieldKeys);
 }
-
-export const findDamagedBackups = (reports: readonly NodeReport[]): string[] =>
-  latestBackupVerifications(reports.map(({ facts }) => facts)).flatMap(({ place, fault }) =>
-    fault === null ? [] : `the backup ${place} failed its verification: ${fault}`,
-  );
 
 function findSampleSecrets(reports: readonly NodeReport[]): string[] {
   const settings = new Set(reports.flatMap(({ facts }) => facts.sampleSecrets));

@@ -2,7 +2,8 @@ import type { NodeReport } from '@metad/contract/node-report';
 import { latestReportedBackupTime } from '@metad/contract/status';
 import { formatDuration } from '../../common/format-duration.js';
 
-const formatTime = (time: number): string => new Date(time).toISOString().replace(/\.\d+/, '');
+export const formatTime = (time: number): string =>
+  new Date(time).toISOString().replace(/\.\d+/, '');
 
 /** Returns one warning for each certificate, however many nodes and connections need it. */
 export function findExpiringCertificates(reports: readonly NodeReport[]): string[] {

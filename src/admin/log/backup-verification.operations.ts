@@ -2,6 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { BACKUP_TEXT_CHARS_MAX, LEVEL_OF, MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
+import type { SystemCommand } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
@@ -21,10 +22,17 @@ const noteBody = z.strictObject({
   result: z.strictObject({ fault: text.nullable(), replayed: z.boolean() }).nullable(),
 });
 type NoteBody = z.infer<typeof noteBody>;
+/** A null error stands for a success. */
+const runBody = z.strictObject({
+  place: text,
+  step: z.enum(['create', 'verify']),
+  error: text.nullable(),
+});
+type RunBody = z.infer<typeof runBody>;
 
 const noteMs = 5_000;
 
-/** The operations through which `metactl` reports and reads the verifications of backups. */
+/** The operations through which `metactl` reports and reads the verifications and failures of backups. */
 @Injectable()
 export class BackupVerificationOperations {
   constructor(
@@ -37,7 +45,7 @@ export class BackupVerificationOperations {
 
   @ReadOnlyAdminOperation('backup.verifications', EMPTY_BODY_SCHEMA)
   list(): object {
-    return { items: this.store.list() };
+    return { items: this.store.list(), failures: this.store.failures() };
   }
 
   /** The caller sends this to every member; see `BackupVerificationStore`. */
@@ -50,17 +58,54 @@ export class BackupVerificationOperations {
       await this.leader.caughtUp();
     }
     this.store.setInMemory(body.place, isStored ? null : this.timedResult(body));
+    this.store.clearFailuresInMemory(body);
     return {};
   }
 
   @PeerOperation('backup.store-verification', noteBody)
   propose(body: NoteBody): Promise<object> {
+    const note = { place: body.place, result: this.timedResult(body) };
+    return this.proposeAsLeader({ type: 'NoteBackupVerification', ...note });
+  }
+
+  /** The caller sends this to every member; see `BackupVerificationStore`. */
+  @MutatingAdminOperation('backup.note-run', runBody)
+  async noteRun(body: RunBody): Promise<object> {
+    const isStored =
+      this.directory.cluster().featureLevel >= LEVEL_OF.backupFailures &&
+      (await this.storeRun(body));
+    if (!isStored || body.error === null) this.store.noteRunInMemory(this.timedRun(body));
+    return {};
+  }
+
+  @PeerOperation('backup.store-run', runBody)
+  proposeRun(body: RunBody): Promise<object> {
+    return this.proposeAsLeader({ type: 'NoteBackupRun', ...this.timedRun(body) });
+  }
+
+  /** Returns false if a failure could not be stored. The backup may have failed for the same reason. */
+  private async storeRun(body: RunBody): Promise<boolean> {
+    try {
+      const request = ['backup', 'store-run', body] as const;
+      await this.leader.runOnLeader(request, noteMs, () => this.proposeRun(body));
+      await this.leader.caughtUp();
+      return true;
+    } catch (error) {
+      if (body.error === null) throw error;
+      return false;
+    }
+  }
+
+  private proposeAsLeader(command: SystemCommand): Promise<object> {
     return this.leader.runIfLeader(async () => {
-      const note = { place: body.place, result: this.timedResult(body) };
-      const outcome = await this.membership.propose({ type: 'NoteBackupVerification', ...note });
+      const outcome = await this.membership.propose(command);
       if (outcome.accepted) return {};
       throw new MetadError('RULE_VIOLATED', outcome.message, { rule: outcome.rule });
     });
+  }
+
+  private timedRun(body: RunBody) {
+    return { ...body, at: Math.floor(this.clock.now()) };
   }
 
   private timedResult({ result }: NoteBody) {

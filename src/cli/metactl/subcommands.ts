@@ -604,7 +604,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     [
       [
         'health',
-        'check that all nodes are up and have the active field key, every partition has a leader and healthy replicas, no projection or verification has failed, the SQL views show the live tables, and no transaction, job, erasure or bucket is stuck; warn of slow nodes, named readers that stay behind or missing, events that handlers have lost, damaged or overdue backups, expiring certificates, unreadable secrets and sample secrets',
+        'check that all nodes are up and have the active field key, every partition has a leader and healthy replicas, no projection or verification has failed, the SQL views show the live tables, and no transaction, job, erasure or bucket is stuck; warn of members that have not joined, nodes that are slow or cannot use the database, named readers that stay behind or missing, events that handlers have lost, failed, damaged or overdue backups, expiring certificates, unreadable secrets and sample secrets',
         from(check, 'checkHealth'),
       ],
       [

@@ -115,11 +115,14 @@ export class NodeReporter {
         usage: this.diskUsage.usage(),
         retention: this.retention.summary(),
         withdrawal: this.projections?.link.reason,
+        databaseFailure: this.projections?.failures.reason,
+        expectedMembers: system?.members.flatMap(({ node, disk }) => (disk === null ? node : [])),
         links: this.links.reports(),
         leaderZones: this.configuration.leaderZones,
         gathered: gathered && formatGatheredNamespaces(gathered),
         waits: this.waitMonitor.reports(),
         backupVerifications: this.backupVerifications.list(),
+        backupFailures: this.backupVerifications.failures(),
         exceededBackupMaxAgeMs: isBackupOverdue ? backupMaxAgeMs : null,
         expiringCertificates: this.certificates.expiring(),
         fieldKeysInUse: this.sealedValues.keysInUse(),
@@ -176,7 +179,7 @@ export class NodeReporter {
     if (this.reading || now - this.readAt < (hasJobAtWork ? 0 : slowlyAgeMsMax)) return;
     this.reading = true;
     this.readAt = now;
-    const jobs = this.projections?.jobs.list() ?? [];
+    const jobs = this.listJobs();
     void Promise.allSettled([statfs(this.configuration.dataDir), jobs]).then(([disk, found]) => {
       this.reading = false;
       this.disk = disk.status === 'fulfilled' ? sizesOf(disk.value) : null;
@@ -184,6 +187,11 @@ export class NodeReporter {
       // the outage in each projection's state.
       if (found.status === 'fulfilled') this.jobs = found.value;
     });
+  }
+
+  /** Rejects while the database is not open, which must not fail the report. */
+  private async listJobs(): Promise<readonly Job[]> {
+    return (await this.projections?.jobs.list()) ?? [];
   }
 }
 

@@ -97,6 +97,14 @@ const figures = z.object({
   backupVerifications: z
     .array(z.object({ place: id, at: count, fault: id.nullable(), replayed: z.boolean() }))
     .default([]),
+  /** See `BackupFailure`. Older releases send none. */
+  backupFailures: z
+    .array(z.object({ place: id, step: z.enum(['create', 'verify']), at: time, error: id }))
+    .default([]),
+  /** The members that have not joined with a disk. Older releases send none. */
+  expectedMembers: names.default([]),
+  /** Why the node cannot use its database, or null. Older releases send none. */
+  databaseFailure: text(1_000).nullable().default(null),
   /** The ids of the keys that seal current values on the node, or null until it has found them all. */
   fieldKeysInUse: z.array(name).nullable().default([]),
   /** Older releases send neither of the next two fields. */

@@ -1,6 +1,10 @@
 /** Derives the status of the cluster from the nodes' reports, for metactl and the dashboard. */
 export { NAMESPACE_ERASURE_KIND } from './namespace-erasure.js';
-export { latestBackupVerifications, latestReportedBackupTime } from './newest-backup.js';
+export {
+  latestBackupFailures,
+  latestBackupVerifications,
+  latestReportedBackupTime,
+} from './newest-backup.js';
 export { buildOpenTransactionViews, type OpenTransactionView } from './open-transactions.js';
 export { buildPartitionViews } from './partition-views.js';
 export { reportedPlacement, summarizePlacement } from './placement-view.js';

@@ -1,4 +1,4 @@
-import type { BackupVerification } from '../backup-verification.js';
+import type { BackupFailure, BackupVerification } from '../backup-verification.js';
 import type { NodeMetricsReport } from '../node-report/index.js';
 
 /**
@@ -17,4 +17,12 @@ export function latestBackupVerifications(
 ): BackupVerification[] {
   const all = nodes.flatMap((figures) => figures?.backupVerifications ?? []);
   return [...new Map(all.sort((a, b) => a.at - b.at).map((one) => [one.place, one])).values()];
+}
+
+/** Returns the latest failure that any node reports for each place and step. */
+export function latestBackupFailures(
+  nodes: readonly (Pick<NodeMetricsReport, 'backupFailures'> | null)[],
+): BackupFailure[] {
+  const all = nodes.flatMap((figures) => figures?.backupFailures ?? []).sort((a, b) => a.at - b.at);
+  return [...new Map(all.map((one) => [`${one.step} ${one.place}`, one])).values()];
 }

@@ -1,5 +1,6 @@
 import { LEVEL_OF, supersedesVerification, type BackupVerification } from '@metad/contract';
 import { featureLevelError } from '../feature-level.js';
+import { withFailures, withoutVerifiedFailures } from './backup-failure-rules.js';
 import {
   acceptSystemCommand,
   rejectSystemCommand,
@@ -35,7 +36,7 @@ export function noteBackupVerification(
   const needed = LEVEL_OF.backupVerifications;
   if (featureLevel >= needed)
     return acceptSystemCommand({
-      ...state,
+      ...withFailures(state, withoutVerifiedFailures(state.backupFailures ?? [], command)),
       backupVerifications: withBackupVerification(known, command),
     });
   const { message } = featureLevelError('recording a verification', needed, featureLevel);

@@ -25,6 +25,7 @@ import {
   setReplicationFactor,
   settleMove,
 } from './placement-rules.js';
+import { noteBackupRun } from './backup-failure-rules.js';
 import { noteBackupVerification } from './backup-verification-rules.js';
 import { setQuota } from './quota-rules.js';
 import { setRetention } from './retention-rules.js';
@@ -65,6 +66,8 @@ function applyRule(state: SystemState | null, command: SystemCommand): SystemCom
       return noteBackup(state, command);
     case 'NoteBackupVerification':
       return noteBackupVerification(state, command);
+    case 'NoteBackupRun':
+      return noteBackupRun(state, command);
     case 'SetQuota':
       return setQuota(state, command);
     case 'SetRetention':

@@ -1,6 +1,12 @@
 import type { DynamicKindsDiff, DynamicKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode } from '@metad/raft';
-import type { BackupVerification, BucketSettings, Layout, TranscriptBounds } from '@metad/contract';
+import type {
+  BackupFailure,
+  BackupVerification,
+  BucketSettings,
+  Layout,
+  TranscriptBounds,
+} from '@metad/contract';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
 import type { RetentionPolicy, RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import type { ClusterBusinessRulesFingerprints, BusinessRulesFingerprint } from './active-rules.js';
@@ -109,6 +115,8 @@ export interface SystemState {
   readonly backedUpUntil?: number;
   /** The verifications of this incarnation's backups, oldest first, from feature level 8 on. */
   readonly backupVerifications?: readonly BackupVerification[];
+  /** The failures of this incarnation's backups, oldest first, from feature level 10 on. Absent if there are none. */
+  readonly backupFailures?: readonly BackupFailure[];
   /** Quota overrides set by operators, from feature level 2 on. Absent if there are none. */
   readonly quotas?: QuotaOverrides;
   /** The retention policy of the user partitions. Absent until an operator sets one. */
@@ -230,6 +238,14 @@ export type SystemCommand =
       readonly type: 'NoteBackupVerification';
       readonly place: string;
       readonly result: Omit<BackupVerification, 'place'> | null;
+    }
+  /** Records how a step of a backup has ended. `error` is null after a success. */
+  | {
+      readonly type: 'NoteBackupRun';
+      readonly place: string;
+      readonly step: BackupFailure['step'];
+      readonly at: number;
+      readonly error: string | null;
     }
   /** Sets the quota of one namespace, or of all (`WILDCARD_NAMESPACE`). Null removes the override. */
   | {

@@ -127,16 +127,17 @@ const showOn =
   };
 
 /** Creates or updates a backup and displays its progress. */
-export function backUpWithProgress(
+export async function backUpWithProgress(
   session: MetactlSession,
   place: string,
   values: BackupSettings = {},
 ): Promise<BackupStatus> {
   const progress = new ProgressBar('backup', 'entries');
-  const making = buildBackupOptions(session, place, values);
   // A cluster that is being recovered has no majority, so it can record nothing.
   const cluster = values.survivors ? null : recordInSession(place, session);
-  return trackBackup(place, session.printer, cluster)
+  const backup = trackBackup(place, session.printer, cluster);
+  const making = await backup.track(() => buildBackupOptions(session, place, values));
+  return backup
     .update({ ...making, onProgress: showOn(progress, values) })
     .finally(() => progress.end())
     .catch(throwAsCliError);
@@ -168,12 +169,12 @@ export const runContinuousBackup = subcommandWithClusterConnection(
     const place = resolveBackupLocation(given);
     const backup = trackBackup(place, printer, recordInSession(place, session));
     const signal = createInterruptSignal();
-    const making = buildBackupOptions(session, place, values, signal);
+    const making = await backup.track(() => buildBackupOptions(session, place, values, signal));
     await backUpContinuously({
       clock: systemClock,
       signal,
       everyMs: values.every ?? followEveryMs,
-      update: async () => printStatus(printer, place, await backup.update(making)),
+      update: async () => printStatus(printer, place, await backup.update(making, signal)),
       onTrouble: (fault) => printer.note(`the backup failed and will be retried: ${fault.message}`),
     }).catch(throwAsCliError);
   },

@@ -3,10 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   BACKUP_TEXT_CHARS_MAX,
   MetadError,
+  type BackupFailure,
   type BackupVerification,
   type BackupVerificationResult,
 } from '@metad/contract';
-import { latestBackupVerifications } from '@metad/contract/status';
+import { latestBackupFailures, latestBackupVerifications } from '@metad/contract/status';
+import { withBackupRun } from '@metad/state-machine';
 import type { VerificationRecord } from '../../../backup/tracked-backup.js';
 import { CliRejectedError } from '../../errors.js';
 import type { MetactlSession } from '../session/metactl-session.js';
@@ -23,8 +25,8 @@ interface Cluster {
 }
 
 /**
- * The cluster's record of one backup's verification. Each request goes to every member, because
- * below feature level 8 each keeps its own record, and a node of an earlier release keeps none.
+ * The cluster's record of one backup's verification and failures. Each request goes to every member,
+ * because below some feature levels each keeps its own record, and a node of an earlier release keeps none.
  */
 export class ClusterVerificationRecord implements VerificationRecord {
   private readonly place: string;
@@ -54,23 +56,45 @@ export class ClusterVerificationRecord implements VerificationRecord {
     });
   }
 
+  noteFailure(step: BackupFailure['step'], message: string, incarnation?: string): Promise<void> {
+    const { place } = this;
+    const error = message.slice(0, BACKUP_TEXT_CHARS_MAX);
+    return this.withCluster(async (cluster) => {
+      if (incarnation !== undefined && incarnation !== cluster.incarnation) return;
+      const { failures } = await readKnown(cluster);
+      // A continuous backup would otherwise add to the log and to the audit log every few seconds.
+      const isKnown = failures?.some(
+        (one) => one.place === place && one.step === step && one.error === error,
+      );
+      if (isKnown === false) await askMembers(cluster, 'note-run', { place, step, error });
+    });
+  }
+
+  noteSuccess(): Promise<void> {
+    const { place } = this;
+    return this.withCluster(async (cluster) => {
+      // A login that may not read the record has reported no failure either.
+      const known = await readKnown(cluster).catch(() => null);
+      if (!known?.failures) return;
+      const run = { place, step: 'create', error: null } as const;
+      const remaining = withBackupRun(known.failures, { ...run, at: 0 }, known.verifications);
+      if (remaining.length < known.failures.length) await askMembers(cluster, 'note-run', run);
+    });
+  }
+
   forget(): Promise<void> {
     const { place } = this;
     return this.withCluster(async (cluster) => {
-      if ((await this.find(cluster)) === null)
+      const { verifications, failures } = await readKnown(cluster);
+      if (![...verifications, ...(failures ?? [])].some((one) => one.place === place))
         throw new CliRejectedError(`the cluster knows no verification of ${place}`);
       await askMembers(cluster, 'note-verification', { place, result: null });
     });
   }
 
   private async find(cluster: Cluster): Promise<BackupVerification | null> {
-    const replies = (await askMembers(cluster, 'verifications', {})) as {
-      items: BackupVerification[];
-    }[];
-    const all = latestBackupVerifications(
-      replies.map(({ items }) => ({ backupVerifications: items })),
-    );
-    return all.find(({ place }) => place === this.place) ?? null;
+    const { verifications } = await readKnown(cluster);
+    return verifications.find(({ place }) => place === this.place) ?? null;
   }
 
   private withCluster<Result>(use: (cluster: Cluster) => Promise<Result>): Promise<Result> {
@@ -79,6 +103,22 @@ export class ClusterVerificationRecord implements VerificationRecord {
       return use({ ...(reply as Omit<Cluster, 'session'>), session });
     });
   }
+}
+
+/** `failures` is null if the nodes run a release that records none. */
+async function readKnown(cluster: Cluster) {
+  const replies = (await askMembers(cluster, 'verifications', {})) as {
+    items: BackupVerification[];
+    failures?: BackupFailure[];
+  }[];
+  const nodes = replies.map(({ items, failures = [] }) => ({
+    backupVerifications: items,
+    backupFailures: failures,
+  }));
+  return {
+    verifications: latestBackupVerifications(nodes),
+    failures: replies.some(({ failures }) => failures) ? latestBackupFailures(nodes) : null,
+  };
 }
 
 /** Returns the successful replies, and throws if there is none. */

@@ -9,7 +9,7 @@ import {
   withFirstReleaseNodeFields,
   withFirstReleasePartitionFields,
 } from '../../../compat/cli/status-fields.js';
-import { findDamagedBackups } from '../../../admin/health/cluster-findings.js';
+import { findDamagedBackups } from '../../../admin/health/backup-problems.js';
 import { findPauseStatus, findPauseWarnings } from '../../../admin/health/pause-status.js';
 import { EXIT_CODES } from '../../errors.js';
 import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';

@@ -40,11 +40,12 @@ interface ClusterProblem {
 /** Returns all problems in the cluster that need attention, most severe first. */
 export const findClusterProblems = ({ nodes, comers, partitions, placement, projections, findings }: DashboardState): ClusterProblem[] =>
   [
-    ...comers.map(joiningNodeProblem),
+    // The findings name the members that are expected.
+    ...comers.filter(({ asks }) => asks).map(joiningNodeProblem),
     ...partitionProblems(partitions),
     ...nodes.flatMap(nodeProblems),
     ...historyProblems(nodes, placement !== null),
-    ...projections.flatMap(projectionProblems),
+    ...projections.flatMap((projection) => projectionProblems(projection, nodes)),
     ...findings.faults.map((text) => findingProblem('bad', text, nodes)),
     ...findings.warnings.map((text) => findingProblem('warn', text, nodes)),
     ...findStuckRecords(nodes).map((stuck) => ({ ...stuck, tone: 'warn' as const })),
@@ -58,7 +59,7 @@ const FINDING_VIEWS = [
 
 /** Turns a finding into a sentence. The name of a node keeps its case. */
 function findingProblem(tone: ClusterProblem['tone'], text: string, nodes: readonly NodeView[]): ClusterProblem {
-  const [firstWord] = text.split(/[ :]/, 1);
+  const [firstWord] = text.split(/[ :,]/, 1);
   const initial = nodes.some(({ node }) => node === firstWord) ? text.charAt(0) : text.charAt(0).toUpperCase();
   const href = FINDING_VIEWS.find(([pattern]) => pattern.test(text))?.[1] ?? '#/overview';
   return { tone, text: `${initial}${text.slice(1)}.`, href };
@@ -91,11 +92,8 @@ function historyProblems(nodes: readonly NodeView[], isPlaced: boolean): Cluster
   return [{ tone: 'warn', text, href: '#/overview' }];
 }
 
-function joiningNodeProblem({ node, asks }: JoiningNodeView): ClusterProblem {
-  const text = asks
-    ? `${node} asks to join the cluster.`
-    : `${node} is expected: start it with an empty data directory.`;
-  return { tone: 'warn', text, href: '#/overview' };
+function joiningNodeProblem({ node }: JoiningNodeView): ClusterProblem {
+  return { tone: 'warn', text: `${node} asks to join the cluster.`, href: '#/overview' };
 }
 
 function nodeProblems({ node, leaving, state, figures }: NodeView): ClusterProblem[] {
@@ -115,12 +113,15 @@ function nodeProblems({ node, leaving, state, figures }: NodeView): ClusterProbl
   return cleaningFault === null ? [] : say('warn', `cannot clean its log: ${cleaningFault}`);
 }
 
-function projectionProblems({ name, differs, tables }: ProjectionView): ClusterProblem[] {
+function projectionProblems({ name, differs, tables }: ProjectionView, nodes: readonly NodeView[]): ClusterProblem[] {
   const say = (tone: ClusterProblem['tone'], text: string): ClusterProblem[] => [
     { tone, text: `Projection ${name} ${text}.`, href: '#/projections' },
   ];
   const onNodes = tables.flatMap(({ node, state, reason, verified }) => {
     if (verified?.equal === false) return say('bad', `on ${node} differs from the state machine`);
+    // One finding says that the node cannot use its database, which stops all its projections.
+    const lacksDatabase = nodes.some((view) => view.node === node && view.figures?.databaseFailure);
+    if (lacksDatabase && (state === 'waiting' || state === 'connecting')) return [];
     const tone = projectionSeverity(state);
     const why = reason === null ? '' : `: ${reason}`;
     return tone === 'ok' ? [] : say(tone, `on ${node} is ${state}${why}`);

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import type { NodeMetricsReport } from '@metad/contract/node-report';
 import {
+  latestBackupFailures,
   latestBackupVerifications,
   latestReportedBackupTime,
   maxReplicaLag,
@@ -167,10 +168,11 @@ function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Ti
     ({ place, fault, at: time }) =>
       `${place} ${fault === null ? 'passed' : 'failed'} its verification at ${formatDateTime(time)}.`,
   );
+  const hasFailed = latestBackupFailures(nodes.map(({ figures }) => figures)).length > 0;
   const open = (): void => openBackupDialog(cluster, [words, ...results].join(' '));
   return [
     'Backup',
-    verifications.some(({ fault }) => fault !== null) ? 'damaged' : value,
+    verifications.some(({ fault }) => fault !== null) ? 'damaged' : hasFailed ? 'failed' : value,
     <Button label="Back up the cluster" look="plain" onClick={open}>
       Back up…
     </Button>,
