@@ -25,8 +25,8 @@ const backup = (cluster = reachable, fileSystem = disk) =>
     cluster,
     onWarning: (text) => warnings.push(text),
   });
-const update = (options = {}) =>
-  backup().update({ directory, source, clock: source.clock, fileSystem: disk, ...options });
+const making = () => ({ directory, source, clock: source.clock, fileSystem: disk });
+const update = (options = {}) => backup().update({ ...making(), ...options });
 
 function damage({ manifest }, start) {
   const path = `${directory}/${Object.keys(manifest.files).find((one) => one.startsWith(start))}`;
@@ -134,13 +134,14 @@ it.each(['cluster', 'note'])('reports an update that fails in source.%s', async 
 });
 
 it('keeps the error of a backup whose failure cannot be reported', async () => {
-  const fail = () => Promise.reject(new Error('disk full'));
-  await expect(backup(unreachable).track(fail)).rejects.toThrow('disk full');
+  source.cluster = () => Promise.reject(new Error('no majority'));
+  await expect(backup(unreachable).update(making())).rejects.toThrow('no majority');
   expect(warnings).toEqual(['the failure was not reported to the cluster: no broker']);
 });
 
 it('does not report a backup that was interrupted', async () => {
-  await expect(backup().track(refuse, AbortSignal.abort())).rejects.toThrow('no broker');
+  source.cluster = refuse;
+  await expect(backup().update(making(), AbortSignal.abort())).rejects.toThrow('no broker');
   expect(runs).toEqual([]);
 });
 

@@ -67,19 +67,15 @@ export class TrackedBackup {
     return { manifest, fieldKeys, damage: (await this.readDamage(manifest))?.fault ?? null };
   }
 
-  /** Runs a part of a backup, and reports its failure to the cluster unless `signal` has aborted. */
-  async track<Result>(part: () => Result | Promise<Result>, signal?: AbortSignal): Promise<Result> {
-    try {
-      return await part();
-    } catch (error) {
+  /**
+   * Creates or updates the backup, and reports to the cluster whether that has succeeded. A run that
+   * `signal` has interrupted is no failure.
+   */
+  async update(making: MakeBackupOptions, signal?: AbortSignal): Promise<BackupStatus> {
+    const status = await this.updateAndRepair(making).catch(async (error: unknown) => {
       if (signal?.aborted !== true) await this.reportFailure('create', error);
       throw error;
-    }
-  }
-
-  /** Creates or updates the backup, and reports to the cluster whether that has succeeded. */
-  async update(making: MakeBackupOptions, signal?: AbortSignal): Promise<BackupStatus> {
-    const status = await this.track(() => this.updateAndRepair(making), signal);
+    });
     await this.attempt('the success was not reported to the cluster', async () =>
       this.options.cluster?.noteSuccess(),
     );

@@ -14,6 +14,7 @@ class SimulatedNode {
   answersPeers = true;
   reconnects = 0;
   silences = 0;
+  hasOneSession = false;
   readonly withdrawals: boolean[] = [];
   /** The value of `isWithdrawn` in the last request from each peer. */
   readonly notices = new Map<string, boolean>();
@@ -41,6 +42,7 @@ class SimulatedNode {
       },
       isCaughtUp: () => this.isCaughtUp,
       reconnect: () => void (this.reconnects += 1),
+      hasOneSession: () => this.hasOneSession,
       onSilence: () => void (this.silences += 1),
       onTrouble: () => undefined,
     });
@@ -200,6 +202,13 @@ it('a silent connection is no outage if its replacement works', async () => {
   n1.link = 1;
   await clock.advance(10_000);
   expect(n1.silences).toBe(0);
+});
+
+it('a long transaction on a database with one session is no outage', async () => {
+  const { clock, n1 } = await startNodes(1);
+  Object.assign(n1, { hasOneSession: true, link: 'silent' });
+  await clock.advance(20_000);
+  expect([n1.monitor.outage, n1.silences]).toEqual([null, 0]);
 });
 
 it('healthy nodes send each other nothing', async () => {

@@ -47,6 +47,8 @@ export interface DatabaseLinkMonitorDependencies {
   isCaughtUp(): boolean;
   /** Closes the connections of the writer and of queries. New ones are opened on demand. */
   reconnect(): void;
+  /** Returns true if any long transaction delays the probe, as on PGlite. Silence is then no outage. */
+  hasOneSession(): boolean;
   /** Called when `silence` begins. */
   onSilence(): void;
   onTrouble(reason: string, error: unknown): void;
@@ -145,7 +147,7 @@ export class DatabaseLinkMonitor {
     const countSilence = (): void => {
       this.cancelTimer = clock.after(silenceMs, countSilence);
       silences += 1;
-      this.silences += 1;
+      if (!this.ports.hasOneSession()) this.silences += 1;
       this.recordFailure(silences * silenceMs, `${SILENCE} in time`);
       if (this.silences === outageSilences) this.ports.onSilence();
       if (silences % silencesMax !== 0) return;

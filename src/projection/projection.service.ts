@@ -119,6 +119,7 @@ export class ProjectionService {
         this.pools?.database.dropConnections();
         this.pools?.queries.dropConnections();
       },
+      hasOneSession: () => this.probePool.isPglite || this.pools?.database.isPglite === true,
       // The lists that are running would otherwise outlast their callers.
       onSilence: () => this.pools?.queries.dropConnections(),
       onTrouble: (reason, error) => ports.onTrouble(reason, error),

@@ -555,7 +555,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'forget [place]',
-        'make the cluster forget the verification of a backup that is no longer used',
+        'make the cluster forget the verification and the failures of a backup that is no longer used',
         from(backup, 'forgetBackup'),
       ],
     ],

@@ -15,8 +15,16 @@ export function markAndRethrow(error: unknown): never {
 export const isDatabaseOutage = (error: unknown): boolean =>
   error instanceof Error && marked.has(error) && classifySqlError(error) === 'unavailable';
 
-/** Returns the words that precede the message of an outage. They name PostgreSQL. */
-export function nameOutage(error: unknown): string {
+/**
+ * Names PostgreSQL in the text of an outage. The code with which the text begins stays first, because
+ * programs may test for it. A lock or a timeout concerns one statement, and keeps its text.
+ */
+export function nameOutageIn(text: string, error: unknown): string {
+  if (/^(40|55|57014)/.test(sqlStateOf(error) ?? '')) return text;
+  return text.replace(/^([0-9A-Z_]+: )?/, `$&${describeOutage(error)}: `);
+}
+
+function describeOutage(error: unknown): string {
   if (error instanceof DatabaseUnusableError) return 'PostgreSQL is unusable';
   const code = sqlStateOf(error);
   if (code === null) return 'the connection to PostgreSQL failed';

@@ -100,6 +100,8 @@ const clientOf = (selector: ServerSelector, clients: Set<Client>) =>
  * place of COPY.
  */
 export class PgDatabase implements SqlDatabase {
+  /** True once a connection has shown that the server is PGlite. */
+  isPglite = false;
   private readonly pool: Pool;
   private readonly settings: readonly string[];
   private readonly selector: ServerSelector;
@@ -308,7 +310,9 @@ export class PgDatabase implements SqlDatabase {
     const client = await this.pool.connect();
     if (this.servers.has(client)) return client;
     try {
-      this.servers.set(client, await checkServer(client));
+      const server = await checkServer(client);
+      this.servers.set(client, server);
+      this.isPglite = server.backend === 'pglite';
       if (this.isDirect(client)) {
         const settings = [...this.settingsFor(client), READ_COMMITTED_BY_DEFAULT];
         await client.query(settings.map((one) => `SET ${one}`).join('; '));

@@ -8,7 +8,7 @@ import {
   type BatchWriterDependencies,
 } from './batch-writer.js';
 import { FencedError } from '../checkpoint/checkpoint.js';
-import { isDatabaseOutage, nameOutage } from '../postgres/database-outage.js';
+import { isDatabaseOutage, nameOutageIn } from '../postgres/database-outage.js';
 import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
 import { findRejectedRows } from './rejected-rows.js';
 
@@ -99,12 +99,12 @@ export const sleepBeforeRetry = (clock: Clock, attempt: number): Promise<void> =
 
 /**
  * Formats an error for operators: its code, such as the SQLSTATE, followed by its message. The text of an
- * outage begins by naming PostgreSQL.
+ * outage names PostgreSQL.
  */
 export function describeFailure(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = (error as { readonly code?: unknown }).code;
   const message = error.message || error.name;
   const text = typeof code === 'string' ? `${code}: ${message}` : message;
-  return isDatabaseOutage(error) ? `${nameOutage(error)}: ${text}` : text;
+  return isDatabaseOutage(error) ? nameOutageIn(text, error) : text;
 }

@@ -1,6 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
 import { ProjectionCursor } from '../checkpoint/checkpoint.js';
-import { nameOutage } from '../postgres/database-outage.js';
+import { nameOutageIn } from '../postgres/database-outage.js';
 import {
   classifySqlError,
   sqlStateOf,
@@ -55,7 +55,7 @@ export class RejectedRows extends Error {
     const { version, record, code, message, persists } = this;
     const sqlFailure = classifySqlError(this.cause);
     const text = code === null ? message : `${code}: ${message}`;
-    const reason = sqlFailure === 'unavailable' ? `${nameOutage(this.cause)}: ${text}` : text;
+    const reason = sqlFailure === 'unavailable' ? nameOutageIn(text, this.cause) : text;
     ports.onTrouble?.(reason, null);
     if (FOREIGN_KEY_ERRORS.includes(code ?? '')) {
       version.fault = { kind: 'referenced', reason, failure: { sqlState: code, record }, persists };

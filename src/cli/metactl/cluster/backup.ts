@@ -127,17 +127,16 @@ const showOn =
   };
 
 /** Creates or updates a backup and displays its progress. */
-export async function backUpWithProgress(
+export function backUpWithProgress(
   session: MetactlSession,
   place: string,
   values: BackupSettings = {},
 ): Promise<BackupStatus> {
   const progress = new ProgressBar('backup', 'entries');
+  const making = buildBackupOptions(session, place, values);
   // A cluster that is being recovered has no majority, so it can record nothing.
   const cluster = values.survivors ? null : recordInSession(place, session);
-  const backup = trackBackup(place, session.printer, cluster);
-  const making = await backup.track(() => buildBackupOptions(session, place, values));
-  return backup
+  return trackBackup(place, session.printer, cluster)
     .update({ ...making, onProgress: showOn(progress, values) })
     .finally(() => progress.end())
     .catch(throwAsCliError);
@@ -169,7 +168,7 @@ export const runContinuousBackup = subcommandWithClusterConnection(
     const place = resolveBackupLocation(given);
     const backup = trackBackup(place, printer, recordInSession(place, session));
     const signal = createInterruptSignal();
-    const making = await backup.track(() => buildBackupOptions(session, place, values, signal));
+    const making = buildBackupOptions(session, place, values, signal);
     await backUpContinuously({
       clock: systemClock,
       signal,
