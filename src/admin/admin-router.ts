@@ -150,5 +150,8 @@ const perform = async (
 function outageError({ changes, isPeerOnly }: AdminOperation, cause: unknown): MetadError {
   const reason = describeFailure(cause);
   if (!changes && !isPeerOnly) return databaseUnusableError(reason);
-  return new MetadError('OUTCOME_UNKNOWN', `the operation may not have taken effect: ${reason}`);
+  return new MetadError(
+    'OUTCOME_UNKNOWN',
+    `the operation may or may not have taken effect: ${reason}`,
+  );
 }

@@ -14,6 +14,7 @@ class SimulatedNode {
   answersPeers = true;
   reconnects = 0;
   silences = 0;
+  refusalMs = 0;
   hasOneSession = false;
   readonly withdrawals: boolean[] = [];
   /** The value of `isWithdrawn` in the last request from each peer. */
@@ -56,6 +57,7 @@ class SimulatedNode {
   }
 
   private async probe(): Promise<void> {
+    if (this.refusalMs > 0) await delay(this.clock, this.refusalMs);
     if (this.link === 'refused') throw new Error('connection refused');
     if (this.link !== 'silent') return delay(this.clock, this.link);
     return new Promise((resolve, reject) => {
@@ -202,6 +204,13 @@ it('a silent connection is no outage if its replacement works', async () => {
   n1.link = 1;
   await clock.advance(10_000);
   expect(n1.silences).toBe(0);
+});
+
+it('slow refusals are no silence', async () => {
+  const { clock, n1 } = await startNodes(1);
+  Object.assign(n1, { refusalMs: 1_200, link: 'refused' });
+  await clock.advance(20_000);
+  expect([n1.monitor.outage, n1.silences]).toEqual(['connection refused', 0]);
 });
 
 it('a long transaction on a database with one session is no outage', async () => {

@@ -157,7 +157,8 @@ export class DatabaseLinkMonitor {
     this.cancelTimer = clock.after(silenceMs, countSilence);
     const error = await this.ports.probe().then(() => null, describeFailure);
     this.cancelTimer();
-    if (error === null || silences === 0) {
+    // The error of an aborted probe is not PostgreSQL's.
+    if (error === null || silences < silencesMax) {
       this.silences = 0;
       this.refusals = error === null ? [] : [...this.refusals, error].slice(-failuresMin);
     }
