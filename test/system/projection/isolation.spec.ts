@@ -173,11 +173,14 @@ describe('a row that PostgreSQL rejects', () => {
 });
 
 describe('a write that fails for all projections', () => {
-  it.each(['P0001', '53100'])('with %s is reported and does not block a pause', async (code) => {
+  it.each([
+    ['P0001', 'P0001: not this one'],
+    ['53100', '53100: the disk of PostgreSQL is full: not this one'],
+  ])('with %s is reported and does not block a pause', async (code, reason) => {
     await begin();
     await raise('projection_checkpoint', code, 'NEW.index > 0');
     node.work(2, 50);
-    await node.becomes('resource', { state: 'waiting', reason: `${code}: not this one` });
+    await node.becomes('resource', { state: 'waiting', reason });
     await node.projections.pause('resource');
     expect(node.status('resource')?.state).toBe('paused');
     expect(await node.projections.resume('resource')).toBe(true);
