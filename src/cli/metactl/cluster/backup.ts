@@ -173,7 +173,7 @@ export const runContinuousBackup = subcommandWithClusterConnection(
       clock: systemClock,
       signal,
       everyMs: values.every ?? followEveryMs,
-      update: async () => printStatus(printer, place, await backup.update(making)),
+      update: async () => printStatus(printer, place, await backup.update(making, signal)),
       onTrouble: (fault) => printer.note(`the backup failed and will be retried: ${fault.message}`),
     }).catch(throwAsCliError);
   },
