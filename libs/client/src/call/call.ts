@@ -161,3 +161,10 @@ export function errorAfterLastAttempt(
   if (last.code === 'OUTCOME_UNKNOWN' && attempts === 1) return last;
   return unsettledOutcomeError(last, attempts);
 }
+
+/** A call's own deadline usually cuts its last attempt short, so the cause is in the last reply that arrived. */
+export const timeoutAfter = (earlier: MetadError, { code, message }: MetadError): MetadError =>
+  new MetadError(
+    code,
+    `${message}; an earlier attempt failed with ${earlier.code}: ${earlier.message}`,
+  );

@@ -84,6 +84,21 @@ describe('a call while the connection is down', () => {
   });
 });
 
+describe('a query whose last attempt times out', () => {
+  it('keeps its code, and names the last error of a node', async () => {
+    const replies = [new MetadError('RESTORING', 'PostgreSQL is out of connections').toBody()];
+    broker.answer('metad.v1.query.*.*', () => replies.shift() ?? null);
+    const client = await MetadClient.over(connection, { namespace: 'prod', clock, routing: 'any' });
+    const call = told(client.query('ListTenants', {}, { timeoutMs: 1_000 }));
+    await clock.advance(1_100);
+    expect(await call).toMatchObject({
+      code: 'DEADLINE_EXCEEDED',
+      message:
+        'timed out waiting for a reply; an earlier attempt failed with RESTORING: PostgreSQL is out of connections',
+    });
+  });
+});
+
 describe('a call on a closed connection', () => {
   it('fails at once, and says why', async () => {
     const client = await cutOffClient();

@@ -7,7 +7,12 @@ import { readReply, type ParsedReplyBody } from '../wire/reply.js';
 import type { NatsRequester, RequestOutcome } from '../wire/nats-requester.js';
 import { abortReason, rejectOnAbort, waitOrAbort } from './abort.js';
 import { retryBackoffMs, type BackoffOptions, retryAfterMsOf } from './backoff.js';
-import { errorAfterLastAttempt, noReplyError, type SerializedRequest } from './call.js';
+import {
+  errorAfterLastAttempt,
+  noReplyError,
+  timeoutAfter,
+  type SerializedRequest,
+} from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
 import { isOutOfTurn, type CommandOrder, type Place } from './command-order.js';
 import { NO_PREDECESSORS, sharesLane } from './record-lanes.js';
@@ -143,6 +148,7 @@ export class RetryingCaller {
 
   private async attemptAll(call: SerializedRequest, progress: Progress): Promise<ParsedReplyBody> {
     const windowKey = windowKeyOf(call);
+    let nodeError: MetadError | null = null;
     for (;;) {
       if (call.signal?.aborted) throw abortReason(call.signal);
       progress.follows = false;
@@ -169,11 +175,14 @@ export class RetryingCaller {
         return isWhole ? reply : await this.fetchFullReply(call, progress, reply);
       }
       if (call.kind === 'command' && !reply.definite) progress.inDoubt = true;
+      if (outcome.kind === 'reply') nodeError = reply;
       const isEarly = progress.follows && isOutOfTurn(reply);
       const waitMs = isEarly ? 0 : this.waitBeforeRetry(call, reply, outcome, progress);
       const { place } = progress;
       if (place !== null && waitMs !== null) this.parts.order.failAttempt(place, reply);
       if (waitMs === null || this.parts.clock.monotonic() + waitMs >= progress.dueAt) {
+        if (call.kind === 'query' && outcome.kind === 'timeout' && nodeError !== null)
+          throw timeoutAfter(nodeError, reply);
         const last = isEarly && place !== null ? this.parts.order.heldError(place) : reply;
         throw errorAfterLastAttempt(last, progress.inDoubt, progress.attempts);
       }
