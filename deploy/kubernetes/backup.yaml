@@ -9,8 +9,11 @@ kind: PersistentVolumeClaim
 metadata:
   name: metad-backup
   labels: { app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: "metad" }
-  # Keep the backups when the release is uninstalled.
-  annotations: { helm.sh/resource-policy: keep }
+  # Keep the backups when the release is uninstalled, or no longer has this claim.
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
 spec:
   accessModes: [ReadWriteOnce]
   resources:

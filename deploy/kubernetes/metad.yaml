@@ -111,7 +111,7 @@ spec:
         # A change to the settings triggers a rolling restart.
         checksum/settings: cf3e0a87e15c557879c3f48ebe440f010ce01df709d462f106c9b2eed5fce8c4
         # The upgrade guard compares this to find the pods that an upgrade restarts.
-        checksum/metad-pod: "e59d1a4ec8ec7f9d23772509a11aa73ca67a704491804e6da87dad603fe046c0"
+        checksum/metad-pod: "a1fd8d180a23aa25ec47a53a2cac1008ba4e88d57f14dc44b5793c5138988e7b"
     spec:
       # This is longer than a stop with the highest METAD_STOP_DELAY and with server modules.
       terminationGracePeriodSeconds: 90

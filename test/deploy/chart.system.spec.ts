@@ -279,6 +279,31 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
     expect(eventsWith('restore.from=s3://a/b')).toEqual(['pre-install,pre-upgrade']);
   });
 
+  it('protects the claims from Argo CD, but leaves their immutable template as it was in 0.9', () => {
+    const annotations = {
+      'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
+      'argocd.argoproj.io/compare-options': 'IgnoreExtraneous',
+    };
+    const manifests = manifestsIn(template('backup.enabled=true,restore.from=/backup/old'));
+    const { protection, restore } = readPlan(manifests);
+    expect(protection).toEqual({ annotations, isRequired: true });
+    for (const claim of [restore.claim, oneOf(manifests, 'PersistentVolumeClaim')])
+      expect(claim.metadata.annotations).toMatchObject(annotations);
+    const [{ metadata }] = oneOf(manifests, 'StatefulSet').spec.volumeClaimTemplates;
+    expect(metadata).toEqual({ name: 'data' });
+  });
+
+  it("gives the guard permissions on claims under Argo CD, but not in Helm's upgrades", () => {
+    const render = (...flags) => {
+      const args = ['template', 'east', chart, '--set=upgradeGuard=true', ...flags];
+      const manifests = manifestsIn(execFileSync(helm, args, { encoding: 'utf8', stdio: 'pipe' }));
+      const rules = JSON.stringify(oneOf(manifests, 'Role'));
+      return [readPlan(manifests).protection?.isRequired, rules.includes('persistentvolumeclaims')];
+    };
+    expect(render()).toEqual([false, true]);
+    expect(render('--is-upgrade')).toEqual([undefined, false]);
+  });
+
   it("restores all current members onto the claim that the first node's pod uses", () => {
     const manifests = manifestsIn(
       template(
@@ -287,12 +312,13 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
         'backup.serviceAccount=s3,backup.settings.AWS_REGION=eu,settings.RULES=ours',
       ),
     );
-    const { claim, job, record } = readPlan(manifests).restore;
+    const { claim, otherClaims, job, record } = readPlan(manifests).restore;
     const [own] = oneOf(manifests, 'StatefulSet').spec.volumeClaimTemplates;
     expect(claim).toMatchObject({
       metadata: { name: `${own.metadata.name}-east-0` },
       spec: own.spec,
     });
+    expect(otherClaims).toEqual(['data-2-east-1', 'data-2-east-2', 'data-2-east-3']);
     expect(manifests).toContainEqual(expect.objectContaining({ data: record }));
     const pod = oneOf(manifestsIn(JSON.stringify(job)), 'Job').spec.template.spec;
     const env = Object.fromEntries(pod.containers[0].env.map(({ name, value }) => [name, value]));

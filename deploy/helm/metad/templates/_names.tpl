@@ -30,6 +30,11 @@ storageClassName: {{ quote . }}
 resources:
   requests: { storage: {{ .Values.storage.size }} }
 {{- end }}
+{{- /* Returns the annotations with which Argo CD keeps a claim that it does not expect, and stays in sync. */}}
+{{- define "metad.claimProtection" -}}
+argocd.argoproj.io/sync-options: Prune=false,Delete=false
+argocd.argoproj.io/compare-options: IgnoreExtraneous
+{{- end }}
 {{- define "metad.backupClaim" -}}
 {{ .Values.backup.existingClaim | default (print .Release.Name "-backup") }}
 {{- end }}

@@ -82,8 +82,11 @@ claim:
   metadata:
     name: {{ include "metad.storageName" . }}-{{ .Release.Name }}-0
     labels: {{ include "metad.chosen" . }}
+    annotations:
+      {{- include "metad.claimProtection" . | nindent 6 }}
   spec:
     {{- include "metad.nodeClaim" . | nindent 4 }}
+otherClaims: [{{ range untilStep 1 (int .Values.replicas) 1 }}{{ include "metad.storageName" $ }}-{{ $.Release.Name }}-{{ . }}, {{ end }}]
 job:
   {{- include "metad.restoreJob" . | nindent 2 }}
 {{- end }}

@@ -6,8 +6,10 @@ kind: PersistentVolumeClaim
 metadata:
   name: {{ .Release.Name }}-backup
   labels: {{ include "metad.backup" . }}
-  # Keep the backups when the release is uninstalled.
-  annotations: { helm.sh/resource-policy: keep }
+  # Keep the backups when the release is uninstalled, or no longer has this claim.
+  annotations:
+    helm.sh/resource-policy: keep
+    {{- include "metad.claimProtection" . | nindent 4 }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .Values.storage.class }}

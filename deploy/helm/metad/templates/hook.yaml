@@ -13,6 +13,10 @@ which returns nothing under Argo CD. Its permissions exist only while it runs.
 {{- if and .Values.upgradeGuard (ne (.Values.updateStrategy | default "") "OnDelete") }}
 {{- $_ := set $plan "guard" (dict "checksum" (include "metad.nodeChecksum" .) "replicas" (int .Values.replicas) "isUpgrade" .Release.IsUpgrade) }}
 {{- end }}
+{{- /* Argo CD renders every sync as an installation. So Helm's upgrades need no permission on claims for the guard. */}}
+{{- if or $restores (not .Release.IsUpgrade) }}
+{{- $_ := set $plan "protection" (dict "annotations" (include "metad.claimProtection" . | fromYaml) "isRequired" (not (empty $restores))) }}
+{{- end }}
 {{- if $restores }}
 {{- $_ := set $plan "restore" (include "metad.restorePlan" . | fromYaml) }}
 {{- end }}
@@ -27,10 +31,14 @@ rules:
   - { apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote .Release.Name }}], verbs: [get] }
   - { apiGroups: [apps], resources: [controllerrevisions], verbs: [list] }
   - { apiGroups: [''], resources: [pods], verbs: [list] }
+  {{- if $plan.protection }}
+  - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [list, patch] }
+  {{- end }}
   {{- if $restores }}
   - { apiGroups: [''], resources: [pods/log], verbs: [get] }
   - { apiGroups: [''], resources: [configmaps], resourceNames: [{{ .Release.Name }}-restore], verbs: [get] }
-  - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [list, create] }
+  - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [get, create] }
+  - { apiGroups: [policy], resources: [poddisruptionbudgets], resourceNames: [{{ quote .Release.Name }}], verbs: [get] }
   - { apiGroups: [batch], resources: [cronjobs], resourceNames: [{{ .Release.Name }}-backup], verbs: [get] }
   - { apiGroups: [batch], resources: [jobs], verbs: [create] }
   - { apiGroups: [batch], resources: [jobs], resourceNames: [{{ .Release.Name }}-restore], verbs: [get, delete] }
