@@ -8,6 +8,7 @@ import { startS3 } from '../../fixtures/kubernetes/servers.js';
 import { describeWith, missingNatsServer, missingProgram } from '../../fixtures/needs.js';
 import { installTimeoutMs, repository } from '../../fixtures/packages.js';
 import { buildRelease, missingHistory, releaseNamed } from '../../fixtures/releases.js';
+import { Interruption } from './kubernetes/interruption.js';
 import { page, Platform } from './kubernetes/platform.js';
 import { Traffic } from './kubernetes/traffic.js';
 
@@ -31,6 +32,12 @@ const type = (commands) => platform.type(commands);
 const listClaims = async () =>
   (await platform.get('pvc')).items.map(({ metadata }) => metadata.name);
 const claimsOf = (name) => PODS.map((pod) => `${name}-${pod}`);
+const listProtectedClaims = async () =>
+  (await platform.get('pvc')).items
+    .filter(({ metadata }) =>
+      metadata.annotations?.['argocd.argoproj.io/sync-options']?.includes('Prune=false'),
+    )
+    .map(({ metadata }) => metadata.name);
 const waitForPods = () =>
   type(`kubectl wait pod ${PODS.join(' ')} --for=condition=Ready --timeout 5m`);
 const runJob = (name, from) =>
@@ -112,7 +119,9 @@ describeWith(missing, 'the chart with the values of metad init', () => {
       const refusal = 'would restart metad-2 while metad-0 is down';
       expect(await platform.refuse(`${UPGRADE} ${change}`)).toContain(refusal);
       const flags = `--values ${VALUES} --set image.repository=${IMAGE} ${change}`;
+      expect(await listProtectedClaims()).toEqual(['metad-backup']);
       expect(await platform.runHookAsArgo(flags)).toContain(refusal);
+      expect(await listProtectedClaims()).toEqual(await listClaims());
       await type(`${UPGRADE} --set backup.keep=30d; helm rollback metad 1`);
       expect(await platform.listProcesses()).toEqual(before);
       await type(`kubectl uncordon ${nodeName}`);
@@ -228,6 +237,7 @@ describeWith(missing, 'the chart with the values of metad init', () => {
         ...claimsOf('data'),
         'metad-backup',
       ]);
+      expect(await listProtectedClaims()).toEqual(await listClaims());
       await type(page.blocks('Restoring')[2]);
     }));
 
@@ -311,24 +321,111 @@ describeWith(missing, 'the chart with the values of metad init', () => {
     }));
 });
 
-const { commit } = releaseNamed('0.8');
-
-describeWith(missing ?? missingHistory(commit), 'the chart and the image of release 0.8', () => {
-  beforeAll(async () => {
-    const { root } = await buildRelease(commit);
-    const images = [
-      await buildImage(root, `${IMAGE}:0.8.0`),
-      await buildImage(repository, `${IMAGE}:0.10.0`),
-    ];
-    platform = await Platform.open(3, images);
-    await type(await platform.prepare(root));
-    await type('kubectl rollout status statefulset/metad');
-    platform.useRelease(repository);
-    traffic = new Traffic(platform);
-    await traffic.start();
+/** Declares tests that begin with an earlier release installed, and with the programs of the current one. */
+function describeRelease(name: string, declareTests: () => void) {
+  const { commit } = releaseNamed(name);
+  const title = `the chart and the image of release ${name}`;
+  describeWith(missing ?? missingHistory(commit), title, () => {
+    beforeAll(async () => {
+      const { root } = await buildRelease(commit);
+      const images = [
+        await buildImage(root, `${IMAGE}:${name}.0`),
+        await buildImage(repository, `${IMAGE}:0.10.0`),
+      ];
+      platform = await Platform.open(3, images);
+      await type(await platform.prepare(root));
+      await type('kubectl rollout status statefulset/metad');
+      platform.useRelease(repository);
+      traffic = new Traffic(platform);
+      await traffic.start();
+    });
+    afterAll(() => platform.cluster.stop());
+    declareTests();
   });
-  afterAll(() => platform.cluster.stop());
+}
 
+describeRelease('0.9', () => {
+  const OLD_CHART = './dist/packages/metad-0.9.0.tgz';
+  const [stopNodes, restoreCommand] = page.blocks('Restoring')[0];
+  const restoreOnto = (name) => `${restoreCommand.replace('data-2', name)} ${Interruption.FLAG}`;
+  const deleteHook = () => type('kubectl delete job metad-hook --cascade=foreground');
+  let interruption: Interruption;
+
+  it('are upgraded with their values', () =>
+    step(async () => {
+      await runJob('before', 'metad-backup');
+      await expectRestart(() => type(page.blocks('Upgrading')[0]));
+      const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
+      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.10.0`));
+      await waitUntilHealthy();
+    }));
+
+  it('take over no restore after which the old nodes have run', () =>
+    step(async () => {
+      interruption = await Interruption.prepare(platform);
+      await withOutage(async () => {
+        await runJob('first', 'metad-backup');
+        await type(stopNodes);
+        await interruption.holdJob();
+        await interruption.cancelHelm(restoreOnto('data-2'), /is restoring/);
+        await deleteHook();
+        await interruption.releaseJob();
+        expect(await listProtectedClaims()).toEqual([
+          'data-2-metad-0',
+          ...claimsOf('data'),
+          'metad-backup',
+        ]);
+
+        await type(`${UPGRADE} --wait --timeout 30m`);
+        await type('metactl cmd PutCell --set cell=after-the-attempt slots=1');
+        await runJob('second', 'metad-backup');
+        await type(stopNodes);
+        expect(await platform.refuse(restoreOnto('data-2'))).toContain('nodes have run since');
+        await type(`${UPGRADE} --wait --timeout 30m`);
+      });
+    }));
+
+  it('finish a restore of the old hook, although Helm, the API server and the log fail', () =>
+    step(async () => {
+      const restore = restoreOnto('data-3');
+      await withOutage(async () => {
+        await runJob('third', 'metad-backup');
+        await type(stopNodes);
+        await interruption.holdJob();
+        await interruption.cancelHelm(
+          `${restore.replace('$CHART', OLD_CHART)} --set image.tag=0.10.0`,
+          /is restoring/,
+        );
+        await deleteHook();
+
+        await interruption.cancelHelm(restore, /^taking over the job/);
+        const reconnectHook = await interruption.cutHookFromApiServer();
+        await platform.logSays('job/metad-hook', /trying again$/);
+        const reconnectJob = await interruption.cutApiServerFromJob();
+        await interruption.releaseJob();
+        // The hook of release 0.9 gave up after five attempts.
+        await type('sleep 20');
+        await reconnectHook();
+        await type('kubectl wait job/metad-hook --for=condition=Complete --timeout 4m');
+        await reconnectJob();
+        await platform.logSays('job/metad-hook', /^warning: the log of the job .* cannot be read/);
+        await type('kubectl wait job/metad-restore --for=delete --timeout 4m');
+
+        await type(restore);
+        await platform.logSays('job/metad-hook', /has been restored onto data-3-metad-0/);
+        await type(page.blocks('Restoring')[1]);
+      });
+      expect(await type('metactl get cell after-the-attempt')).toContain('slots');
+      expect(await listProtectedClaims()).toEqual([
+        'data-2-metad-0',
+        ...claimsOf('data-3'),
+        ...claimsOf('data'),
+        'metad-backup',
+      ]);
+    }));
+});
+
+describeRelease('0.8', () => {
   it('are upgraded with their values and Secrets, and continue their backup', () =>
     step(async () => {
       await runJob('before', 'metad-backup');

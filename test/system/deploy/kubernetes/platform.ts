@@ -1,3 +1,4 @@
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
@@ -86,6 +87,10 @@ export class Platform {
 
   type(commands: Commands): Promise<string> {
     return this.cluster.type(this.scriptOf(commands), { env: this.env });
+  }
+
+  spawn(commands: Commands): ChildProcessWithoutNullStreams {
+    return this.cluster.spawn(this.scriptOf(commands), { env: this.env });
   }
 
   /** Runs commands that must fail, and returns all that they print. */
