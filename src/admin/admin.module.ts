@@ -47,6 +47,7 @@ import { HistoryTrimService } from './retention/history-trim.service.js';
 import { RetentionEntrySender } from './retention/retention-entry-sender.js';
 import { RetentionStatusService } from './retention/retention-status.service.js';
 import { RetentionOperations } from './retention/retention.operations.js';
+import { SetupRevisionTracker } from './setup-revision-tracker.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
 import { TransactionOperations } from './transaction.operations.js';
 import { FieldKeysModule } from '../secrets/field-keys.module.js';
@@ -76,6 +77,7 @@ import { SecretOperations } from './secrets/secret.operations.js';
     ClusterOperations,
     ClusterRecords,
     NodeOperations,
+    SetupRevisionTracker,
     MemberOperations,
     PlacementOperations,
     PlacementStatusService,

@@ -17,6 +17,7 @@ import {
   EMPTY_BODY_SCHEMA,
   ReadOnlyAdminOperation,
 } from './admin-operation.js';
+import { SetupRevisionTracker } from './setup-revision-tracker.js';
 
 const name = z.string().regex(/^[A-Za-z0-9_-]{1,64}$/);
 const helloBody = z.looseObject({
@@ -45,6 +46,7 @@ export class NodeOperations {
     private readonly handshake: PeerHandshake,
     private readonly membership: MembershipReconciler,
     private readonly rulesAgreement: RulesAgreement,
+    private readonly setupRevision: SetupRevisionTracker,
     @Inject(CLOCK) private readonly clock: ClusterClock,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
   ) {}
@@ -61,7 +63,8 @@ export class NodeOperations {
 
   @ReadOnlyAdminOperation('node.describe', EMPTY_BODY_SCHEMA)
   describe(): object {
-    return { ...this.nodeInfo, ...this.levels.own() };
+    const setup = this.setupRevision.compare();
+    return { ...this.nodeInfo, ...this.levels.own(), ...(setup && { setup }) };
   }
 
   /** Tells the leader of the system partition whether this node could work at a feature level. */

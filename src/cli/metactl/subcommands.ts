@@ -627,6 +627,11 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         'check that enough nodes have a copy of every retained log entry',
         from(check, 'checkHistory'),
       ],
+      [
+        'setup [<folder>]',
+        'check that every member uses the files that are installed for it; with the folder of metad setup, also check that these are the latest files of that folder',
+        from(() => import('./cluster/check-setup.js'), 'checkSetupRevisions'),
+      ],
     ],
   ],
   [

@@ -16,7 +16,7 @@ import { RETRY_FLAGS, withRetries } from './scheduled-job.js';
  * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there
  * are problems. Warnings do not change the exit code.
  */
-function printCheckResult(
+export function printCheckResult(
   { printer }: MetactlSession,
   check: string,
   faults: readonly string[],
