@@ -32,6 +32,11 @@ export interface MergedSettings {
 const VARIABLES = Object.keys(environmentSchema.shape) as EnvironmentVariable[];
 const NO_FILE: SettingsFile = { values: {}, legacy: {} };
 
+/** Returns the value of the setting `secret` from its file. */
+type SecretFileReader = (secret: string, path: string, warn: (reason: string) => void) => string;
+const readFromDisk: SecretFileReader = (secret, path, warn) =>
+  secret === 'METAD_NODE_SECRET' ? readNodeSecret(path, warn) : readSecret(path);
+
 /**
  * Merges the settings from all sources. Flags override the environment, which overrides the YAML or
  * JSON file that `METAD_CONFIG_FILE` names. Secrets are read from their files. Throws
@@ -40,6 +45,7 @@ const NO_FILE: SettingsFile = { values: {}, legacy: {} };
 export function mergeSettingsFromAllSources(
   flags: readonly string[],
   process: NodeJS.ProcessEnv,
+  readSecretFile: SecretFileReader = readFromDisk,
 ): MergedSettings {
   const fromFlags = flagsToEnvironment(flags);
   const file = process['METAD_CONFIG_FILE'] ?? '';
@@ -59,7 +65,8 @@ export function mergeSettingsFromAllSources(
   const faults = SECRET_FILE_VARIABLES.flatMap((file) => {
     if (readNonEmptyEnvVariable(environment, file) === undefined) return [];
     sources.set(secretNameOfFileVariable(file), sources.get(file) ?? 'default');
-    return takeSecret(environment, file, (reason) => warnings.push({ variable: file, reason }));
+    const warn = (reason: string): void => void warnings.push({ variable: file, reason });
+    return takeSecret(environment, file, (secret, path) => readSecretFile(secret, path, warn));
   });
   if (faults.length > 0) throw new ConfigurationError(faults);
   return { environment, sources, warnings };
@@ -68,16 +75,14 @@ export function mergeSettingsFromAllSources(
 function takeSecret(
   environment: NodeJS.ProcessEnv,
   variable: SecretFileVariable,
-  warn: (reason: string) => void,
+  read: (secret: string, path: string) => string,
 ): ConfigurationProblem[] {
   const secret = secretNameOfFileVariable(variable);
   if (readNonEmptyEnvVariable(environment, secret) !== undefined) {
     return [{ variable, reason: `cannot be used together with ${secret}` }];
   }
   try {
-    const path = environment[variable] ?? '';
-    environment[secret] =
-      secret === 'METAD_NODE_SECRET' ? readNodeSecret(path, warn) : readSecret(path);
+    environment[secret] = read(secret, environment[variable] ?? '');
     return [];
   } catch (error) {
     return [{ variable, reason: `cannot be read: ${(error as Error).message}` }];

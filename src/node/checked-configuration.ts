@@ -11,7 +11,8 @@ import {
 } from '../config/configuration.js';
 import { readPemFile } from '../files/text-file.js';
 
-const FILES = [
+/** The settings that name a file without which a node does not start. */
+export const FILE_VARIABLES = [
   'NATS_CREDS',
   'NATS_NKEY',
   'NATS_TLS_CA',
@@ -31,7 +32,7 @@ const FILES = [
  */
 export function readAndCheckConfiguration(environment: NodeJS.ProcessEnv): Configuration {
   const { values } = parseEnvironmentVariables(environment);
-  const files = FILES.flatMap((variable) => checkFile(variable, values[variable]));
+  const files = FILE_VARIABLES.flatMap((variable) => checkFile(variable, values[variable]));
   const inside = files.length > 0 ? [] : checkFileContents(values);
   const fileFaults = [...files, ...inside];
   let configuration: Configuration | null = null;
@@ -64,7 +65,7 @@ function checkFile(
   }
 }
 
-type Files = Readonly<Partial<Record<(typeof FILES)[number], string | undefined>>>;
+type Files = Readonly<Partial<Record<(typeof FILE_VARIABLES)[number], string | undefined>>>;
 
 /**
  * Validates the contents of the TLS and token files, so that a bad certificate fails at startup and

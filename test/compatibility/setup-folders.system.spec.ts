@@ -1,10 +1,13 @@
 // @covers src/cli/setup deploy
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
+import { pendingSchema } from '../../src/cli/setup/pending-changes.js';
+import { revisionsSchema } from '../../src/cli/setup/revisions.js';
 import { generateSeed } from '../../src/cli/setup/secrets.js';
+import { findStamp } from '../../src/config/revision-stamp.js';
 import { TestSetup } from '../fixtures/cli/setup-folder.js';
 import { readGoldenJson } from './released-files.js';
 
@@ -156,6 +159,51 @@ it('replaces the scripts of release 0.9 without taking them for edits, and updat
   expect(folder.install()).toContain('Updated the files of node n1');
   expect(folder.readAll('etc/metad')).toMatchObject(folder.readAll('setup/nodes/n1/metad'));
   expect(folder.run('update').changed).toEqual([]);
+});
+
+it('refuses a fork of a folder of release 0.9 once one copy has updated the machine', () => {
+  unpack(FOLDER_OF_0_9);
+  folder.install();
+  folder.copy('copy');
+  folder.run('rotate field-key');
+  folder.run('rotate admin-token', 'copy');
+  folder.install();
+  expect(() => folder.install({ folder: 'copy' })).toThrow('its own change as revision 2');
+});
+
+it('keeps the commands that release 0.9 printed last, until the steps are done', () => {
+  unpack({ ...FOLDER_OF_0_9, 'next-steps.txt': 'the steps of 0.9' });
+  expect(folder.begin('update').text).toMatch(/next-steps-0.9.txt has .*--jobs-node/s);
+  expect(folder.begin('add-bucket sites').text).toContain('next-steps-0.9.txt');
+  expect(folder.read('setup/next-steps-0.9.txt')).toBe('the steps of 0.9');
+  folder.begin('done');
+  expect(Object.keys(folder.readAll()).filter((path) => /steps|pending/.test(path))).toEqual([]);
+});
+
+it('stamps the Secrets of a folder of release 0.9', () => {
+  folder.init({ kubernetes: true, nodes: '3' });
+  rmSync(join(folder.root, 'setup/revisions.json'));
+  folder.replace('setup/kubernetes/secrets.yaml', /^ *# metad-revision.*\n/m, '');
+  expect(folder.run('update').changed).toEqual(['kubernetes/secrets.yaml']);
+  expect(folder.read('setup/kubernetes/secrets.yaml')).toContain('"revision":{"number":2,');
+  expect(folder.run('update').changed).toEqual([]);
+});
+
+it('reads the revisions, the pending changes and the stamp of level 10', async () => {
+  const files = await readGoldenJson('setup-revisions', 10, () => {
+    unpack(FOLDER_OF_0_9);
+    folder.begin('rotate node-key');
+    folder.begin('rotate node-key --step 2');
+    const paths = ['revisions.json', 'pending.json', 'nodes/n1/stamp'];
+    return Object.fromEntries(paths.map((path) => [path, folder.read(`setup/${path}`)]));
+  });
+  const { ancestors, nodes } = revisionsSchema.parse(JSON.parse(files['revisions.json']));
+  expect([ancestors.map(({ number }) => number), nodes]).toEqual([[1, 2, 3], { n1: [1, 2] }]);
+  expect(findStamp(files['nodes/n1/stamp']).revision).toEqual(ancestors[1]);
+  expect(pendingSchema.parse(JSON.parse(files['pending.json'])).changes).toMatchObject([
+    { revision: 2, requiredRevision: null },
+    { revision: 3, requiredRevision: 2 },
+  ]);
 });
 
 it('does not overwrite an edit of a script of release 0.9', () => {

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestSetup } from '../../../test/fixtures/cli/setup-folder.js';
+import { removeBrokerRevision } from './broker-stamp.js';
 
 const ADD = 'add-application backend --namespace fleet --all-namespaces --client-account BACK';
 const FILE = 'setup/applications/backend.env';
@@ -39,7 +40,9 @@ describe('beside an application of one namespace', () => {
       'deny: [ "_INBOX.prod.reveal.>", "_INBOX.prod.backend.>" ]',
     );
     expect(folder.run('remove-application backend').changed).toContain('applications/backend.env');
-    expect(folder.read('setup/broker.conf')).toBe(broker.replace('revision 1', 'revision 3'));
+    expect(removeBrokerRevision(folder.read('setup/broker.conf'))).toBe(
+      removeBrokerRevision(broker),
+    );
   });
 
   it('keeps its inboxes through a rotation', () => {

@@ -2,31 +2,40 @@
 import { isObject } from '@metad/foundation';
 import { parseYamlDocument } from '../../files/yaml-file.js';
 import { readPackageVersion } from '../version.js';
-import { listSecretEntries } from './edits.js';
 import { quoteValue } from './environment-file.js';
-import type { WrittenRecord } from './folder.js';
-import {
-  chartValuesOf,
-  deriveChartValues,
-  SECRETS_PATH,
-  VALUES_PATH,
-  type Values,
-} from './kubernetes-files.js';
+import { chartValuesOf, listSecretEntries, SECRETS_PATH, VALUES_PATH } from './kubernetes-files.js';
 import type { Setup } from './setup.js';
+import { localPath } from './steps.js';
 
 const kubectl = (command: string): string => `kubectl ${command} --namespace metad`;
 
-export class ChartChange {
-  private readonly values: Values;
+type Files = Readonly<Record<string, string>>;
 
+/** Compares the derived files before and after a change. */
+export function describeChartChange(setup: Setup, before: Files, after: Files) {
+  if (setup.target !== 'kubernetes') return { removedValues: [], restartsPods: false };
+  const values = chartValuesOf(setup);
+  const entriesOf = (files: Files) => listSecretEntries(files[SECRETS_PATH] ?? '');
+  const [old, current] = [entriesOf(before), entriesOf(after)];
+  // Without `asFiles`, the pods read these secrets only when they start.
+  const hasNewVariable = ['node-secret', 'database-url']
+    .map((key) => `${SECRETS_PATH}/${key}`)
+    .some((path) => old.has(path) && old.get(path) !== current.get(path));
+  const { secrets } = values;
+  return {
+    removedValues: listRemovedValues(parseYamlDocument(before[VALUES_PATH] ?? '{}').value, values),
+    restartsPods: hasNewVariable && !(isObject(secrets) && secrets['asFiles'] === true),
+  };
+}
+
+export class ChartChange {
   constructor(
     private readonly setup: Setup,
-    private readonly last: WrittenRecord | null,
-  ) {
-    this.values = chartValuesOf(setup);
-  }
+    private readonly removedValues: readonly string[],
+  ) {}
 
-  applySecrets(file: string): string[] {
+  applySecrets(): string[] {
+    const file = localPath(this.setup, SECRETS_PATH);
     return [
       kubectl(`apply --server-side --force-conflicts --filename ${file}`),
       // Any change of a pod makes the kubelet update its files at once. New connections to the
@@ -38,24 +47,26 @@ export class ChartChange {
   }
 
   /** Helm keeps the values that were set on its command line, so it must be told of those that the file has lost. */
-  upgrade(file: string): string {
+  upgrade(): string {
+    const file = localPath(this.setup, VALUES_PATH);
     const chart = `./dist/packages/metad-${readPackageVersion()}.tgz`;
-    const { value: before } = parseYamlDocument(this.last?.files[VALUES_PATH] ?? '{}');
-    const removals = listRemovedValues(before, this.values).map(
-      (path) => ` --set ${quoteValue(`${path}=null`)}`,
-    );
+    // A later change may have set a removed value again.
+    const present = listRemovedValues(chartValuesOf(this.setup), {});
+    const removals = this.removedValues
+      .filter((path) => !present.some((other) => `${other}.`.startsWith(`${path}.`)))
+      .map((path) => ` --set ${quoteValue(`${path}=null`)}`);
     return `helm upgrade metad ${chart} --namespace metad --reset-then-reuse-values --values ${file}${removals.join('')}`;
   }
 
-  /** Returns whether a secret has changed that the pods read only when they start. */
-  needsRestart(): boolean {
-    const { secrets } = this.values;
-    if (isObject(secrets) && secrets['asFiles'] === true) return false;
-    const before = listSecretEntries(this.last?.files[SECRETS_PATH] ?? '');
-    const after = listSecretEntries(deriveChartValues(this.setup).documents.join('\n---\n'));
-    return ['node-secret', 'database-url']
-      .map((key) => `${SECRETS_PATH}/${key}`)
-      .some((path) => before.has(path) && before.get(path) !== after.get(path));
+  deleteNodes(): string {
+    return kubectl('delete statefulset metad --cascade=foreground --ignore-not-found');
+  }
+
+  runBackup(job: string): string[] {
+    return [
+      kubectl(`create job ${job} --from=cronjob/metad-backup`),
+      kubectl(`wait job/${job} --for=condition=Complete --timeout 1h`),
+    ];
   }
 
   /** The upgrade guard does not see this restart, so it begins with a wait for all pods. */

@@ -31,8 +31,10 @@ export function checkSetup(setup: Setup): void {
   checkInboxSettings(setup);
   checkBrokerUrls(setup.broker);
   parseDatabaseUrl(setup.database);
-  if (!(isAbsolute(backup) || /^s3:\/\/[^/]/.test(backup)) || /\p{Cc}/u.test(backup))
-    throw new UsageError('--backup must be an absolute path, or s3://bucket/prefix');
+  if (setup.databaseAdmin !== undefined && !/^\P{Cc}+$/u.test(setup.databaseAdmin))
+    throw new UsageError('--database-admin must be the name of a role');
+  checkBackupLocation('--backup', backup);
+  checkJobsNode(setup);
   if (
     backupMaxAge !== null &&
     !environmentSchema.shape.METAD_BACKUP_MAX_AGE.safeParse(backupMaxAge).success
@@ -52,6 +54,22 @@ export function checkSetup(setup: Setup): void {
   } catch (error) {
     throw new UsageError((error as Error).message);
   }
+}
+
+export function checkBackupLocation(flag: string, location: string): void {
+  if (!(isAbsolute(location) || /^s3:\/\/[^/]/.test(location)) || /\p{Cc}/u.test(location))
+    throw new UsageError(`${flag} must be an absolute path, or s3://bucket/prefix`);
+}
+
+function checkJobsNode({ jobsNode, nodes, target }: Setup): void {
+  if (jobsNode === undefined) return;
+  if (target === 'kubernetes')
+    throw new UsageError('--jobs-node cannot be used on Kubernetes, where the chart runs the jobs');
+  const names = nodes.map(({ name }) => name);
+  if (!names.includes(jobsNode))
+    throw new UsageError(
+      `${jobsNode} cannot run the backups, because the set-up would not have that node; pass --jobs-node with one of ${names.join(', ')}`,
+    );
 }
 
 function checkName(subject: string, name: string): void {

@@ -9,6 +9,9 @@ import { authorityOf, type Setup } from './setup.js';
 
 type Application = Setup['applications'][number];
 
+/** During a rotation of the administrator's key, this context has the old key. */
+export const PREVIOUS_CONTEXT_PATH = 'admin/previous/metad.json';
+
 export const renderClientFiles = (setup: Setup): SetupFile[] => [
   ...renderAdminFiles(setup),
   ...setup.applications.map((application) => {
@@ -52,8 +55,9 @@ function renderAdminFiles(setup: Setup): SetupFile[] {
   const { folder, namespace, broker, secrets } = setup;
   const authority = requiresTls(broker) ? authorityOf(setup, 'broker') : null;
   const brokerCa = authority && publicFile('admin/ca.pem', authority.pem);
-  const context = (name: string, user: 'admin' | 'jobs'): SetupFile[] => {
-    const key = secretFile(`admin/${user}.nk`, `${secrets[`${user}-key`][0]}\n`);
+  const [adminKey, previousKey] = secrets['admin-key'];
+  const context = (path: string, keyName: string, seed: string): SetupFile[] => {
+    const key = secretFile(`admin/${keyName}.nk`, `${seed}\n`);
     const fields = {
       url: broker.join(','),
       ...(brokerCa && { ca: join(folder, brokerCa.path) }),
@@ -61,12 +65,13 @@ function renderAdminFiles(setup: Setup): SetupFile[] {
       namespace,
       ...(isStrict(setup) && { tls_strict_host: true }),
     };
-    return [key, secretFile(`admin/${name}.json`, `${JSON.stringify(fields, null, 2)}\n`)];
+    return [key, secretFile(path, `${JSON.stringify(fields, null, 2)}\n`)];
   };
   return [
     ...(brokerCa === null ? [] : [brokerCa]),
-    ...context('metad', 'admin'),
-    ...context('metad-jobs', 'jobs'),
+    ...context('admin/metad.json', 'admin', adminKey),
+    ...context('admin/metad-jobs.json', 'jobs', secrets['jobs-key'][0]),
+    ...(previousKey === undefined ? [] : context(PREVIOUS_CONTEXT_PATH, 'previous', previousKey)),
     secretFile('admin/dashboard-token', `${secrets['admin-token'][0]}\n`),
   ];
 }

@@ -6,12 +6,12 @@ import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@metad/foundation';
 import { parseEnvironmentFile } from '../../files/environment-file.js';
-import { parseYamlDocument, parseYamlDocuments } from '../../files/yaml-file.js';
+import { parseYamlDocument } from '../../files/yaml-file.js';
 import { UsageError } from '../errors.js';
 import { readOwnBrokerEntries } from './broker-own-entries.js';
 import { applicationPathOf } from './client-files.js';
 import { brokerOptionsOf } from './derived-files.js';
-import { CA_PATH, SECRETS_PATH, VALUES_PATH } from './kubernetes-files.js';
+import { CA_PATH, listSecretEntries, SECRETS_PATH, VALUES_PATH } from './kubernetes-files.js';
 import { listGeneratedTokens } from './secrets.js';
 import { descriptionSchema, type OwnSettings, type Setup } from './setup.js';
 
@@ -128,14 +128,6 @@ function shareCommonSettings(setup: Setup, field: 'settings' | 'jobSettings'): v
     setup[field][name] = value;
     for (const settings of [first, ...others]) delete settings[name];
   }
-}
-
-/** Returns the entries of the Secrets as files, such as `kubernetes/secrets.yaml/node-secret`. */
-export function listSecretEntries(text: string): Map<string, string> {
-  const entries = parseYamlDocuments(text, { isSensitive: true }).flatMap(({ value }) =>
-    isObject(value) && isObject(value['stringData']) ? Object.entries(value['stringData']) : [],
-  );
-  return new Map(entries.map(([name, entry]) => [`${SECRETS_PATH}/${name}`, String(entry)]));
 }
 
 function explain<Result>(path: string, read: () => Result): Result {

@@ -23,17 +23,16 @@ import { FILE_BYTES_MAX, readTextFile } from '../../files/text-file.js';
 import { parseYamlDocument } from '../../files/yaml-file.js';
 import { formatYaml } from '../../files/yaml-text.js';
 import { UsageError } from '../errors.js';
-import { addBrokerRevision, brokerRevisionOf, removeBrokerRevision } from './broker-stamp.js';
+import { PENDING_PATH, pendingSchema, type PendingChange } from './pending-changes.js';
+import { removeRevision, RevisionFiles, revisionPathsOf } from './revision-files.js';
+import { REVISIONS_PATH, revisionsSchema, type Revisions } from './revisions.js';
 import { publicFile, secretFile, type SetupFile } from './setup-file.js';
 import { descriptionSchema, secretsSchema, type Setup } from './setup.js';
 
 export const DESCRIPTION_PATH = 'setup.yaml';
-const SECRETS_PATH = 'secrets.yaml';
-const RECORD_PATH = 'written.json';
+export const SECRETS_PATH = 'secrets.yaml';
+export const RECORD_PATH = 'written.json';
 const LOCK_PATH = '.lock';
-const BROKER_PATH = 'broker.conf';
-/** The file in a node's folder that counts the changes of the set-up up to the last one of that folder. `install.sh` reads it. */
-const REVISION_FILE = 'revision';
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 };
 const HEADER = '# After an edit, run `metad setup update`. See docs/reference/setup.md.\n';
 
@@ -47,9 +46,11 @@ export type WrittenRecord = z.infer<typeof recordSchema>;
 
 /** What writing a set-up does to the derived files. */
 export interface Changes {
+  /** The files as they are written, which includes their revision. */
   readonly changed: readonly SetupFile[];
   readonly removed: readonly string[];
   readonly record: WrittenRecord;
+  readonly revisions: Revisions;
 }
 
 export class SetupFolder {
@@ -63,7 +64,7 @@ export class SetupFolder {
       if (readdirSync(folder.path).length > 0)
         throw new Error('the folder is not empty; metad setup changes an existing set-up');
     });
-    folder.withLock(() => folder.write(setup, folder.planChanges(setup, files, null)));
+    folder.withLock(() => folder.write(setup, folder.planChanges(setup, files, null), []));
   }
 
   has(path: string): boolean {
@@ -74,10 +75,16 @@ export class SetupFolder {
     return this.reportErrors(`list ${path} in`, () => readdirSync(join(this.path, path)).sort());
   }
 
-  /** Returns null if the file does not exist. The broker's file comes without its revision, which is not derived. */
+  /** Returns null if the file does not exist. A file comes without its revision, which is not derived. */
   read(path: string): string | null {
     const text = this.readWhole(path);
-    return text !== null && path === BROKER_PATH ? removeBrokerRevision(text) : text;
+    return text && removeRevision(path, text);
+  }
+
+  /** Returns the text that the folder has for each of `files`, by path. */
+  readFiles(files: readonly SetupFile[]): Record<string, string> {
+    const existing = files.filter(({ path }) => this.has(path));
+    return Object.fromEntries(existing.map(({ path }) => [path, this.read(path) ?? '']));
   }
 
   private readWhole(path: string): string | null {
@@ -97,16 +104,11 @@ export class SetupFolder {
 
   /** Returns null for a folder of release 0.8, and for one whose first write was interrupted. */
   readRecord(): WrittenRecord | null {
-    const text = this.read(RECORD_PATH);
-    if (text === null) return null;
-    return this.reportErrors(`read ${RECORD_PATH} in`, () => {
-      try {
-        return recordSchema.parse(parseJson(text));
-      } catch {
-        // The parser's message could quote a secret.
-        throw new Error('the file is damaged; delete it');
-      }
-    });
+    return this.readJson(RECORD_PATH, recordSchema);
+  }
+
+  readPending(): PendingChange[] {
+    return this.readJson(PENDING_PATH, pendingSchema)?.changes ?? [];
   }
 
   /** Runs `change` while no other process changes the folder, because one of two new secrets would be lost. */
@@ -124,46 +126,48 @@ export class SetupFolder {
 
   /** A file that needs no change keeps an operator's edits. */
   planChanges(setup: Setup, derived: readonly SetupFile[], last: WrittenRecord | null): Changes {
-    const isChanged = ({ path, text }: SetupFile): boolean =>
-      !this.has(path) || text !== (last?.files[path] ?? this.read(path));
-    const changed = derived.filter(isChanged);
-    const revisions = setup.nodes.map(({ name }) => `nodes/${name}/${REVISION_FILE}`);
+    const revisionFiles = new RevisionFiles(setup, {
+      read: (path) => this.readWhole(path),
+      record: last,
+      revisions: this.readJson(REVISIONS_PATH, revisionsSchema),
+    });
+    const changed = derived.filter(
+      (file) =>
+        !this.has(file.path) ||
+        file.text !== (last?.files[file.path] ?? this.read(file.path)) ||
+        revisionFiles.lacksStamp(file),
+    );
     const files = Object.fromEntries(derived.map(({ path, text }) => [path, text]));
     const removed = Object.keys(last?.files ?? {}).filter((path) => !(path in files));
-    const before =
-      last?.revision ??
-      Math.max(
-        brokerRevisionOf(this.readWhole(BROKER_PATH) ?? ''),
-        ...revisions.map((path) => this.readNumber(path)),
-      );
-    const revision = before + Math.sign(changed.length + removed.length);
-    for (const path of setup.target === 'systemd' ? revisions : []) {
-      if (!this.has(path) || changed.some((file) => file.path.startsWith(`${dirname(path)}/`)))
-        changed.push(publicFile(path, `${revision}\n`));
-    }
+    const isNewRevision = changed.length + removed.length > 0;
+    const { written, revision, revisions } = revisionFiles.stamp(files, changed, isNewRevision);
     for (const { name } of last?.nodes ?? []) {
-      const path = `nodes/${name}/${REVISION_FILE}`;
-      if (!revisions.includes(path) && this.has(path)) removed.push(path);
+      if (!setup.nodes.some((node) => node.name === name))
+        removed.push(...revisionPathsOf(name).filter((path) => this.has(path)));
     }
     const nodes = setup.nodes.map(({ name, host }) => ({ name, host }));
-    return { changed, removed, record: { revision, nodes, files } };
+    const record = { revision: revision.number, nodes, files };
+    return { changed: written, removed, record, revisions };
   }
 
   /** The sources are written first and the record last, so that `metad setup update` finishes an interrupted run. */
   write(
     { folder: _, secrets, ...description }: Setup,
-    { changed, removed, record }: Changes,
+    { changed, removed, record, revisions }: Changes,
+    pending: readonly PendingChange[],
   ): void {
     this.writeYaml(SECRETS_PATH, secrets, secretsSchema);
     this.writeYaml(DESCRIPTION_PATH, description, descriptionSchema);
-    for (const file of changed) {
-      const isOfBroker = file.path === BROKER_PATH;
-      this.writeFile(
-        isOfBroker ? { ...file, text: addBrokerRevision(file.text, record.revision) } : file,
-      );
-    }
+    for (const file of changed) this.writeFile(file);
     for (const path of removed) this.remove(path);
+    this.writeFile(publicFile(REVISIONS_PATH, `${JSON.stringify(revisions)}\n`));
+    this.writePending(pending);
     this.writeFile(secretFile(RECORD_PATH, JSON.stringify(record)));
+  }
+
+  writePending(changes: readonly PendingChange[]): void {
+    if (changes.length === 0) this.remove(PENDING_PATH);
+    else this.writeFile(publicFile(PENDING_PATH, `${JSON.stringify({ format: 1, changes })}\n`));
   }
 
   writeFile({ path, text, mode }: SetupFile): void {
@@ -183,7 +187,7 @@ export class SetupFolder {
     });
   }
 
-  private remove(path: string): void {
+  remove(path: string): void {
     this.reportErrors(`remove ${path} from`, () => {
       rmSync(join(this.path, path), { force: true });
       for (let parent = dirname(path); parent !== '.'; parent = dirname(parent)) {
@@ -192,8 +196,17 @@ export class SetupFolder {
     });
   }
 
-  private readNumber(path: string): number {
-    return Number(this.read(path)) || 0;
+  private readJson<Schema extends z.ZodType>(path: string, schema: Schema): z.infer<Schema> | null {
+    const text = this.read(path);
+    if (text === null) return null;
+    return this.reportErrors(`read ${path} in`, () => {
+      try {
+        return schema.parse(parseJson(text));
+      } catch {
+        // The parser's message could quote a secret.
+        throw new Error('the file is damaged, or a later release has written it; delete it');
+      }
+    });
   }
 
   private readYaml<Schema extends z.ZodType>(path: string, schema: Schema): z.infer<Schema> {

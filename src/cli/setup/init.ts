@@ -4,10 +4,13 @@ import { UsageError } from '../errors.js';
 import { describeBrokerInclude } from './broker-file.js';
 import { checkSetup, findWarnings } from './checks.js';
 import { runCommand, type CommandResult } from './command-result.js';
+import { listDatabaseSteps } from './database-steps.js';
 import { renderDerivedFiles } from './derived-files.js';
+import { findFolderWarnings } from './folder-warnings.js';
 import { SetupFolder } from './folder.js';
 import { podNameOf } from './kubernetes-files.js';
 import { createSetup } from './new-setup.js';
+import { checkNodeSettings } from './node-settings-check.js';
 import {
   applySettingFlags,
   parseFlags,
@@ -19,6 +22,7 @@ import {
 import { updateLogins } from './secrets.js';
 import type { SetupFile } from './setup-file.js';
 import type { Setup } from './setup.js';
+import { formatSteps } from './steps.js';
 
 const name = 'metad init';
 const usage = `${name} <folder> --nodes … --namespace … --broker … --database … --backup …
@@ -58,9 +62,11 @@ export const runInit = (args: readonly string[]): CommandResult =>
     const setup = parseSetup(args);
     updateLogins(setup);
     checkSetup(setup);
+    checkNodeSettings(setup);
     const files = renderDerivedFiles(setup);
     SetupFolder.create(setup, files);
-    return { text: describeFolder(setup, files), warnings: findWarnings(setup) };
+    const ofFolder = findFolderWarnings(new SetupFolder(setup.folder), files);
+    return { text: describeFolder(setup, files), warnings: [...findWarnings(setup), ...ofFolder] };
   });
 
 function parseSetup(args: readonly string[]): Setup {
@@ -96,13 +102,11 @@ function parseSetup(args: readonly string[]): Setup {
   return setup;
 }
 
-function describeFolder(
-  { folder, target, brokerForm }: Setup,
-  files: readonly SetupFile[],
-): string {
+function describeFolder(setup: Setup, files: readonly SetupFile[]): string {
+  const { folder, target, brokerForm } = setup;
   /** The entries at the top of the folder, in the order in which the operator uses them. */
   const contents = {
-    'database.sql': "the nodes' role and database; run it with psql",
+    'database.sql': "the nodes' role and database",
     'broker.conf': `users and permissions; ${describeBrokerInclude(brokerForm)}`,
     'nodes/': 'a folder for each node; run its install.sh on that machine',
     'kubernetes/': "the chart's values and the Secrets",
@@ -119,5 +123,7 @@ ${lines.join('')}
 These files are derived from setup.yaml and secrets.yaml; change them with
 metad setup. Keep a copy of this folder in a safe place, apart from the backups.
 It has all secrets, and a restore needs its field key. Continue with
-docs/operations/${target === 'kubernetes' ? 'deploy' : 'production'}.md.`;
+docs/operations/${target === 'kubernetes' ? 'deploy' : 'production'}.md, which begins with the database.
+
+${formatSteps(listDatabaseSteps(setup))}`;
 }

@@ -23,6 +23,8 @@ fail() {
 }
 warn() { printf 'warning: %s\n' "$*" >&2; }
 
+# @include copy-checks.sh
+
 replace=
 config=
 for argument; do
@@ -39,6 +41,7 @@ stamp() { awk -v word="$2" '$2 == "set-up" && $4 == "form" { print $word } { exi
 [ -r "$source" ] || fail "Cannot read $source. Copy it together with this script."
 [ "$(stamp "$source" 3) $(stamp "$source" 5)" = "$setup $form" ] ||
   fail "$source does not belong to this script. Copy both files again."
+warn_of_modes "$source"
 
 # Prints a configuration with one setting on each line, as in /accounts/A/users/user=ann. The path of
 # a user's other settings has the user's name after an @. Included files are read, except for ours.
@@ -256,7 +259,10 @@ if [ -e "$installed" ] && [ -z "$replace" ] && ! cmp -s "$source" "$installed"; 
     "$setup")
       [ "$(sed 1d "$installed" | sha256sum | cut -d ' ' -f 1)" = "$(stamp "$installed" 7)" ] ||
         refuse_edit 'was edited on this machine'
-      # An old copy of the folder would bring back logins that were revoked, and drop the current ones.
+      # Another copy of the folder would bring back logins that were revoked, and drop the current ones.
+      theirs=$(stamp "$installed" 11)
+      fork=$(find_fork "$(stamp "$source" 9)" "$(stamp "$source" 11)" "$(stamp "$installed" 9)" "$theirs")
+      [ -z "$fork" ] || fail "$(describe_fork "$fork")." "$(describe_way_out_of_fork "$theirs")"
       [ "0$(stamp "$source" 9)" -ge "0$(stamp "$installed" 9)" ] ||
         fail 'This copy of the set-up is older than the installed one.' 'To go back to it, run this script with --replace.'
       ;;

@@ -1,6 +1,6 @@
-import { chmodSync, cpSync, mkdirSync, statSync } from 'node:fs';
+import { chmodSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestSetup } from '../../../test/fixtures/cli/setup-folder.js';
 
 let folder: TestSetup;
@@ -38,12 +38,110 @@ it("never replaces another set-up's files", () => {
 });
 
 it('refuses an old copy of the folder', () => {
-  cpSync(join(folder.root, 'setup'), join(folder.root, 'copy'), { recursive: true });
+  folder.copy('copy');
   folder.run('rotate node-key');
   folder.install();
   expectRefusal('older than the installed one', { folder: 'copy' });
   folder.install({ folder: 'copy', flags: '--replace' });
   expect(folder.read('etc/metad/node.nk')).toBe(folder.read('copy/nodes/n1/metad/node.nk'));
+});
+
+describe('with two copies of the folder that each got a change', () => {
+  const FORK = /have forked: each has its own change as revision 2.* id ([\da-f]+), .*--replace/;
+  beforeEach(() => {
+    folder.copy('copy');
+    folder.run('rotate field-key');
+    folder.install();
+    folder.run('rotate admin-token', 'copy');
+  });
+
+  it('refuses the other copy whether its revision is the same, higher or lower', () => {
+    expectRefusal(FORK, { folder: 'copy' });
+    folder.run('rotate node-key', 'copy');
+    expectRefusal(FORK, { folder: 'copy' });
+    for (const secret of ['node-key', 'jobs-key']) folder.run(`rotate ${secret}`);
+    folder.install();
+    expectRefusal(FORK, { folder: 'copy' });
+  });
+
+  it('names the copy to go on with, and takes the other one with --replace', () => {
+    const { id } = JSON.parse(folder.read('setup/revisions.json')).ancestors.at(-1);
+    expectRefusal(`has the id ${id}`, { folder: 'copy' });
+    folder.install({ folder: 'copy', flags: '--replace' });
+    expect(folder.readAll('etc/metad')).toMatchObject(folder.readAll('copy/nodes/n1/metad'));
+    expectRefusal(FORK);
+  });
+
+  it.each(['etc/metad/.installed/n1.ancestors', 'copy/nodes/n1/ancestors'])(
+    'compares only the numbers without %s',
+    (path) => {
+      rmSync(join(folder.root, path));
+      expect(folder.install({ folder: 'copy' })).toContain('Updated');
+    },
+  );
+
+  it('ignores ancestors that a script of release 0.9 has left behind', () => {
+    folder.write('etc/metad/.installed/n1.revision', '3\n');
+    expectRefusal('older than the installed one', { folder: 'copy' });
+  });
+});
+
+it('sees no fork in the same change of two copies, or in a copy that has moved', () => {
+  folder.copy('copy');
+  for (const name of ['setup', 'copy']) {
+    folder.run('update --broker tls://nats-2', name);
+    folder.install({ folder: name });
+  }
+  folder.run('rotate node-key', 'copy');
+  expect(folder.install({ folder: 'copy' })).toContain('Updated');
+});
+
+it('warns of a copy that has lost its modes', () => {
+  expect(folder.install()).not.toContain('warning');
+  chmodSync(join(folder.root, 'setup/nodes/n1/metad/node.nk'), 0o644);
+  expect(folder.install()).toMatch(/warning: all users may read .* chmod -R go= \S+n1\/metad/);
+});
+
+describe('on a machine with systemd', () => {
+  /** Returns the calls with which the script switches timers and gives away directories. */
+  const listCalls = (node, isEnabled = false) => {
+    const standIns = `systemctl() { echo "systemctl $*"; [ "$1" != is-enabled ] || ${isEnabled}; }
+      chown() { echo "chown $*"; }; id() { echo 4242; }`;
+    const output = folder.install({ node, standIns }).replaceAll(folder.root, '');
+    return output.match(/^(systemctl (en|dis)able|chown -R).*/gm) ?? [];
+  };
+  const TIMERS = '--now --quiet metad-backup.timer metad-verify.timer';
+  beforeEach(() => {
+    mkdirSync(join(folder.root, 'run/systemd/system'), { recursive: true });
+    folder.write('backup/backup.json', '{}');
+    folder.run(`update --backup ${folder.root}/backup`);
+  });
+
+  it('leaves the timers and the backup alone if the set-up names no node for the jobs', () => {
+    expect(listCalls('n1', true)).toEqual([]);
+    rmSync(join(folder.root, 'etc'), { recursive: true });
+    expect(folder.install({ standIns: 'systemctl() { :; }' })).toContain('update --jobs-node n1');
+  });
+
+  it("takes over the backup on the jobs' machine, and enables the timers once", () => {
+    folder.run('update --jobs-node n1');
+    const takeOver = 'chown -R metad:metad /backup/';
+    expect(listCalls('n1')).toEqual([takeOver, `systemctl enable ${TIMERS}`]);
+    expect(listCalls('n1')).toEqual([takeOver]);
+  });
+
+  it('disables the timers when the jobs move to another machine', () => {
+    folder.run('update --jobs-node n1');
+    listCalls('n1');
+    folder.run('update --jobs-node n2');
+    expect(listCalls('n1', true)).toEqual([`systemctl disable ${TIMERS}`]);
+  });
+
+  it('fails if it cannot take over the backup', () => {
+    folder.run('update --jobs-node n1');
+    const standIns = 'chown() { [ "$1" != -R ]; }; id() { echo 4242; }';
+    expect(() => folder.install({ standIns })).toThrow('The jobs cannot write to');
+  });
 });
 
 it("keeps the machine's own settings through several updates", () => {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs or updates the settings and units of one node. Run it as root on that node's machine.
-# It starts nothing, and can be repeated. With --replace, the set-up's files prevail over edits on this machine.
+# It starts no node, and can be repeated. With --replace, the set-up's files prevail over edits on this machine.
 # It keeps a copy of what it has installed, so that it can tell a change of the set-up from such an edit.
 set -eu
 node=@NODE@
@@ -8,6 +8,10 @@ setup=@SETUP@
 settings=@SETTINGS@
 units=@UNITS@
 systemd_runtime=@SYSTEMD_RUNTIME@
+data=@DATA@
+backups=@BACKUPS@
+# The machine that runs the backups and verifications: here, elsewhere or unknown.
+jobs=@JOBS@
 
 cd "$(dirname "$0")"
 umask 022
@@ -26,6 +30,8 @@ refuse() {
   printf '%s, so nothing was installed%s\n' "$1" "${2:+. $2}" >&2
   exit 1
 }
+
+# @include copy-checks.sh
 
 target_of() {
   case $1 in
@@ -119,11 +125,45 @@ create_directories() {
   done
 }
 
-# An old copy of the folder would bring back secrets that no longer work.
+# The user metad may have had another id on the machine that wrote the backup. The directory itself gets its
+# owner last, so an interrupted run is repeated.
+take_over_backup() {
+  [ -e "$backups"/@MANIFEST@ ] || return 0
+  # shellcheck disable=SC2012 # Only the owner is read, and POSIX has no stat.
+  [ "$(ls -dLn "$backups" | awk '{ print $3 }')" != "$(id -u metad 2>/dev/null)" ] || return 0
+  echo "Giving the backup in $backups to the user metad."
+  if chown -R metad:metad "$backups/"; then return; fi
+  echo "The jobs cannot write to $backups. Give it to the user metad, and run this script again." >&2
+  exit 1
+}
+
+# The timers are switched only when the jobs have moved, so a timer that an operator has stopped stays off.
+switch_timers() {
+  if [ "$jobs" = unknown ] || grep -qsx "$jobs" "$installed/jobs"; then return; fi
+  if [ "$jobs" = here ]; then
+    systemctl enable --now --quiet metad-backup.timer metad-verify.timer
+    echo 'This machine now runs the backups and verifications.'
+  elif systemctl is-enabled --quiet metad-backup.timer || systemctl is-enabled --quiet metad-verify.timer; then
+    systemctl disable --now --quiet metad-backup.timer metad-verify.timer
+    echo 'This machine no longer runs the backups and verifications.'
+  fi
+  echo "$jobs" >"$installed/jobs"
+}
+
+# Another copy of the folder would bring back secrets that no longer work, and drop those in use.
+check_revision() {
+  theirs=$(cat "$ancestors" 2>/dev/null || true)
+  fork=$(find_fork "$(cat revision)" "$(cat ancestors 2>/dev/null)" "$(cat "$revision")" "$theirs")
+  [ -z "$fork" ] || refuse "$(describe_fork "$fork")" "$(describe_way_out_of_fork "$theirs")"
+  [ "$(cat revision)" -ge "$(cat "$revision")" ] ||
+    refuse 'This copy of the set-up is older than the installed one' 'To go back to it, run this script with --replace.'
+}
+
 revision=$installed/$node.revision
-if $strict && [ -e "$revision" ] && is_this_setup && [ "$(cat revision)" -lt "$(cat "$revision")" ]; then
-  refuse 'This copy of the set-up is older than the installed one' 'To go back to it, run this script with --replace.'
-fi
+ancestors=$installed/$node.ancestors
+if [ -d "$installed" ]; then is_new_machine=false; else is_new_machine=true; fi
+warn_of_modes "$PWD/metad"
+if $strict && [ -e "$revision" ] && is_this_setup; then check_revision; fi
 for file in metad/* systemd/*; do stage "$file"; done
 
 id metad >/dev/null 2>&1 || useradd --system --user-group --shell /usr/sbin/nologin metad
@@ -135,8 +175,22 @@ for file in metad/* systemd/*; do
 done
 cp -R metad systemd "$installed"
 cp revision "$revision"
-create_directories @DIRECTORIES@
-if [ -d "$systemd_runtime" ]; then systemctl daemon-reload; fi
+if [ -e ancestors ]; then cp ancestors "$ancestors"; else rm -f "$ancestors"; fi
+# The stamp tells the node which revision its files have.
+if [ -e stamp ]; then
+  install -m 600 stamp "$settings/$node.stamp.new"
+  chown metad:metad "$settings/$node.stamp.new"
+  mv "$settings/$node.stamp.new" "$settings/$node.stamp"
+fi
+create_directories "$data" ${backups:+"$backups"}
+if [ "$jobs" = here ] && [ -n "$backups" ]; then take_over_backup; fi
+if [ -d "$systemd_runtime" ]; then
+  systemctl daemon-reload
+  switch_timers
+fi
+if [ "$jobs" = unknown ] && $is_new_machine; then
+  echo "If this machine is to run the backups, run metad setup update --jobs-node $node, and then this script again."
+fi
 if [ -d "$replaced" ]; then
   echo "Updated the files of node $node. The former ones are in $replaced."
 else

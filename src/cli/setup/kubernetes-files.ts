@@ -1,6 +1,7 @@
 /** The values of the chart in `deploy/helm/metad`, and the Secrets that they name. */
 import { posix } from 'node:path';
 import { isObject, requiresTls } from '@metad/foundation';
+import { parseYamlDocuments } from '../../files/yaml-file.js';
 import { formatYaml } from '../../files/yaml-text.js';
 import { UsageError } from '../errors.js';
 import { parseDatabaseUrl, renderDatabaseUrl } from './database.js';
@@ -113,6 +114,25 @@ export function deriveChartValues(setup: Setup): { values: Values; documents: st
     },
   };
   return { values, documents };
+}
+
+/** Returns the entries of the Secrets as files, such as `kubernetes/secrets.yaml/node-secret`. */
+export function listSecretEntries(text: string): Map<string, string> {
+  const entries = parseYamlDocuments(text, { isSensitive: true }).flatMap(({ value }) =>
+    isObject(value) && isObject(value['stringData']) ? Object.entries(value['stringData']) : [],
+  );
+  return new Map(entries.map(([name, entry]) => [`${SECRETS_PATH}/${name}`, String(entry)]));
+}
+
+/** Returns the entries that the nodes get from the set-up's Secrets. The operator's values may name other Secrets. */
+export function listNodeSecretEntries(setup: Setup): Map<string, string> {
+  const { secrets, extraCa } = chartValuesOf(setup);
+  const used = [secrets, extraCa].filter(isObject).flatMap((names) => Object.values(names));
+  const documents = deriveChartValues(setup).documents.filter((document) =>
+    used.includes(/^ +name: (.*)/m.exec(document)?.[1]),
+  );
+  const entries = [...listSecretEntries(documents.join('\n---\n'))];
+  return new Map(entries.map(([path, text]) => [posix.basename(path), text]));
 }
 
 function checkBackupPlace(place: string): string {

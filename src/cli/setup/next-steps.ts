@@ -1,148 +1,209 @@
 /**
- * The commands that install a change. Servers come before their clients, so that a new secret is accepted
+ * The commands that install the pending changes. Servers come before their clients, so that a new secret is accepted
  * before it is used, and a node has caught up before the next one restarts.
  */
-import { basename, relative } from 'node:path';
+import { join } from 'node:path';
 import { ChartChange } from './chart-change.js';
-import { parseDatabaseUrl } from './database.js';
-import { quoteValue } from './environment-file.js';
-import type { Changes, WrittenRecord } from './folder.js';
+import { PREVIOUS_CONTEXT_PATH } from './client-files.js';
+import { listDatabaseSteps } from './database-steps.js';
 import { SECRETS_PATH, VALUES_PATH } from './kubernetes-files.js';
+import { mergeChanges, type Machine, type PendingChange } from './pending-changes.js';
+import { listChartRestoreSteps, listMachineRestoreSteps } from './restore-steps.js';
 import { listNextRotationSteps } from './rotation.js';
 import type { Setup } from './setup.js';
+import {
+  formatSteps,
+  here,
+  installCommandOf,
+  localPath,
+  metactl,
+  onMachine,
+  pathOnMachine,
+  setupCommandOf,
+  when,
+  type Step,
+} from './steps.js';
 
-/** A step is a sentence, or commands with the place where they run. */
-type Step = string | { readonly place: string; readonly commands: readonly string[] };
-type Machine = WrittenRecord['nodes'][number];
-
-const here = (...commands: string[]): Step => ({ place: 'On your own machine', commands });
-const onMachine = ({ host }: Machine, ...commands: string[]): Step => ({
-  place: `On ${host}, as root`,
-  commands,
-});
-const metactl = (command: string): string => `metactl ${command} --context metad`;
-const when = (condition: boolean, ...steps: Step[]): Step[] => (condition ? steps : []);
+/** The time within which a node uses the files that were installed for it. */
+const SETTLING_TIME = { systemd: '10s', kubernetes: '2m' };
 
 export class NextSteps {
+  private readonly change: PendingChange;
+  /** The files that the pending changes have written, and that the folder still has. */
   private readonly paths: readonly string[];
-  private readonly added: readonly Machine[];
-  private readonly removed: readonly Machine[];
 
   constructor(
     private readonly setup: Setup,
-    { changed }: Changes,
-    private readonly last: WrittenRecord | null,
+    private readonly pending: readonly PendingChange[],
+    exists: (path: string) => boolean,
   ) {
-    const without = (nodes: readonly Machine[], others: readonly Machine[]): Machine[] =>
-      nodes.filter(({ name }) => !others.some((other) => other.name === name));
-    this.paths = changed.map(({ path }) => path);
-    this.added = without(setup.nodes, last?.nodes ?? setup.nodes);
-    this.removed = without(last?.nodes ?? [], setup.nodes);
+    this.change = pending.reduce(mergeChanges);
+    this.paths = this.change.paths.filter(exists);
   }
 
+  /** Returns an empty text if the changes have left nothing to install. */
   format(): string {
-    return this.listSteps()
-      .map((step) =>
-        typeof step === 'string'
-          ? step
-          : [`${step.place}:`, ...step.commands.map((command) => `    ${command}`)].join('\n'),
-      )
-      .join('\n\n');
+    const steps = this.listSteps();
+    if (steps.length === 0) return '';
+    const { setup, pending, change } = this;
+    const { revision: earlier } = pending.at(-2) ?? {};
+    return formatSteps([
+      ...when(
+        earlier !== undefined,
+        `These steps include those of earlier changes, which nobody has marked as done. Skip a step that is done only if its files have not changed since. If everything up to revision ${earlier} is installed, \`${setupCommandOf(setup, `done ${earlier}`)}\` prints the rest.`,
+      ),
+      ...this.listChecks(),
+      ...steps,
+      'Record that these steps are done. Until then, every metad setup repeats them.',
+      here(setupCommandOf(setup, `done ${change.revision}`)),
+      ...describeRotations(setup, 'When all this is done'),
+    ]);
+  }
+
+  private listChecks(): Step[] {
+    const { setup, change } = this;
+    // The cluster is down before a restore.
+    if (change.restore !== null) return [];
+    const check = (flags: string): Step =>
+      here(metactl(`check setup ${localPath(setup)} ${flags}`, this.chooseContextOfCheck()));
+    if (change.requiredRevision !== null) {
+      const hasSafeBrokerStep =
+        this.hasChanged(/^broker\.conf$/) && !change.revokingFiles.includes('broker.conf');
+      return [
+        check(`--revision ${change.requiredRevision} --within ${SETTLING_TIME[setup.target]}`),
+        `Go on only if the check passes, because the next steps revoke a secret, a login or an authority. If the check names a member that is behind, ${hasSafeBrokerStep ? 'update the brokers and then ' : ''}give that member its files, and repeat the check. The check does not see your services. To revoke anyway, go on; whatever still uses the revoked value is locked out until it has the new one.`,
+      ];
+    }
+    // Under systemd, install.sh refuses a fork. Nothing keeps kubectl from replacing the keys of another copy.
+    return when(
+      setup.target === 'kubernetes' && this.paths.includes(SECRETS_PATH),
+      check('--copy-only'),
+      'Stop if the check reports that this copy of the folder is older or has forked, because its Secrets may lack keys that are in use.',
+    );
+  }
+
+  /** The check comes before the brokers' files, so the brokers may not accept a new key of the administrator yet. */
+  private chooseContextOfCheck(): string {
+    const { folder, secrets } = this.setup;
+    const hasNewKey = secrets['admin-key'].length > 1 && this.paths.includes('admin/admin.nk');
+    return hasNewKey ? join(folder, PREVIOUS_CONTEXT_PATH) : 'metad';
   }
 
   private listSteps(): Step[] {
+    const { setup, change } = this;
     const logins = this.paths.filter((path) => /^(application|buckets\/)/.test(path));
-    const isAdopted = this.last === null;
     const monitoring = this.paths.filter((path) => path.startsWith('monitoring/'));
     return [
       ...when(this.hasChanged(/^[^/]*broker/), {
         place: "On each broker's machine, as root",
-        commands: [`sh ${this.onMachine('install-broker.sh')}`, 'systemctl reload nats-server'],
+        commands: [
+          `sh ${pathOnMachine(setup, 'install-broker.sh')}`,
+          'systemctl reload nats-server',
+        ],
       }),
       ...when(
-        this.hasChanged(/^admin\/.*\.json$/),
-        here(`install -D -m 600 -t ~/.config/nats/context ${this.local('admin')}/*.json`),
+        this.hasChanged(/^admin\/[^/]*\.json$/),
+        here(`install -D -m 600 -t ~/.config/nats/context ${localPath(setup, 'admin')}/*.json`),
       ),
       // The nodes follow at once, because PostgreSQL rejects the old password from here on.
-      ...when(!isAdopted && this.hasChanged(/^database\.sql$/), here(this.renderPsqlCommand())),
-      ...(this.setup.target === 'systemd' ? this.listMachineSteps() : this.listChartSteps()),
+      ...when(
+        !change.adoptsDatabase && this.hasChanged(/^database\.sql$/),
+        ...listDatabaseSteps(setup),
+      ),
+      ...(setup.target === 'systemd' ? this.listMachineSteps() : this.listChartSteps()),
       // This sets the password too, so install.sh must first have found that the machines have the same one.
-      ...when(isAdopted, here(`${this.renderPsqlCommand()} --set adopt=on`)),
-      ...when(this.hasNewFieldKey(), here(metactl('secret rotate'))),
+      ...when(change.adoptsDatabase, ...listDatabaseSteps(setup, ' --set adopt=on')),
+      ...when(change.hasNewFieldKey, here(metactl('secret rotate'))),
       ...when(
         monitoring.length > 0,
         `Give Prometheus or Grafana the new ${monitoring.join(', ')}.`,
       ),
       ...logins.map((path) => `Deploy ${path} to the services that use this login.`),
-      ...listNextRotationSteps(this.setup.secrets).map(
-        (command) => `The old secret is still valid. When all this is done, run \`${command}\`.`,
-      ),
     ];
   }
 
   private listMachineSteps(): Step[] {
-    const install = ({ name }: Machine): string =>
-      `sh ${this.onMachine(`nodes/${name}/install.sh`)}`;
-    const update = (node: Machine): Step[] => {
-      const files = this.paths
-        .filter((path) => path.startsWith(`nodes/${node.name}/`))
-        .map((path) => basename(path));
-      if (files.length === 0) return [];
-      const isOfNode = (file: string): boolean => !/^(jobs\.|metad-|install|revision)/.test(file);
-      if (!files.some(isOfNode)) return [onMachine(node, install(node))];
-      const restarts = files.includes(`${node.name}.env`) || files.includes('metad@.service');
-      return [
+    const { setup } = this;
+    const { added, removed, restore } = this.change;
+    if (restore !== null) return listMachineRestoreSteps(setup, restore);
+    const isAdded = ({ name }: Machine): boolean => added.includes(name);
+    return [
+      ...setup.nodes.filter((node) => !isAdded(node)).flatMap((node) => this.updateNode(node)),
+      ...setup.nodes.filter(isAdded).flatMap((node) => [
         onMachine(
           node,
-          install(node),
-          `systemctl ${restarts ? 'restart' : 'reload'} metad@${node.name}`,
+          installCommandOf(setup, node),
+          `systemctl enable --now metad@${node.name}`,
+          // The node may already run with the files of the change that added it.
+          ...(this.hasChangedSinceAdded(node) ? [`systemctl restart metad@${node.name}`] : []),
         ),
-        here(metactl(`node wait ${node.name}`)),
-      ];
-    };
-    return [
-      ...this.setup.nodes.filter((node) => !this.added.includes(node)).flatMap(update),
-      ...this.added.flatMap((node) => [
-        onMachine(node, install(node), `systemctl enable --now metad@${node.name}`),
         here(metactl(`member add ${node.name} --wait`)),
       ]),
-      ...this.removed.flatMap((node) => {
-        const keepsJobs = this.setup.nodes.some(({ host }) => host === node.host);
+      ...removed.flatMap((node) => {
+        const keepsJobs = setup.nodes.some(({ host }) => host === node.host);
         const timers = keepsJobs ? '' : ' metad-backup.timer metad-verify.timer';
         return [
           here(metactl(`member remove ${node.name} --wait`)),
           onMachine(node, `systemctl disable --now metad@${node.name}${timers}`),
-          `You can then delete ${this.setup.root}/var/lib/metad/${node.name} on that machine.`,
+          `You can then delete ${setup.root}/var/lib/metad/${node.name} on that machine.`,
         ];
       }),
     ];
   }
 
+  private updateNode(node: Machine): Step[] {
+    const files = filesOfNode(node, this.paths);
+    if (files.length === 0) return [];
+    const install = installCommandOf(this.setup, node);
+    const restarts = [`metad/${node.name}.env`, 'systemd/metad@.service'].some((file) =>
+      files.includes(file),
+    );
+    if (!restarts && !files.some((file) => /^metad\/(?!jobs\.)/.test(file)))
+      return [onMachine(node, install)];
+    return [
+      onMachine(node, install, `systemctl ${restarts ? 'restart' : 'reload'} metad@${node.name}`),
+      here(metactl(`node wait ${node.name}`)),
+    ];
+  }
+
+  private hasChangedSinceAdded(node: Machine): boolean {
+    return this.pending.some(
+      ({ added, paths }) => !added.includes(node.name) && filesOfNode(node, paths).length > 0,
+    );
+  }
+
   private listChartSteps(): Step[] {
-    const change = new ChartChange(this.setup, this.last);
+    const { added, restartsPods, restore } = this.change;
+    const chart = new ChartChange(this.setup, this.change.removedValues);
+    if (restore !== null) {
+      const { revision } = this.pending.findLast((one) => one.restore !== null) ?? this.change;
+      return listChartRestoreSteps(chart, restore, revision);
+    }
     const hasNewSecrets = this.paths.includes(SECRETS_PATH);
     const hasNewValues = this.paths.includes(VALUES_PATH);
-    const restarts = hasNewSecrets && change.needsRestart();
+    const removed = this.change.removed
+      .map(({ name }) => name)
+      .sort((one, other) => one.localeCompare(other, 'en', { numeric: true }));
     const commands = [
-      ...this.removed
+      ...removed
         .toReversed()
-        .flatMap(({ name }) => [
+        .flatMap((name) => [
           metactl(`node drain ${name}`),
-          change.waitUntilDropped(name),
+          chart.waitUntilDropped(name),
           metactl(`member remove ${name} --wait`),
         ]),
-      ...(hasNewSecrets ? change.applySecrets(this.local(SECRETS_PATH)) : []),
-      hasNewValues && change.upgrade(this.local(VALUES_PATH)),
-      ...this.added.map(({ name }) => metactl(`member add ${name} --wait`)),
-      ...(restarts ? change.restart() : hasNewValues ? [change.waitForRollout()] : []),
-      ...this.removed.map(({ name }) => change.deleteClaim(name)),
+      ...(hasNewSecrets ? chart.applySecrets() : []),
+      hasNewValues && chart.upgrade(),
+      ...added.map((name) => metactl(`member add ${name} --wait`)),
+      ...(restartsPods ? chart.restart() : hasNewValues ? [chart.waitForRollout()] : []),
+      ...removed.map((name) => chart.deleteClaim(name)),
     ].filter((command) => command !== false);
     return [
-      ...when(this.removed.length > 0, 'Skip the drain of a node that is down.'),
+      ...when(removed.length > 0, 'Skip the drain of a node that is down.'),
       ...when(commands.length > 0, here(...commands)),
       ...when(
         hasNewSecrets,
-        'The pods normally have the new files within seconds, but Kubernetes can take two minutes. Wait that long before the next step of a rotation.',
+        'The pods normally have the new files within seconds, but Kubernetes can take two minutes.',
       ),
     ];
   }
@@ -150,28 +211,16 @@ export class NextSteps {
   private hasChanged(pattern: RegExp): boolean {
     return this.paths.some((path) => pattern.test(path));
   }
-
-  private hasNewFieldKey(): boolean {
-    const newest = this.setup.secrets['field-keys'].at(-1) ?? '';
-    return (
-      this.last !== null && !Object.values(this.last.files).some((text) => text.includes(newest))
-    );
-  }
-
-  private renderPsqlCommand(): string {
-    const { hosts } = parseDatabaseUrl(this.setup.database);
-    const url = quoteValue(
-      `postgres://${hosts}/postgres${hosts.includes(',') ? '?target_session_attrs=read-write' : ''}`,
-    );
-    return `psql ${url} --file ${this.local('database.sql')}`;
-  }
-
-  private local(path: string): string {
-    return quoteValue(`${relative('', this.setup.folder) || '.'}/${path}`);
-  }
-
-  /** The manual copies the folder into the current directory of each machine. */
-  private onMachine(path: string): string {
-    return quoteValue(`${basename(this.setup.folder)}/${path}`);
-  }
 }
+
+/** Returns those of `paths` that are in a node's folder, relative to that folder. */
+const filesOfNode = ({ name }: Machine, paths: readonly string[]): string[] =>
+  paths
+    .filter((path) => path.startsWith(`nodes/${name}/`))
+    .map((path) => path.slice(`nodes/${name}/`.length));
+
+/** Returns a sentence with the command that continues each unfinished rotation. */
+export const describeRotations = (setup: Setup, moment: string): string[] =>
+  listNextRotationSteps(setup.secrets).map(
+    (step) => `The old secret is still valid. ${moment}, run \`${setupCommandOf(setup, step)}\`.`,
+  );

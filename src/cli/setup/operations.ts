@@ -9,6 +9,8 @@ export interface OperationFlags {
   readonly 'all-namespaces'?: boolean | undefined;
   readonly 'client-account'?: string | undefined;
   readonly step?: string | undefined;
+  readonly from?: string | undefined;
+  readonly at?: string | undefined;
 }
 
 interface Operation {
@@ -50,6 +52,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map(
   Object.entries<Operation>({
     update: {},
     adopt: {},
+    restore: { flags: ['from', 'at'] },
     'add-node': {
       argument: 'node',
       run: ({ nodes }, entries) => add('node', nodes, entries.map(parseNode), nameOf),

@@ -22,7 +22,10 @@ export const SETTING_FLAGS_USAGE = `  --broker <urls>          the brokers, such
   --database <url>         the role and database to create, such as
                            postgres://metad@db-1/metad; sslmode defaults to
                            verify-full
+  --database-admin <role>  the role with which you run database.sql
   --backup <place>         an absolute path, or s3://bucket/prefix
+  --jobs-node <name>       the node whose machine runs the backups and
+                           verifications; not for Kubernetes
   --backup-max-age <time>  warn of an older backup, or none; 26h in a new set-up
   --founding-guard on|off  found no new cluster beside the tables of another;
                            on in a new set-up
@@ -40,7 +43,9 @@ export const SETTING_FLAGS = {
   'broker-form': TEXT_FLAG,
   'strict-broker-host': TEXT_FLAG,
   database: TEXT_FLAG,
+  'database-admin': TEXT_FLAG,
   backup: TEXT_FLAG,
+  'jobs-node': TEXT_FLAG,
   'backup-max-age': TEXT_FLAG,
   'founding-guard': TEXT_FLAG,
   ca: TEXT_FLAG,
@@ -95,6 +100,9 @@ export function applySettingFlags(setup: Setup, flags: SettingFlags): void {
     setup.strictBrokerHost = choose('--strict-broker-host', strict, ['on', 'off']) === 'on';
   if (database !== undefined) setup.database = database;
   if (backup !== undefined) setup.backup = backup;
+  const { 'database-admin': databaseAdmin, 'jobs-node': jobsNode } = flags;
+  if (databaseAdmin !== undefined) setup.databaseAdmin = databaseAdmin;
+  if (jobsNode !== undefined) setup.jobsNode = jobsNode;
   if (maxAge !== undefined) setup.backupMaxAge = maxAge === 'none' ? null : maxAge;
   if (guard !== undefined)
     setup.foundingGuard = choose('--founding-guard', guard, ['on', 'off']) === 'on';

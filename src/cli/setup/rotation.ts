@@ -90,10 +90,10 @@ export function rotateSecrets(secrets: SetupSecrets, names: readonly string[], s
   }
 }
 
-/** Returns the commands that continue the unfinished rotations. */
+/** Returns the operations of `metad setup` that continue the unfinished rotations. */
 export function listNextRotationSteps({ rotations }: SetupSecrets): string[] {
   return [...new Set(Object.values(rotations))].map((done) => {
     const names = Object.keys(rotations).filter((name) => rotations[name] === done);
-    return `metad setup rotate ${names.join(' ')} --step ${done + 1}`;
+    return `rotate ${names.join(' ')} --step ${done + 1}`;
   });
 }

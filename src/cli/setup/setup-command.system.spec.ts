@@ -17,6 +17,8 @@ const inTurn = (operation) =>
     `systemctl ${operation} metad@${node}`,
     `metactl node wait ${node} --context metad`,
   ]);
+const checkOf = (revision) =>
+  expect.stringMatching(new RegExp(`^metactl check setup \\S+ --revision ${revision} `));
 const withoutBroker = (paths) => paths.filter((path) => !path.includes('broker'));
 
 let folder: TestSetup;
@@ -33,15 +35,17 @@ describe('for systemd', () => {
   });
 
   it('adds and removes a node without touching the others', () => {
-    const added = folder.run('add-node n4=d.example.org');
+    const added = folder.begin('add-node n4=d.example.org');
     expect(added.changed.filter((path) => !path.startsWith('nodes/n4/'))).toEqual([]);
     expect(folder.readSettings(envOf('n4')).METAD_MEMBERS).toBe('n1,n2,n3');
     expect(added.commands).toEqual([
       'sh setup/nodes/n4/install.sh',
       'systemctl enable --now metad@n4',
       'metactl member add n4 --wait --context metad',
+      expect.stringMatching(/^metad setup done 2 --folder \S+\/setup$/),
     ]);
     expect(folder.read('setup/next-steps.txt')).toContain('On d.example.org, as root:\n    sh ');
+    folder.run('done 2');
 
     const removed = folder.run('remove-node n2');
     expect(removed.changed.filter((path) => !path.startsWith('nodes/n2/'))).toEqual([]);
@@ -64,7 +68,10 @@ describe('for systemd', () => {
       `user: "${username}", password: "${password}"`,
     );
     expect(withoutBroker(folder.run(`remove-${subject}`).changed)).toEqual([path]);
-    expect(folder.read('setup/broker.conf')).toBe(broker.replace('revision 1', 'revision 3'));
+    const [before, after] = [broker, folder.read('setup/broker.conf')].map((text) =>
+      text.replace(/ ancestors \S+/, ''),
+    );
+    expect(after).toBe(before.replace('revision 1', 'revision 3'));
     expect(folder.read('setup/secrets.yaml')).not.toContain(password);
   });
 
@@ -107,7 +114,7 @@ describe('for systemd', () => {
       ofNodes('node.nk'),
       [...BROKER, ...inTurn('reload')],
     ]);
-    expect(folder.run('rotate node-key --step 2').commands).toEqual(BROKER);
+    expect(folder.run('rotate node-key --step 2').commands).toEqual([checkOf(2), ...BROKER]);
   });
 
   it('lets every node accept a new node secret before one signs with it', () => {
@@ -127,6 +134,7 @@ describe('for systemd', () => {
     const { changed, commands } = folder.run('rotate database-password');
     expect(changed).toEqual(['database.sql', ...ofNodes('database-url')]);
     expect(commands).toEqual([
+      checkOf(1),
       expect.stringMatching(/^psql postgres:\/\/db-1\/postgres --file \S*setup\/database.sql$/),
       ...inTurn('reload'),
     ]);
@@ -176,7 +184,7 @@ describe('for systemd', () => {
 
   it("keeps the settings in the nodes' files, and gives a new node the common ones", () => {
     for (const node of NODES)
-      folder.append(envOf(node), `METAD_ZONE=of-${node}\nMETAD_LEADER_ZONES='a b'\n`);
+      folder.append(envOf(node), `METAD_ZONE=of-${node}\nMETAD_LEADER_ZONES='a, b'\n`);
     folder.replace(envOf('n1'), /^METAD_BACKUP_MAX_AGE.*\n/m, '');
     folder.append('setup/nodes/n1/metad/jobs.conf', 'AWS_REGION=eu-west-1\n');
     folder.append('setup/application.env', 'NODE_EXTRA_CA_CERTS=/ca.pem\n');
@@ -185,12 +193,12 @@ describe('for systemd', () => {
     expect(n1).toMatchObject({
       NATS_URL: 'tls://nats-2',
       METAD_ZONE: 'of-n1',
-      METAD_LEADER_ZONES: 'a b',
+      METAD_LEADER_ZONES: 'a, b',
     });
     expect([n1.METAD_BACKUP_MAX_AGE, n4.METAD_ZONE, n4.METAD_LEADER_ZONES]).toEqual([
       undefined,
       undefined,
-      'a b',
+      'a, b',
     ]);
     expect(folder.read('setup/nodes/n1/metad/jobs.conf')).toContain('AWS_REGION=eu-west-1');
     expect(folder.read('setup/application.env')).toContain('NODE_EXTRA_CA_CERTS=/ca.pem');
@@ -258,6 +266,13 @@ describe('for systemd', () => {
     ['update --step 2', 'update does not take --step'],
     ['update --backup-max-age 1m', 'must be a duration of at least 2m'],
     ['update --database postgres://u:hunter2@db/a', 'must have no password'],
+    ['update --jobs-node n9', 'pass --jobs-node with one of n1, n2, n3'],
+    ['remove-node n1 --jobs-node n1', 'pass --jobs-node with one of n2, n3'],
+    ['update --database-admin=', 'must be the name of a role'],
+    ['update --from /mnt', 'update does not take --from'],
+    ['done 2', 'the latest one of this folder is 1'],
+    ['done x', 'done takes one revision'],
+    ['done --backup /mnt', 'done does not take --backup'],
     ['renew', 'the operation must be one of update,'],
   ])('rejects %s and changes nothing', (line, message) => {
     expect(() => folder.run(line)).toThrow(message);
@@ -306,7 +321,7 @@ describe('for Kubernetes', () => {
   it('rotates a secret without a new rollout', () => {
     const rotation = folder.run('rotate node-secret');
     expect(rotation.changed).toEqual(['kubernetes/secrets.yaml']);
-    expect(programs(rotation)).toEqual(['kubectl apply', 'kubectl annotate']);
+    expect(programs(rotation)).toEqual(['metactl check', 'kubectl apply', 'kubectl annotate']);
   });
 
   it('restarts the pods only for a secret that they have in a variable', () => {

@@ -10,7 +10,9 @@ import { runCommand, type CommandResult } from './command-result.js';
 import { renderDerivedFiles } from './derived-files.js';
 import { adoptEdits, type Edit } from './edits.js';
 import { DESCRIPTION_PATH, SetupFolder, type Changes, type WrittenRecord } from './folder.js';
-import { NextSteps } from './next-steps.js';
+import { findFolderWarnings } from './folder-warnings.js';
+import { describeRotations, NextSteps } from './next-steps.js';
+import { checkNodeSettings, findSettingWarnings } from './node-settings-check.js';
 import { OPERATIONS } from './operations.js';
 import {
   applySettingFlags,
@@ -20,7 +22,15 @@ import {
   TEXT_FLAG,
 } from './options.js';
 import { dropOverriddenSettings } from './own-settings.js';
+import {
+  addPendingChange,
+  describeChange,
+  PENDING_PATH,
+  type PendingChange,
+} from './pending-changes.js';
 import { readSetupOfRelease08 } from './release-0.8.js';
+import { planRestore } from './restore-steps.js';
+import { REVISIONS_PATH } from './revisions.js';
 import { updateLogins } from './secrets.js';
 import { secretFile } from './setup-file.js';
 import { descriptionSchema, secretsSchema, type Setup } from './setup.js';
@@ -44,9 +54,12 @@ the change. It contacts no server. See docs/operations/maintenance.md.
                            node-key, admin-key, jobs-key, node-secret,
                            database-password, field-key, admin-token,
                            prometheus-token, application:<name>, bucket:<name>
+  restore --backup <new place> [--from <backup>] [--at <time>]
+                           print the commands that restore the cluster
+  done [<revision>]        record that the printed commands have been run
   adopt                    take over a folder of release 0.8, with its secrets
 
-Every operation takes these flags:
+Every operation takes --folder, and all but done take the other flags:
 
   --folder <folder>        by default ./setup, or else the current folder
   --overwrite              replace files whose edits the set-up cannot keep
@@ -61,31 +74,56 @@ const FLAGS = {
   'all-namespaces': { type: 'boolean' },
   'client-account': TEXT_FLAG,
   step: TEXT_FLAG,
+  from: TEXT_FLAG,
+  at: TEXT_FLAG,
 } as const;
 
 const NEXT_STEPS_PATH = 'next-steps.txt';
+const STEPS_OF_0_9_PATH = 'next-steps-0.9.txt';
+const STEPS_OF_0_9 = `${STEPS_OF_0_9_PATH} has the commands that release 0.9 printed last. Make sure that they have all been run.`;
+const NOT_IN_GIT =
+  '; a clone has no set-up, because the .gitignore of a set-up keeps its files out of git';
+const NO_JOBS_NODE = `The set-up does not say which machine runs the backups. So that a new machine can
+take them over, run: metad setup update --jobs-node <its node>`;
 const ADOPTED = `Release 0.8 had no limit for the age of a backup, and no strict check of the
 broker's certificate. To turn both on, run:
 metad setup update --backup-max-age 26h --strict-broker-host on`;
 
 export const runSetup = (args: readonly string[]): CommandResult =>
   runCommand({ name, usage }, args.length === 0 ? ['--help'] : args, () => {
-    const request = parseRequest(args);
-    const folder = findFolder(request.flags.folder, request.adopts);
+    const { flags, positionals } = parseFlags(name, args, FLAGS);
+    const [word = '', ...names] = positionals;
+    if (word === 'done') {
+      const other = Object.keys(flags).find((flag) => flag !== 'folder');
+      if (other !== undefined) throw new UsageError(`done does not take --${other}`);
+      const folder = findFolder(flags.folder, false);
+      return folder.withLock(() => markAsDone(folder, names));
+    }
+    const request = parseRequest(word, names, flags);
+    const folder = findFolder(flags.folder, word === 'adopt');
     return folder.withLock(() => changeFolder(folder, request));
   });
 
-function parseRequest(args: readonly string[]) {
-  const { flags, positionals } = parseFlags(name, args, FLAGS);
-  const [word = '', ...names] = positionals;
+type Flags = ReturnType<typeof parseFlags<typeof FLAGS>>['flags'];
+
+function parseRequest(word: string, names: readonly string[], flags: Flags) {
   const operation = OPERATIONS.get(word);
   if (operation === undefined)
-    throw new UsageError(`the operation must be one of ${[...OPERATIONS.keys()].join(', ')}`);
+    throw new UsageError(
+      `the operation must be one of ${[...OPERATIONS.keys(), 'done'].join(', ')}`,
+    );
   if (operation.argument === undefined && names.length > 0)
     throw new UsageError(`${word} takes no argument; name the folder with --folder`);
   if (operation.argument !== undefined && names.length === 0)
     throw new UsageError(`${word} needs the name of a ${operation.argument}; see ${name} --help`);
-  for (const flag of ['namespace', 'all-namespaces', 'client-account', 'step'] as const) {
+  for (const flag of [
+    'namespace',
+    'all-namespaces',
+    'client-account',
+    'step',
+    'from',
+    'at',
+  ] as const) {
     if (flags[flag] !== undefined && !operation.flags?.includes(flag))
       throw new UsageError(`${word} does not take --${flag}`);
   }
@@ -93,14 +131,16 @@ function parseRequest(args: readonly string[]) {
     applySettingFlags(setup, flags);
     operation.run?.(setup, names, flags);
   };
-  return { flags, change, adopts: word === 'adopt' };
+  return { flags, change, restores: word === 'restore' };
 }
 
 function findFolder(given: string | undefined, adopts: boolean): SetupFolder {
   const folder = new SetupFolder(resolve(given ?? (existsSync('setup') ? 'setup' : '.')));
   if (folder.has(DESCRIPTION_PATH)) return folder;
   if (!folder.has('database.sql') && !folder.has('broker.conf'))
-    throw new UsageError(`${folder.path} is not a folder of metad init; name one with --folder`);
+    throw new UsageError(
+      `${folder.path} is not a folder of metad init; name one with --folder${folder.has('.git') ? NOT_IN_GIT : ''}`,
+    );
   if (adopts) return folder;
   throw new UsageError(
     `${folder.path} has no ${DESCRIPTION_PATH}; if release 0.8 wrote the folder, run ${name} adopt`,
@@ -110,6 +150,7 @@ function findFolder(given: string | undefined, adopts: boolean): SetupFolder {
 function changeFolder(folder: SetupFolder, request: ReturnType<typeof parseRequest>) {
   const last = folder.readRecord();
   const isOfRelease08 = !folder.has(DESCRIPTION_PATH);
+  const isOfRelease09 = last !== null && !folder.has(REVISIONS_PATH);
   const setup = isOfRelease08 ? readSetupOfRelease08(folder) : folder.readSetup();
   complete(setup);
   const edits = findEdits(folder, setup, last);
@@ -119,7 +160,14 @@ function changeFolder(folder: SetupFolder, request: ReturnType<typeof parseReque
   request.change(setup);
   complete(setup);
   const dropped = dropOverriddenSettings(before, setup);
-  const changes = folder.planChanges(setup, renderDerivedFiles(setup), last);
+  checkNodeSettings(setup);
+  let pending = folder.readPending();
+  const pendingRestore = pending.findLast((change) => change.restore !== null)?.restore ?? null;
+  const restore = request.restores
+    ? planRestore(before, setup, request.flags, pendingRestore)
+    : null;
+  const derived = renderDerivedFiles(setup);
+  const changes = folder.planChanges(setup, derived, last);
   const paths = [...changes.changed.map(({ path }) => path), ...changes.removed];
   const lost = edits.filter(({ path }) => paths.includes(path) && !adopted.includes(path));
   // Without a record, an edit cannot be told from what an earlier release wrote, except in the broker's file.
@@ -128,11 +176,17 @@ function changeFolder(folder: SetupFolder, request: ReturnType<typeof parseReque
     throw new UsageError(
       `the set-up cannot keep your edits of ${edited.map(({ path }) => path).join(', ')}, so nothing was changed; pass --overwrite to move such files to replaced/, and then repeat the edits`,
     );
+  // Without a record, the files themselves show what was valid. Those of release 0.8 have another form.
+  const former = last?.files ?? (isOfRelease08 ? {} : folder.readFiles(derived));
+  if (paths.length > 0 || restore !== null)
+    pending = addPendingChange(pending, describeChange(setup, changes, { last, former, restore }));
+  // Writing a file corrects its mode, and would hide that others could read it.
+  const ofFolder = findFolderWarnings(folder, derived);
   const saved = `replaced/${changes.record.revision}`;
   for (const { path, text } of lost) folder.writeFile(secretFile(`${saved}/${path}`, text));
-  folder.write(setup, changes);
-  const steps = paths.length > 0 ? new NextSteps(setup, changes, last).format() : '';
-  if (steps !== '') folder.writeFile(secretFile(NEXT_STEPS_PATH, `${steps}\n`));
+  keepStepsOfRelease09(folder);
+  folder.write(setup, changes, pending);
+  const steps = saveSteps(folder, setup, pending);
   const paragraphs = [
     last !== null &&
       adopted.length > 0 &&
@@ -140,14 +194,59 @@ function changeFolder(folder: SetupFolder, request: ReturnType<typeof parseReque
     describeChanges(folder, changes),
     lost.length > 0 &&
       `The former files are in ${saved}. Repeat any edits of yours, and delete it.`,
-    steps !== '' && `Copy the files to their machines, and do this in order.\n\n${steps}`,
+    ...steps,
     paths.length > 0 && 'Renew the safe copy of the folder.',
     isOfRelease08 && ADOPTED,
+    (isOfRelease08 || isOfRelease09) &&
+      setup.target === 'systemd' &&
+      setup.jobsNode === undefined &&
+      NO_JOBS_NODE,
   ];
+  const isNew = (text: string): boolean =>
+    !Object.values(last?.files ?? {}).some((written) => written.includes(text));
   return {
     text: paragraphs.filter(Boolean).join('\n\n'),
-    warnings: [...dropped, ...findWarnings(setup)],
+    warnings: [
+      ...dropped,
+      ...findWarnings(setup),
+      ...findSettingWarnings(setup, isNew),
+      ...ofFolder,
+    ],
   };
+}
+
+/** Runs `metad setup done`. It derives no file, so it marks no change that the operator has not seen. */
+function markAsDone(folder: SetupFolder, [given, ...others]: readonly string[]) {
+  const setup = folder.readSetup();
+  const latest = folder.readRecord()?.revision ?? 0;
+  const revision = given === undefined ? latest : Number(given);
+  if (others.length > 0 || !/^\d+$/.test(given ?? '0') || revision > latest)
+    throw new UsageError(`done takes one revision, and the latest one of this folder is ${latest}`);
+  const pending = folder.readPending().filter((change) => change.revision > revision);
+  folder.remove(STEPS_OF_0_9_PATH);
+  folder.writePending(pending);
+  const done = `The steps up to revision ${revision} are marked as done.`;
+  return { text: [done, ...saveSteps(folder, setup, pending)].join('\n\n'), warnings: [] };
+}
+
+/** Release 0.9 recorded only the commands of its last change, and not whether they were run. */
+function keepStepsOfRelease09(folder: SetupFolder): void {
+  const text = folder.has(PENDING_PATH) ? null : folder.read(NEXT_STEPS_PATH);
+  if (text !== null) folder.writeFile(secretFile(STEPS_OF_0_9_PATH, text));
+}
+
+/** Saves the steps of the pending changes, and returns the paragraphs to print. */
+function saveSteps(folder: SetupFolder, setup: Setup, pending: readonly PendingChange[]): string[] {
+  const exists = (path: string): boolean => folder.has(path);
+  const steps = pending.length > 0 ? new NextSteps(setup, pending, exists).format() : '';
+  const earlier = folder.has(STEPS_OF_0_9_PATH) ? [STEPS_OF_0_9] : [];
+  if (steps === '') {
+    folder.remove(NEXT_STEPS_PATH);
+    folder.writePending([]);
+    return [...earlier, ...describeRotations(setup, 'To go on')];
+  }
+  folder.writeFile(secretFile(NEXT_STEPS_PATH, `${[...earlier, steps].join('\n\n')}\n`));
+  return [...earlier, 'Copy the files to their machines, and do this in order.', steps];
 }
 
 /** Generates the missing logins, and checks that the set-up can be stored and read again. */
@@ -175,14 +274,11 @@ function findEdits(folder: SetupFolder, setup: Setup, last: WrittenRecord | null
   });
 }
 
-function describeChanges(folder: SetupFolder, { changed, removed }: Changes): string {
+function describeChanges(folder: SetupFolder, { changed, removed, record }: Changes): string {
   const lines = [
     ...changed.map(({ path }) => `  wrote    ${path}`),
     ...removed.map((path) => `  removed  ${path}`),
   ];
-  if (lines.length > 0) return `These files of ${folder.path} have changed:\n${lines.join('\n')}`;
-  const steps = folder.has(NEXT_STEPS_PATH)
-    ? ` The commands of the last change are in ${NEXT_STEPS_PATH}.`
-    : '';
-  return `No derived file of ${folder.path} has changed.${steps}`;
+  if (lines.length === 0) return `No derived file of ${folder.path} has changed.`;
+  return `These files of ${folder.path} have changed in revision ${record.revision}:\n${lines.join('\n')}`;
 }

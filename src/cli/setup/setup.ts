@@ -60,8 +60,12 @@ export const descriptionSchema = z.strictObject({
   strictBrokerHost: z.boolean(),
   /** A URL without a password. */
   database: z.string(),
+  /** The role with which the printed `psql` commands log in. */
+  databaseAdmin: z.string().optional(),
   /** An absolute path, or a URL that begins with `s3://`. */
   backup: z.string(),
+  /** The node whose machine runs the backups and verifications. Without it, the operator enables their timers. */
+  jobsNode: z.string().optional(),
   backupMaxAge: z.string().nullable(),
   foundingGuard: z.boolean().default(false),
   /** The account of an application that is added without one. */

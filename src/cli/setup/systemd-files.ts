@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import { isAbsolute } from 'node:path';
 import { requiresTls } from '@metad/foundation';
+import { MANIFEST_FILE_NAME } from '../../backup/manifest.js';
 import { isLoopback } from '../../config/loopback.js';
 import { parseDatabaseUrl, renderDatabaseUrl } from './database.js';
 import { renderEnvironmentFile, type Settings } from './environment-file.js';
@@ -20,11 +21,10 @@ export const renderSystemdFiles = (setup: Setup): SetupFile[] =>
   setup.nodes.flatMap((node) => {
     const { id, root } = setup;
     const derived = deriveNodeFiles(setup, node);
-    const settings = { ...derived.settings, ...setup.settings, ...node.settings };
     const jobSettings = { ...derived.jobSettings, ...setup.jobSettings, ...node.jobSettings };
-    const backupDirectory = jobSettings['METAD_BACKUP_STAGING'] ?? jobSettings['METAD_BACKUP'];
-    const directories = [`${root}/var/lib/metad`, String(backupDirectory)].filter(isAbsolute);
-    const comment = `Settings of node ${node.name}. ${REFERENCE}`;
+    const backupDirectory = String(
+      jobSettings['METAD_BACKUP_STAGING'] ?? jobSettings['METAD_BACKUP'],
+    );
     return inFolder(`nodes/${node.name}`, [
       publicFile(
         'install.sh',
@@ -34,17 +34,33 @@ export const renderSystemdFiles = (setup: Setup): SetupFile[] =>
           SETTINGS: `${root}/etc/metad`,
           UNITS: `${root}/etc/systemd/system`,
           SYSTEMD_RUNTIME: `${root}/run/systemd/system`,
-          DIRECTORIES: directories,
+          DATA: `${root}/var/lib/metad`,
+          BACKUPS: isAbsolute(backupDirectory) ? backupDirectory : '',
+          MANIFEST: MANIFEST_FILE_NAME,
+          JOBS: placeOfJobs(setup, node),
         }),
       ),
       ...inFolder('metad', [
         ...derived.files,
-        secretFile(`${node.name}.env`, renderEnvironmentFile(comment, settings)),
+        secretFile(`${node.name}.env`, renderNodeSettings(setup, node)),
         secretFile('jobs.conf', renderEnvironmentFile(JOBS_COMMENT, jobSettings)),
       ]),
       ...inFolder('systemd', renderUnits(root)),
     ]);
   });
+
+export const renderNodeSettings = (setup: Setup, node: SetupNode): string =>
+  renderEnvironmentFile(`Settings of node ${node.name}. ${REFERENCE}`, {
+    ...deriveNodeFiles(setup, node).settings,
+    ...setup.settings,
+    ...node.settings,
+  });
+
+/** The nodes of one machine share the timers, so their scripts must agree. */
+function placeOfJobs({ nodes, jobsNode }: Setup, { host }: SetupNode): string {
+  if (jobsNode === undefined) return 'unknown';
+  return nodes.some((node) => node.name === jobsNode && node.host === host) ? 'here' : 'elsewhere';
+}
 
 const inFolder = (folder: string, files: readonly SetupFile[]): SetupFile[] =>
   files.map((file) => ({ ...file, path: `${folder}/${file.path}` }));

@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import {
   appendFileSync,
+  chmodSync,
   cpSync,
   existsSync,
   mkdtempSync,
@@ -165,22 +166,60 @@ describeWith(missingNatsServer(), 'install-broker.sh', () => {
       expect(readCopies()).toEqual([former]);
     });
 
-    it.each([
-      ['systemd', false],
-      ['Kubernetes', true],
-    ])('needs --replace for an old copy of a set-up for %s', (_, kubernetes) => {
+    /** Copies the broker's files as they are now, for a machine whose root is not `/`. */
+    function copyFiles(folder: TestSetup, from: string, copy: string) {
+      cpSync(join(folder.root, from, 'broker.conf'), join(machine.root, copy, 'broker.conf'));
+      const script = folder.read(`${from}/install-broker.sh`);
+      machine.write(
+        `${copy}/install-broker.sh`,
+        script.replace(/^root=.*/m, `root=${machine.root}`),
+      );
+    }
+
+    function initFolder(kubernetes: boolean) {
       const folder = new TestSetup();
       cleanups.push(() => folder.close());
       folder.init(kubernetes ? { kubernetes, nodes: '3' } : {});
-      /** Copies the broker's files as they are now, for a machine whose root is not `/`. */
-      const copyTo = (copy: string) => {
-        cpSync(join(folder.root, 'setup/broker.conf'), join(machine.root, copy, 'broker.conf'));
-        const script = folder.read('setup/install-broker.sh');
-        machine.write(
-          `${copy}/install-broker.sh`,
-          script.replace(/^root=.*/m, `root=${machine.root}`),
-        );
+      return folder;
+    }
+
+    const TARGETS = [
+      ['systemd', false],
+      ['Kubernetes', true],
+    ] as const;
+
+    it.each(TARGETS)('needs --replace for a forked copy of a set-up for %s', (_, kubernetes) => {
+      const folder = initFolder(kubernetes);
+      const install = (name, ...flags) => {
+        copyFiles(folder, name, name);
+        return machine.runScript(name, ...flags);
       };
+      folder.copy('copy');
+      folder.run('add-application billing --namespace billing');
+      expect(install('setup')).toEqual(done());
+      for (const bucket of ['sites', 'cells']) {
+        folder.run(`add-bucket ${bucket}`, 'copy');
+        expect(install('copy')).toEqual(refused('each has its own change as revision 2'));
+      }
+      expect(readInstalled()).toContain('billing');
+      expect(install('copy', '--replace')).toEqual(done());
+      expect(install('setup')).toEqual(refused('have forked'));
+      // Release 0.9 wrote no ancestors.
+      machine.write('etc/nats/metad.conf', readInstalled().replace(/ ancestors \S+/, ''));
+      expect(install('setup')).toEqual(refused('older than the installed one'));
+      folder.run('add-bucket sites');
+      expect(install('setup')).toEqual(done());
+    });
+
+    it('warns of a copy that has lost its modes', () => {
+      machine.install(options);
+      chmodSync(join(machine.root, 'setup/broker.conf'), 0o644);
+      expect(machine.runScript('setup').stderr).toMatch(/all users may read.*chmod -R go=/);
+    });
+
+    it.each(TARGETS)('needs --replace for an old copy of a set-up for %s', (_, kubernetes) => {
+      const folder = initFolder(kubernetes);
+      const copyTo = (copy: string) => copyFiles(folder, 'setup', copy);
       copyTo('first');
       folder.run('rotate node-key');
       copyTo('second');

@@ -1,4 +1,4 @@
-// @covers src/cli/setup/database.ts migrations
+// @covers src/cli/setup/database.ts src/cli/setup/database-steps.ts migrations
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +7,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import pg from 'pg';
 import { renderDatabaseScript } from '../../../src/cli/setup/database.js';
 import { findPostgres, startPostgres } from '../../../tools/dev-cluster/index.js';
+import { TestSetup } from '../../fixtures/cli/setup-folder.js';
 import {
   describeWith,
   installFromCondaForge,
@@ -96,6 +97,34 @@ for (const [version, { missing, install }] of Object.entries(VERSIONS)) {
     afterAll(async () => {
       await server?.stop();
       rmSync(folder, { recursive: true, force: true });
+    });
+
+    it.each([
+      ['one host', (port) => `127.0.0.1:${port}/metad_%?sslmode=disable`],
+      ['several hosts', (port) => `127.0.0.1:${port},localhost:${port}/metad_%`],
+      ['the port in a parameter', (port) => `127.0.0.1/metad_%?port=${port}`],
+    ])('runs with every printed command as it is typed, for %s', async (_, addressOf) => {
+      const admin = `the admin's ${name}!`;
+      await as('root', `CREATE ROLE "${admin}" LOGIN CREATEROLE CREATEDB PASSWORD 'secret'`);
+      const setup = new TestSetup();
+      /** The environment has only what psql would otherwise ask for. */
+      const expectToRun = async ({ commands }) => {
+        const env = { PATH: `${bin}:/usr/bin:/bin`, PGPASSWORD: 'secret' };
+        const command = commands.find((one) => one.startsWith('psql '));
+        expect(spawnSync('sh', ['-c', command], { env, encoding: 'utf8' })).toMatchObject(READY);
+        const [, password] = /:(\w+)@/.exec(setup.read('our setup/nodes/n1/metad/database-url'));
+        await asNodes('SELECT', password, `metad_${name}`);
+      };
+      try {
+        const database = `postgres://${name}@${addressOf(server.port).replace('%', name)}`;
+        await expectToRun(setup.init({ database, 'database-admin': admin }, 'our setup'));
+        await expectToRun(setup.run('rotate database-password', 'our setup'));
+        // Without its record, a folder is adopted like one of release 0.8.
+        rmSync(join(setup.root, 'our setup/written.json'));
+        await expectToRun(setup.run('add-bucket sites', 'our setup'));
+      } finally {
+        setup.close();
+      }
     });
 
     describe.each(['admin', 'root'])('run by %s', (user) => {

@@ -1,18 +1,29 @@
 // @covers src/cli
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { parseConnectionTargets } from '../../../libs/projection/src/postgres/connection-url.js';
+import { SetupRevisionTracker } from '../../../src/admin/setup-revision-tracker.js';
 import { hashToken, parseTokensFile } from '../../../src/auth/tokens/tokens-file.js';
 import { runInit } from '../../../src/cli/setup/init.js';
+import { runSetup } from '../../../src/cli/setup/setup-command.js';
 import { readConfiguration } from '../../../src/config/configuration.js';
 import { mergeSettingsFromAllSources } from '../../../src/config/sources.js';
 import { readKeyFile } from '../../../src/secrets/key-file.js';
 import { manifestsIn, oneOf } from '../../deploy/kubernetes-shapes.js';
 import { LocalPods, readSecrets } from '../../deploy/local-pods.js';
 import { writeServiceCertificate } from '../../deploy/service-certificate.js';
+import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingProgram } from '../../fixtures/needs.js';
 
 // Renders the chart with the files of `metad init --kubernetes`. deployments.spec.ts runs the result.
@@ -33,14 +44,19 @@ function init(flags: object) {
 
 function install(flags: object) {
   const { folder, warnings } = init(flags);
-  const args = ['template', 'metad', chart, '--values', join(folder, 'kubernetes/values.yaml')];
+  return { ...render(folder), warnings };
+}
+
+function render(folder: string, ...flags: string[]) {
+  const values = join(folder, 'kubernetes/values.yaml');
+  const args = ['template', 'metad', chart, '--values', values, ...flags];
   const manifests = manifestsIn(execFileSync('helm', args, { encoding: 'utf8', stdio: 'pipe' }));
   const pods = new LocalPods(
     folder,
     manifests,
     readSecrets(join(folder, 'kubernetes/secrets.yaml')),
   );
-  return { pods, warnings, monitor: oneOf(manifests, 'ServiceMonitor').spec.endpoints[0] };
+  return { pods, monitor: oneOf(manifests, 'ServiceMonitor').spec.endpoints[0] };
 }
 
 afterAll(() => rmSync(root, { recursive: true }));
@@ -89,6 +105,32 @@ describeWith(missingProgram('helm'), 'metad init --kubernetes', () => {
       undefined,
       backup,
     ]);
+  });
+
+  it.each([
+    [true, { used: { number: 2 }, needs: null }],
+    [false, { used: { number: 1 }, needs: 'restart' }],
+  ])('lets a pod report its revision if asFiles is %s', async (asFiles, afterRotation) => {
+    const { folder } = init(HTTPS);
+    const mount = () => render(folder, `--set=secrets.asFiles=${asFiles}`).pods.nodes()[0];
+    const configuration = readConfiguration(mergeSettingsFromAllSources([], mount()).environment);
+    const tracker = new SetupRevisionTracker(configuration, { async *status() {} });
+    try {
+      expect(tracker.compare()).toMatchObject({ used: { number: 1 }, needs: null, differing: [] });
+      runSetup(['rotate', 'node-secret', 'field-key', 'admin-token', '--folder', folder]);
+      // The kubelet updates each Secret at another time.
+      const keys = read(configuration.fieldKeysFile);
+      mount();
+      writeFileSync(configuration.fieldKeysFile, keys);
+      expect(tracker.compare()).toMatchObject({ used: { number: 1 }, differing: ['field-keys'] });
+      mount();
+      await eventually('the pod has loaded its files', () => {
+        expect(tracker.compare()).toMatchObject({ installed: { number: 2 }, ...afterRotation });
+        return true;
+      });
+    } finally {
+      tracker.onModuleDestroy();
+    }
   });
 
   it('keeps the secrets in a private file', () => {

@@ -9,7 +9,7 @@ import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { installTimeoutMs, repository, tarballsOfRelease } from '../../fixtures/packages.js';
 import { buildRelease, missingHistory, releaseNamed } from '../../fixtures/releases.js';
 import { Authority } from './production/authority.js';
-import { Page } from './production/page.js';
+import { commandsOf, Page } from './production/page.js';
 import { runAsSuperuser } from './production/prerequisites.js';
 import { FIRST_NODES, machineNameOf, Site } from './production/site.js';
 import { Traffic } from './production/traffic.js';
@@ -45,6 +45,8 @@ const readPids = (nodes = FIRST_NODES) =>
 
 /** Runs the `metad setup` of a section, and the commands that it prints. */
 const changeSetUp = (title) => site.changeSetUp(page.commands(title)[0]);
+
+const checkSetUp = () => type(page.commands('Change the set-up')[1]);
 
 async function startTraffic() {
   for (const program of ['login.mjs', 'bucket-reader.mjs'])
@@ -121,7 +123,12 @@ describeWith(missing, 'a cluster of the production page', () => {
     const description = parseDocument(await type('cat setup/setup.yaml'));
     description.set('settings', { METAD_AUDIT_MAX: 54_321 });
     await site.operator.write('setup/setup.yaml', String(description));
-    await changeSetUp('Change the set-up');
+    const printed = await type(page.commands('Change the set-up')[0]);
+    await site.copyFolderTo('n1');
+    await site.typeOn('n1', ['sh setup/nodes/n1/install.sh', 'systemctl reload metad@n1']);
+    await expect(checkSetUp()).rejects.toThrow(/n1 is behind[^;]*so restart it; n2 is behind/);
+    await site.followPrintedCommands(printed);
+    await checkSetUp();
     await onEach(FIRST_NODES, async (node) => {
       const variables = await site.typeOn(
         node,
@@ -209,14 +216,34 @@ describeWith(missing, 'a cluster of the production page', () => {
     await site.waitUntilHealthy();
   });
 
-  it("rotates the nodes' key", async () => {
+  it("rotates the nodes' key, although another change interrupts the first step", async () => {
     const [first, second] = page.commands('Rotate a secret');
     const keys = ['old', 'setup'].map((folder) => `${folder}/nodes/n1/metad/node.nk`);
     await type('cp -a setup old');
-    await site.changeSetUp(first);
+    // Only the broker and n1 get the new key.
+    await site.followPrintedCommands(await type(first), 3);
+    const other = await type('metad setup add-application audit --namespace audit');
+    for (const text of [other, await type('cat setup/next-steps.txt')])
+      expect(commandsOf(text)).toContain('sh setup/nodes/n3/install.sh');
+
+    const printed = await type(second);
+    await expect(site.followPrintedCommands(printed)).rejects.toThrow(
+      /degraded: n2 is behind[^;]*; n3 is behind[^;]*; to revoke anyway/,
+    );
     expect(await tryLogins(...keys)).toEqual(['accepted', 'accepted']);
-    await site.changeSetUp(second);
+
+    for (const node of ['n2', 'n3']) {
+      await site.copyFolderTo(node);
+      await site.typeOn(node, 'sh setup/nodes/n1/install.sh');
+    }
+    await site.typeOn('n2', 'systemctl reload metad@n2');
+    await expect(site.followPrintedCommands(printed)).rejects.toThrow(
+      /degraded: n3 is behind[^;]*so reload it; to revoke anyway/,
+    );
+    await site.typeOn('n3', 'systemctl reload metad@n3');
+    await site.followPrintedCommands(printed);
     expect(await tryLogins(...keys)).toEqual(['rejected', 'accepted']);
+    await type('test ! -e setup/next-steps.txt');
   });
 
   it('rotates all other secrets together', async () => {
@@ -274,12 +301,40 @@ describeWith(missing, 'a cluster of the production page', () => {
     await site.waitUntilHealthy();
   });
 
+  it('refuses a second copy of the folder that got a change of its own', async () => {
+    await type('cp -a setup copy');
+    await site.changeSetUp('metad setup rotate field-key');
+    await site.changeSetUp('metad setup add-application reports --namespace reports');
+    for (const change of ['rotate admin-token', 'add-bucket cells', 'rotate jobs-key'])
+      await type(`metad setup ${change} --folder copy`);
+    const n1 = site.machineOf('n1');
+    await site.operator.copyTo(n1, 'copy/nodes/n1');
+    await site.operator.copyTo(site.broker, 'copy/*broker*');
+
+    const refusal = /have forked.*Go on with the copy.*--replace/s;
+    await expect(n1.run('sh copy/nodes/n1/install.sh')).rejects.toThrow(refusal);
+    await expect(site.broker.run('sh copy/install-broker.sh')).rejects.toThrow(refusal);
+    await expect(type('metactl check setup copy')).rejects.toThrow('has forked');
+    await n1.run('cmp {setup/nodes/n1,/etc}/metad/field-keys');
+    await site.broker.run('cmp setup/broker.conf /etc/nats/metad.conf');
+
+    await site.changeSetUp('metad setup add-bucket cells');
+    await n1.run('sh setup/nodes/n1/install.sh');
+    expect(await tryLogins('setup/{applications/reports,buckets/cells}.env')).toEqual([
+      'accepted',
+      'accepted',
+    ]);
+    expect(await revealPasswords()).toMatch(BOTH_PASSWORDS);
+    await checkSetUp();
+  });
+
   it('rejects the traffic of a node with the old node secret', async () => {
     await giveN3('old', 'node-secret');
     await eventually('n1 rejects frames', async () => {
       const metrics = await fetchFrom('n1', '9080/metrics', 'setup/monitoring/metad-token');
       return /reason="signature".*\} [1-9]/.test(metrics);
     });
+    await expect(checkSetUp()).rejects.toThrow(/on n3, these files .*: node-secret/);
     await traffic.check();
     await giveN3('setup', 'node-secret');
     await type('metactl node wait n3');
@@ -288,6 +343,7 @@ describeWith(missing, 'a cluster of the production page', () => {
   it('restarts a node whose key the broker rejects, until the key is right', async () => {
     const machine = site.machineOf('n3');
     await machine.run('systemctl stop metad@n3');
+    await expect(checkSetUp()).rejects.toThrow('n3 is down');
     await giveN3('old', 'node.nk');
     const [, cursor] = /cursor: (.+)/.exec(await machine.run('journalctl --lines 1 --show-cursor'));
     const readJournal = (flags = '') =>
@@ -340,14 +396,24 @@ describeWith(missing, 'a cluster of the production page', () => {
   });
 
   it('replaces a machine after the rotations', async () => {
-    const [onNewMachine, onOwnMachine] = page.blocks('Replace a machine or a disk');
     await site.bootMachineOf('n3');
-    await site.copyPackagesTo('n3');
-    await site.copyFolderTo('n3');
-    await site.typeOn('n3', onNewMachine);
-    await type(onOwnMachine);
-    await site.waitUntilHealthy();
+    await replaceNode('n3');
     await type('metactl check digest');
+    expect(await readTimerStates('n3')).toEqual(JOBS.map(() => 'inactive'));
+  });
+
+  it('replaces the machine with the backups, which go on under another user id', async () => {
+    const readOwners = () => site.typeOn('n1', "find /mnt/backups/metad -printf '%U\\n' | sort -u");
+    const before = await readOwners();
+    await site.bootMachineOf('n1');
+    await site.typeOn('n1', 'useradd --system somebody-else');
+    await replaceNode('n1');
+    expect(await readOwners()).toBe(await site.typeOn('n1', 'id -u metad'));
+    expect(await readOwners()).not.toBe(before);
+    expect(await readTimerStates('n1')).toEqual(JOBS.map(() => 'active'));
+    await site.typeOn('n1', 'systemctl start metad-backup');
+    await site.waitUntilHealthy();
+    await checkSetUp();
   });
 
   it('reboots a machine, which then runs a missed verification with short output', async () => {
@@ -360,27 +426,24 @@ describeWith(missing, 'a cluster of the production page', () => {
   });
 
   it('is restored on new machines', async () => {
-    const [newPlace, install, restore, enable, runJobs, check] =
-      page.blocks('Restore on new machines');
     // A restore cannot have the writes that follow the backup.
     await traffic.stopWriter();
     await site.typeOn('n1', 'systemctl start metad-backup');
     expect(await traffic.takeFailures('reader')).toEqual([]);
-    await onEach(NODES_AFTER_CHANGES, (node) => site.bootMachineOf(node));
-
-    await type(newPlace);
+    // The user `metad` now gets yet another id than the one that owns the backup.
     await onEach(NODES_AFTER_CHANGES, async (node) => {
-      // The user `metad` now gets another id than the one that owns the backup.
-      await site.typeOn(node, 'useradd --system somebody-else');
-      await site.copyPackagesTo(node);
-      await site.copyFolderTo(node);
-      await site.typeOn(node, install);
+      await site.bootMachineOf(node);
+      await site.typeOn(node, 'useradd --system somebody; useradd --system somebody-else');
     });
-    await site.typeOn('n1', restore);
-    for (const node of NODES_AFTER_CHANGES) await site.typeOn(node, enable);
-    await site.typeOn('n1', runJobs);
+
+    const printed = await type(page.commands('Restore on new machines'));
+    const [untilBuckets, afterBuckets] = printed.split(/^For each KV bucket.*/m);
+    await site.followPrintedCommands(untilBuckets);
     await type(/metactl bucket set .*--take-over/.exec(await type('metactl bucket list'))[0]);
-    expect(await type(check)).toMatch(/^ok/);
+    await site.followPrintedCommands(afterBuckets);
+    const members = await type('metactl member list');
+    expect(members.match(/^\w+(?= +member)/gm)).toEqual(NODES_AFTER_CHANGES);
+    await checkSetUp();
 
     // Lookups may have failed while no node ran.
     await traffic.takeFailures('reader');
@@ -394,8 +457,7 @@ describeWith(missing, 'a cluster of the production page', () => {
     await onEach(NODES_AFTER_CHANGES, (node) => site.machineOf(node).reboot());
     await site.waitUntilReady(NODES_AFTER_CHANGES);
     await waitForJob('metad-backup');
-    for (const job of JOBS)
-      expect(await site.machineOf('n1').readProperty(`${job}.timer`, 'ActiveState')).toBe('active');
+    expect(await readTimerStates('n1')).toEqual(JOBS.map(() => 'active'));
     expect(
       await site.typeOn(
         'n1',
@@ -437,7 +499,8 @@ describeWith(missing ?? missingHistory(commit), 'a cluster of release 0.8', () =
   it('is upgraded, and its folder is adopted with its secrets', async () => {
     const before = await readPids();
     await type(['cp -a setup old', production.commands('Write the set-up')[0]]);
-    const printed = await type(page.quotedCommand('Upgrade', 'metad setup adopt'));
+    const adopt = page.quotedCommand('Upgrade', 'metad setup adopt');
+    const printed = await type(`${adopt} --jobs-node n1 --database-admin admin`);
     await onEach(FIRST_NODES, installPackages);
     await site.followPrintedCommands(printed);
     const after = await readPids();
@@ -457,6 +520,21 @@ describeWith(missing ?? missingHistory(commit), 'a cluster of release 0.8', () =
     expect(await tryLogins('{old,setup}/nodes/n1/metad/node.nk')).toEqual(['rejected', 'accepted']);
   });
 });
+
+/** Follows the manual on the new machine of a node. */
+async function replaceNode(node) {
+  const [onNewMachine, onOwnMachine] = page
+    .blocks('Replace a machine or a disk')
+    .map((commands) => commands.join('\n').replaceAll('n3', node));
+  await site.copyPackagesTo(node);
+  await site.copyFolderTo(node);
+  await site.typeOn(node, onNewMachine);
+  await type(onOwnMachine);
+  await site.waitUntilHealthy();
+}
+
+const readTimerStates = (node) =>
+  onEach(JOBS, (job) => site.machineOf(node).readProperty(`${job}.timer`, 'ActiveState'));
 
 async function installPackages(node) {
   await site.copyPackagesTo(node);

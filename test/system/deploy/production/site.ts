@@ -128,7 +128,7 @@ export class Site {
    */
   async goToProduction(page: Page): Promise<{ setUp: string; check: string }> {
     const setUp = await this.type(page.commands('Write the set-up'));
-    await this.type(page.commands('Prepare the database'));
+    await this.type(page.commands('Prepare the database'), { PGUSER: '' });
     await this.typeOnBroker(page.commands('Prepare the broker'));
     const start = async (node: string): Promise<void> => {
       await this.copyPackagesTo(node);
@@ -150,16 +150,18 @@ export class Site {
     return output;
   }
 
-  async followPrintedCommands(output: string): Promise<void> {
+  /** Runs the first `count` groups of the printed commands. No variable names the administrator's role for them. */
+  async followPrintedCommands(output: string, count = Infinity): Promise<void> {
     const blocks = [...output.matchAll(/^On (.+):\n((?:\n* {4}.*\n)+)/gm)];
     expect(blocks.flatMap(([block]) => commandsOf(block))).toEqual(commandsOf(output));
-    for (const [, place, block] of blocks) {
+    for (const [, place, block] of blocks.slice(0, count)) {
       const commands = commandsOf(block).join('\n');
-      if (place === 'your own machine') await this.type(commands);
+      if (place === 'your own machine') await this.type(commands, { PGUSER: '' });
       else if (place === "each broker's machine, as root") await this.typeOnBroker([commands]);
       else {
         const [, number] = /^metad-(\d)\.example\.org, as root$/.exec(place) ?? [];
         if (number === undefined) throw new Error(`there is no machine for "On ${place}:"`);
+        if (commands.includes('.tgz')) await this.copyPackagesTo(`n${number}`);
         if (commands.includes('setup/')) await this.copyFolderTo(`n${number}`);
         await this.machineOf(`n${number}`).run(commands);
       }

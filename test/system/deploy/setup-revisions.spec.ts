@@ -1,0 +1,130 @@
+// @covers src/cli/setup src/admin/setup-revision-tracker.ts src/cli/metactl/cluster/check-setup.ts
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { NatsServer } from '../../cluster/process/nats-server.js';
+import { TestSetup } from '../../fixtures/cli/setup-folder.js';
+import { eventually } from '../../fixtures/eventually.js';
+import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
+import { installTimeoutMs } from '../../fixtures/packages.js';
+import { testPort } from '../../fixtures/ports.js';
+import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
+import {
+  buildRelease,
+  currentBuild,
+  missingHistory,
+  releaseNamed,
+} from '../../fixtures/releases.js';
+
+// Runs `metactl check setup` against one node that has its files from install.sh. The suite of the maintenance
+// page does so with several machines. Each test continues where the one before has ended.
+
+const { commit } = releaseNamed('0.9');
+let folder: TestSetup;
+let broker: NatsServer;
+let node: ProcessUnderTest;
+
+async function restart(program = currentBuild.metad) {
+  await node?.stop();
+  node = new ProcessUnderTest(program, ['serve'], folder.readSettings('etc/metad/n1.env'));
+  await node.says(/"msg":"ready"/);
+}
+
+/** Returns the exit code and the output. */
+async function check(line: string) {
+  const context = join(folder.root, 'setup/admin/metad.json');
+  const args = [currentBuild.metactl, 'check', ...line.split(' '), '--context', context];
+  const result = await promisify(execFile)(process.execPath, args, { cwd: folder.root }).catch(
+    (error) => error,
+  );
+  return `${result.code ?? 0} ${result.stdout}${result.stderr}`;
+}
+
+const OK = '0 ok: setup\n';
+const passes = async (line = 'setup setup') => expect(await check(`${line} --within 1m`)).toBe(OK);
+
+describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup', () => {
+  beforeAll(async () => {
+    folder = new TestSetup();
+    const clientPort = await testPort();
+    folder.init({ nodes: 'n1=localhost', broker: `nats://127.0.0.1:${clientPort}` });
+    const own = 'DATABASE_URL_FILE: null, METAD_HTTP_PORT: 0, METAD_FOUNDING_GUARD: null';
+    folder.replace('setup/setup.yaml', /^settings: .*/m, `settings: { ${own} }`);
+    folder.run('update');
+    folder.install();
+    const settings = 'include setup/broker.conf';
+    broker = await NatsServer.start({ name: 'nats', directory: folder.root, clientPort, settings });
+    await restart((await buildRelease(commit)).metad);
+  }, installTimeoutMs);
+
+  afterAll(async () => {
+    await node?.kill();
+    await broker?.stop();
+    folder.close();
+  });
+
+  it('names a node of release 0.9, which starts with the new files', async () => {
+    expect(node.text).not.toContain('configuration warning');
+    expect(await check('setup setup --revision 2')).toMatch(
+      /^7 degraded: n1 runs release 0\.9\.0, .*; to revoke anyway, skip this check/,
+    );
+    expect(await check('setup setup --copy-only')).toBe(OK);
+    await restart();
+    await passes();
+  });
+
+  it('accepts a new key only when the node has logged in with it', async () => {
+    folder.run('rotate node-key');
+    broker.signal('SIGHUP');
+    await eventually('the broker has reloaded', () =>
+      folder.read('nats.log').includes('Reloaded server configuration'),
+    );
+    expect(await check('setup setup')).toContain('it uses revision 2 and needs revision 3');
+    await passes('setup');
+    await passes('setup setup --revision 2');
+    folder.install();
+    expect(await check('setup')).toContain('its files have revision 3, so reload it');
+    node.signal('SIGHUP');
+    await passes();
+  });
+
+  it('follows a file that the node rereads by itself', async () => {
+    folder.run('rotate admin-token node-secret field-key');
+    folder.install();
+    await passes();
+  });
+
+  it('accepts a new setting only after a restart', async () => {
+    folder.run('update --backup-max-age 30h');
+    folder.install();
+    node.signal('SIGHUP');
+    expect(await check('setup setup')).toMatch(/uses revision 4 .* revision 5, so restart it/);
+    await restart();
+    await passes();
+  });
+
+  it('names a file that the node cannot use, or that the jobs would fail with', async () => {
+    for (const file of ['tokens.yml', 'jobs.nk']) folder.append(`etc/metad/${file}`, 'wrong');
+    expect(await check('setup')).toContain('differ from revision 5: tokens.yml, jobs.nk');
+    folder.install({ flags: '--replace' });
+    await passes();
+  });
+
+  it('names a copy of the folder that has forked', async () => {
+    folder.copy('copy');
+    folder.run('rotate field-key');
+    folder.install();
+    expect(await check('setup copy --copy-only')).toMatch(/^7 .*is older or has forked/);
+    folder.run('add-bucket sites', 'copy');
+    expect(await check('setup copy --copy-only')).toMatch(/^7 .*has another revision 6/);
+  });
+
+  it.each([
+    ['setup etc', 'cannot read etc/revisions.json (ENOENT)'],
+    ['setup --revision 1', 'need the folder'],
+    ['setup setup --revision 99', 'has no revision 99'],
+  ])('rejects check %s', async (line, message) => {
+    expect(await check(line)).toContain(message);
+  });
+});
