@@ -173,9 +173,9 @@ it('refuses a fork of a folder of release 0.9 once one copy has updated the mach
 
 it('keeps the commands that release 0.9 printed last, until the steps are done', () => {
   unpack({ ...FOLDER_OF_0_9, 'next-steps.txt': 'the steps of 0.9' });
-  expect(folder.begin('update').text).toMatch(/next-steps-0.9.txt has .*--jobs-node/s);
-  expect(folder.begin('add-bucket sites').text).toContain('next-steps-0.9.txt');
-  expect(folder.read('setup/next-steps-0.9.txt')).toBe('the steps of 0.9');
+  expect(folder.begin('update').text).toMatch(/next-steps-earlier.txt has .*--jobs-node/s);
+  expect(folder.begin('add-bucket sites').text).toContain('next-steps-earlier.txt');
+  expect(folder.read('setup/next-steps-earlier.txt')).toBe('the steps of 0.9');
   folder.begin('done');
   expect(Object.keys(folder.readAll()).filter((path) => /steps|pending/.test(path))).toEqual([]);
 });

@@ -17,14 +17,15 @@ export function describeChartChange(setup: Setup, before: Files, after: Files) {
   const values = chartValuesOf(setup);
   const entriesOf = (files: Files) => listSecretEntries(files[SECRETS_PATH] ?? '');
   const [old, current] = [entriesOf(before), entriesOf(after)];
-  // Without `asFiles`, the pods read these secrets only when they start.
-  const hasNewVariable = ['node-secret', 'database-url']
-    .map((key) => `${SECRETS_PATH}/${key}`)
-    .some((path) => old.has(path) && old.get(path) !== current.get(path));
   const { secrets } = values;
+  // A pod keeps its login at the broker when its key changes. Without `asFiles`, it has two more secrets in variables.
+  const usesFiles = isObject(secrets) && secrets['asFiles'] === true;
+  const readAtStart = ['nats.nk', ...(usesFiles ? [] : ['node-secret', 'database-url'])];
   return {
     removedValues: listRemovedValues(parseYamlDocument(before[VALUES_PATH] ?? '{}').value, values),
-    restartsPods: hasNewVariable && !(isObject(secrets) && secrets['asFiles'] === true),
+    restartsPods: readAtStart
+      .map((key) => `${SECRETS_PATH}/${key}`)
+      .some((path) => old.has(path) && old.get(path) !== current.get(path)),
   };
 }
 

@@ -123,7 +123,7 @@ ${lines.join('')}
 These files are derived from setup.yaml and secrets.yaml; change them with
 metad setup. Keep a copy of this folder in a safe place, apart from the backups.
 It has all secrets, and a restore needs its field key. Continue with
-docs/operations/${target === 'kubernetes' ? 'deploy' : 'production'}.md, which begins with the database.
+docs/operations/${target === 'kubernetes' ? 'deploy' : 'production'}.md. Its next step creates the nodes' role and database.
 
 ${formatSteps(listDatabaseSteps(setup))}`;
 }

@@ -324,7 +324,11 @@ describe('for Kubernetes', () => {
     expect(programs(rotation)).toEqual(['metactl check', 'kubectl apply', 'kubectl annotate']);
   });
 
-  it('restarts the pods only for a secret that they have in a variable', () => {
+  it('restarts the pods for a new key, so that they log in with it before the old one is revoked', () => {
+    expect(folder.run('rotate node-key').commands.join()).toContain('rollout restart');
+  });
+
+  it('restarts the pods for another secret only if they have it in a variable', () => {
     folder.replace('setup/kubernetes/values.yaml', /asFiles: true/, 'asFiles: false');
     folder.run('update');
     const restarts = (secret) => folder.run(`rotate ${secret}`).commands.join().includes('restart');

@@ -79,8 +79,8 @@ const FLAGS = {
 } as const;
 
 const NEXT_STEPS_PATH = 'next-steps.txt';
-const STEPS_OF_0_9_PATH = 'next-steps-0.9.txt';
-const STEPS_OF_0_9 = `${STEPS_OF_0_9_PATH} has the commands that release 0.9 printed last. Make sure that they have all been run.`;
+const EARLIER_STEPS_PATH = 'next-steps-earlier.txt';
+const EARLIER_STEPS = `${EARLIER_STEPS_PATH} has the commands that were printed last, with no record of whether they were run. Make sure that they have all been run.`;
 const NOT_IN_GIT =
   '; a clone has no set-up, because the .gitignore of a set-up keeps its files out of git';
 const NO_JOBS_NODE = `The set-up does not say which machine runs the backups. So that a new machine can
@@ -184,7 +184,7 @@ function changeFolder(folder: SetupFolder, request: ReturnType<typeof parseReque
   const ofFolder = findFolderWarnings(folder, derived);
   const saved = `replaced/${changes.record.revision}`;
   for (const { path, text } of lost) folder.writeFile(secretFile(`${saved}/${path}`, text));
-  keepStepsOfRelease09(folder);
+  keepUnrecordedSteps(folder);
   folder.write(setup, changes, pending);
   const steps = saveSteps(folder, setup, pending);
   const paragraphs = [
@@ -223,23 +223,23 @@ function markAsDone(folder: SetupFolder, [given, ...others]: readonly string[]) 
   if (others.length > 0 || !/^\d+$/.test(given ?? '0') || revision > latest)
     throw new UsageError(`done takes one revision, and the latest one of this folder is ${latest}`);
   const pending = folder.readPending().filter((change) => change.revision > revision);
-  folder.remove(STEPS_OF_0_9_PATH);
+  folder.remove(EARLIER_STEPS_PATH);
   folder.writePending(pending);
   const done = `The steps up to revision ${revision} are marked as done.`;
   return { text: [done, ...saveSteps(folder, setup, pending)].join('\n\n'), warnings: [] };
 }
 
 /** Release 0.9 recorded only the commands of its last change, and not whether they were run. */
-function keepStepsOfRelease09(folder: SetupFolder): void {
+function keepUnrecordedSteps(folder: SetupFolder): void {
   const text = folder.has(PENDING_PATH) ? null : folder.read(NEXT_STEPS_PATH);
-  if (text !== null) folder.writeFile(secretFile(STEPS_OF_0_9_PATH, text));
+  if (text !== null) folder.writeFile(secretFile(EARLIER_STEPS_PATH, text));
 }
 
 /** Saves the steps of the pending changes, and returns the paragraphs to print. */
 function saveSteps(folder: SetupFolder, setup: Setup, pending: readonly PendingChange[]): string[] {
   const exists = (path: string): boolean => folder.has(path);
   const steps = pending.length > 0 ? new NextSteps(setup, pending, exists).format() : '';
-  const earlier = folder.has(STEPS_OF_0_9_PATH) ? [STEPS_OF_0_9] : [];
+  const earlier = folder.has(EARLIER_STEPS_PATH) ? [EARLIER_STEPS] : [];
   if (steps === '') {
     folder.remove(NEXT_STEPS_PATH);
     folder.writePending([]);
