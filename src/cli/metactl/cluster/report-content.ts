@@ -64,7 +64,7 @@ async function describeNode(
   // A node reads its disk's size only after a request for its report, so the first report may lack it.
   const fresh = await requester.adminOrNull(node, 'node', 'report', { ageMsMax: 0 });
   const { facts } = (fresh ?? report) as NodeReport;
-  const { cluster, featureLevel, knownLevel, waitingReason } = (description ??
+  const { cluster, featureLevel, knownLevel, waitingReason, setup } = (description ??
     {}) as OutputTableRow;
   const changed = settings?.items.filter(({ source }) => source !== 'default');
   return {
@@ -75,6 +75,7 @@ async function describeNode(
     version: facts.version,
     featureLevel,
     knownLevel,
+    setup,
     settings: changed ? Object.fromEntries(changed.map((one) => [one.variable, one.value])) : null,
     status: facts,
     projections:

@@ -20,7 +20,10 @@ const modelFailure = (path: string): PermittedTexts => ({
 });
 
 const PERMITTED_TEXTS: Readonly<Record<string, PermittedTexts>> = {
-  'node.describe': { '': ['node', 'cluster', 'version', 'state', 'waitingReason'] },
+  'node.describe': {
+    '': ['node', 'cluster', 'version', 'state', 'waitingReason'],
+    setup: ['needs', 'differing'],
+  },
   // The node has masked the values.
   'node.settings': { items: ['variable', 'value', 'source'] },
   'node.report': {
