@@ -252,6 +252,19 @@ describeWith(missing, 'the chart with the values of metad init', () => {
       await waitForPods();
     }));
 
+  it('is restored with the commands of metad setup', () =>
+    step(async () => {
+      await withOutage(async () => {
+        await runJob('kept', 'metad-backup');
+        await type('metactl cmd PutCell --set cell=after-the-backup slots=1');
+        await platform.changeSetUp(
+          'metad setup restore --from /backup/prod-2 --backup /backup/new',
+        );
+      });
+      expect(await platform.refuse('metactl get cell after-the-backup')).toContain('NOT_FOUND');
+      expect((await listClaims()).filter((name) => /^data-restored/.test(name))).toHaveLength(3);
+    }));
+
   it('changes its layout, after an attempt that fails', () =>
     step(async () => {
       const [prepare, restore, giveUp] = page.blocks('Changing the layout');
