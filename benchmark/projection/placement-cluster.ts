@@ -5,7 +5,6 @@ import { promisify } from 'node:util';
 import { MetadClient } from '@metad/client';
 import { parseLogPosition } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
-import { packageRoot } from '../../test/cluster/process/metad-node.js';
 import { currentBuild, type Build } from '../../test/cluster/process/release-builds.js';
 import { forEachConcurrently } from '../../tools/demo/control-plane.js';
 import type { VersusOptions } from '../measures/versus.js';
@@ -42,7 +41,7 @@ export class PlacementCluster {
     const client = await MetadClient.connect(connection);
     try {
       const cluster = new PlacementCluster(servers, client, binary, options.build ?? currentBuild);
-      const kinds = join(packageRoot(), 'examples/kinds/placement.yaml');
+      const kinds = join(cluster.build.root, 'examples/kinds/placement.yaml');
       await cluster.metactl('kind', 'apply', '-f', kinds);
       return await work(cluster);
     } finally {
