@@ -33,6 +33,8 @@ const CHART = 'deploy/helm/metad';
 /** The chart's corrections that need no value. It also adds a Job that binds the backup's claim. */
 const CHANGED_BY_CURRENT_CHART = [
   'METAD_STOP_DELAY',
+  'argocd.argoproj.io/compare-options',
+  'argocd.argoproj.io/sync-options',
   'checksum/settings',
   'checksum/metad-pod',
   'restartPolicy',
