@@ -137,7 +137,9 @@ function walkObject(object: Readonly<Record<string, unknown>>): void {
   let second = 0;
   bytes += 2;
   depth += 1;
-  for (const name in object) {
+  // With `for…in`, Node 24 can optimise and deoptimise this function without end, which triples its
+  // time. `--trace-deopt` then reports "unexpected name in keyed access".
+  for (const name of Object.keys(object)) {
     const value = object[name];
     if (value === undefined) continue;
     if (value === null) {
