@@ -58,13 +58,11 @@ export class ModelInquiries {
   async answer(
     incoming: IncomingRequest,
   ): Promise<LineageReply | DefaultsReply | RecordCountReply | null> {
-    const { namespace: inBody, ...request } = incoming.read().value;
+    const { value } = incoming.read();
     const [sentTo = '', kind] = incoming.names;
-    if (
-      kind !== undefined ||
-      (request['lineage'] ?? request['defaults'] ?? request['count']) === undefined
-    )
-      return null;
+    const inquiry = value['lineage'] ?? value['defaults'] ?? value['count'];
+    if (kind !== undefined || inquiry === undefined) return null;
+    const { namespace: inBody, ...request } = value;
     incoming.rejectRepeatedNames();
     const namespace = resolveRequestNamespace(sentTo, inBody);
     if (request['lineage'] !== undefined) return this.describeLineage(namespace, request);

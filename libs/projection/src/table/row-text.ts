@@ -48,6 +48,8 @@ const escapedSql = (text: string): string =>
 
 /** Converts the text of a stored row to the text that was hashed when the row was written. */
 export function canonicalRowText(columns: readonly Column[], text: string): string {
+  let converted = '';
+  let convertedEnd = 0;
   let start = 0;
   for (const column of columns) {
     let end = text.indexOf('\t', start);
@@ -55,12 +57,14 @@ export function canonicalRowText(columns: readonly Column[], text: string): stri
     if (!VERBATIM_TYPES.has(column.type)) {
       const stored = text.slice(start, end);
       const canonical = encodeCopyRow([parseCell(column, parseCopyCell(stored))]);
-      if (canonical !== stored) text = text.slice(0, start) + canonical + text.slice(end);
-      end = start + canonical.length;
+      if (canonical !== stored) {
+        converted += text.slice(convertedEnd, start) + canonical;
+        convertedEnd = end;
+      }
     }
     start = end + 1;
   }
-  return text;
+  return converted + text.slice(convertedEnd);
 }
 
 /** Converts a row's text back to the values that the projection wrote. */

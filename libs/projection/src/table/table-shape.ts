@@ -205,8 +205,10 @@ function cellText(cell: ColumnValue): string {
 export const parseCopyRow = (text: string): (string | null)[] =>
   text.split('\t').map(parseCopyCell);
 
-export const parseCopyCell = (cell: string): string | null =>
-  cell === '\\N' ? null : cell.replace(/\\./g, (found) => UNESCAPED[found] ?? found);
+export function parseCopyCell(cell: string): string | null {
+  if (cell === '\\N') return null;
+  return cell.includes('\\') ? cell.replace(/\\./g, (found) => UNESCAPED[found] ?? found) : cell;
+}
 
 const SPECIAL = /[\\\n\r\t]/;
 const EVERY_SPECIAL = /[\\\n\r\t]/g;
