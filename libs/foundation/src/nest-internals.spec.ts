@@ -50,6 +50,14 @@ describe('the private parts of Nest', () => {
     expect(() => provider.importedModules()).toThrow(/module of a provider/);
   });
 
+  it('do not ask for the scope of a provider before it is needed', () => {
+    const isDependencyTreeStatic = jest.fn(() => false);
+    const wrapper = { token: 1, instance: 2, isAlias: false, isTransient: false };
+    const provider = describeProvider({ ...wrapper, isDependencyTreeStatic });
+    expect([provider.token, isDependencyTreeStatic.mock.calls]).toEqual([1, []]);
+    expect([provider.isStatic, provider.isSingleton]).toEqual([false, false]);
+  });
+
   it('leave unknown routes to Nest, with one warning', () => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const nest = { declareRoute() {}, declareModulePath() {} };

@@ -98,14 +98,26 @@ export function describeProvider(wrapper: object): NestProvider {
     typeof isDependencyTreeStatic !== 'function'
   )
     throw unknownShapeError('Nest', 'the description of a provider');
-  const isStatic = isDependencyTreeStatic.call(wrapper) === true;
+  // Older versions of Nest keep the first answer, even from before the dependencies were resolved.
+  const isStatic = (): boolean => isDependencyTreeStatic.call(wrapper) === true;
   const importedModules = (): unknown[] => {
     if (!isObject(host) || !(host['imports'] instanceof Set))
       throw unknownShapeError('Nest', 'the module of a provider');
     return Array.from(host['imports'] as Set<{ instance: unknown }>, (module) => module.instance);
   };
-  const isSingleton = isStatic && !isTransient;
-  return { token, instance, metatype, isAlias, isStatic, isSingleton, importedModules };
+  return {
+    token,
+    instance,
+    metatype,
+    isAlias,
+    get isStatic() {
+      return isStatic();
+    },
+    get isSingleton() {
+      return isStatic() && !isTransient;
+    },
+    importedModules,
+  };
 }
 
 /** Returns the token under which `@nestjs/typeorm` provides a data source that has a name. */

@@ -188,7 +188,12 @@ export class ModelRunner {
     const state = await store.readOrCreate(() => {
       logger.warn(`${model.title} has lost its state and its rows, and builds its tables again`);
     });
-    if (!(await this.mayUseSchema(state))) return this.idlePollMs;
+    if (!(await this.mayUseSchema(state))) {
+      // A model that stands still is ready without an answer of its cluster.
+      const hasNoRival = this.lease.describeWaiting(state) === null;
+      if (hasNoRival && this.isStopped(state)) await this.checkReadiness(state);
+      return this.idlePollMs;
+    }
     await this.alignFeeds(state);
     this.logWaiting(this.describeWaiting(state));
     if (!this.isReady) await this.checkReadiness(state);
@@ -200,7 +205,7 @@ export class ModelRunner {
     return isBusy && !this.isStopped(state) ? this.busyPollMs : this.idlePollMs;
   }
 
-  /** An instance that must leave the schema to others stops its feeds, and does not become ready. */
+  /** An instance that must leave the schema to others stops its feeds. */
   private async mayUseSchema(state: ModelState): Promise<boolean> {
     if (await this.lease.permits(state)) return !this.dependencies.signal.aborted;
     await Promise.all(this.feeds.map((feed) => feed.stop()));

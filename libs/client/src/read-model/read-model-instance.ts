@@ -224,7 +224,7 @@ export class ReadModelInstance implements ResumableReadModelHandle {
     };
     // New code may have removed the cause of a halt, for example by adding `onBase`.
     let state = await store.read();
-    if (state.model.halt !== null && (await lease.permits(state)))
+    if (state.model.halt !== null && !(await lease.isExcluded(state)))
       state = await store.update(['model'], (now) => ({ model: { ...now.model, halt: null } }));
     const handlerLimits = { slowMs: timeoutMs, stopMs: stopMsMax };
     const runner = new ModelRunner(

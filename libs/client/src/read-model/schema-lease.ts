@@ -98,6 +98,11 @@ export class SchemaLease {
     return this.isPermitted;
   }
 
+  /** Returns true if the schema is known to belong to others. A cluster that does not answer proves nothing. */
+  async isExcluded(state: ModelState): Promise<boolean> {
+    return !(await this.permits(state)) && this.describeWaiting(state) !== null;
+  }
+
   /** Returns why this instance must leave the schema to others, or null. */
   describeWaiting({ model }: ModelState): string | null {
     return describeReplacement(this.dependencies.store, model) ?? this.waitingReason;

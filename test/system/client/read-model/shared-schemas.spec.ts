@@ -130,6 +130,44 @@ describe('instances of two clusters', () => {
   });
 });
 
+describe('an instance that starts beside a peer while its cluster does not answer', () => {
+  /** Starts a model without the cluster. Returns its handle, and a function that ends the outage. */
+  async function startInOutage(model) {
+    const { wire } = rig.memory;
+    const publish = wire.connection.publish.bind(wire.connection);
+    let isDown = true;
+    wire.connection.publish = (...args) => void (isDown || publish(...args));
+    const handle = await rig.start(model, { connection: wire });
+    return { handle, endOutage: () => void (isDown = false) };
+  }
+
+  const failingHooks = () => ({ before: () => Promise.reject(new Error('not now')) });
+
+  it('is ready if the model has tables and is failing', async () => {
+    const peer = await startReady(historyModel({ hooks: failingHooks() }));
+    await rig.assign('a@1');
+    await untilState(peer, 'failing');
+    const { handle, endOutage } = await startInOutage(historyModel({ hooks: failingHooks() }));
+    await eventually('the instance is ready', () => handle.isReady());
+    expect(rig.warnings).toContainEqual(expect.stringContaining('its cluster does not answer'));
+    endOutage();
+  });
+
+  it('starts a cancelled job again', async () => {
+    await rig.assign('a@1');
+    const hooks = failingHooks();
+    const peer = await rig.start(historyModel({ hooks }));
+    await untilState(peer, 'failing');
+    await peer.cancel();
+    await untilState(peer, 'waiting');
+    hooks.before = undefined;
+    const { handle, endOutage } = await startInOutage(historyModel());
+    endOutage();
+    await untilState(handle, 'following');
+    expect(await rowsOf(handle)).toEqual(['a@1*1']);
+  });
+});
+
 describe('recreateTables', () => {
   it('builds changed tables at each start, and keeps the id of the version', async () => {
     const readId = async () => JSON.parse((await stateOf('moves_v1')).at(-1).state).id;
