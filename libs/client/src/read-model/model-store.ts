@@ -115,8 +115,10 @@ export class ModelStore {
     const differences = [
       ...(['name', 'namespace', 'needs'] as const)
         .filter((field) => model[field] !== identity[field])
-        .map((field) => `${field} was ${model[field]}, and is now ${identity[field]}`),
-      ...(hasOtherHome ? [`home was ${model.home}, and is now ${identity.home}`] : []),
+        .map(
+          (field) => `The value of ${field} was ${model[field]}, and is now ${identity[field]}.`,
+        ),
+      ...(hasOtherHome ? [`The home was ${model.home}, and is now ${identity.home}.`] : []),
       ...describeMismatch(model.tables, identity.tables),
     ];
     if (differences.length === 0) {
@@ -134,7 +136,7 @@ export class ModelStore {
     const remedy = isSameService ? `Raise the version. ${hint}` : 'Set schemaPrefix';
     throw new Error(
       `the schema ${schema} belongs to another definition of read model ${identity.name}: ` +
-        `${differences.join('; ')}. ${remedy}`,
+        [...differences, remedy].join(' '),
     );
   }
 
