@@ -187,5 +187,5 @@ function removeStaleLock(path: string, aside: string): void {
 
 const lockedError = (path: string, holder: LockHolder): LockedError =>
   new LockedError(
-    `the data directory is in use by ${describeHolder(holder)}; if that process is gone, remove ${path}`,
+    `the directory is in use by ${describeHolder(holder)}; if that process is gone, remove ${path}`,
   );
