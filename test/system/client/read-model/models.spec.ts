@@ -539,7 +539,7 @@ describe('the start of an application', () => {
       columns: { id: { type: 'text', primary: true } },
     });
     await expect(rig.start(modelWith({ entities: [narrow] }))).rejects.toThrow(
-      /node" was removed\. Raise the version/,
+      /node" was removed\. .*"assignment"\. Raise the version/,
     );
     await expect(rig.start(modelWith({}), { namespace: 'test' })).rejects.toThrow(
       'namespace was prod',
