@@ -66,7 +66,7 @@ export interface LineageReply {
 export interface KindDefaults {
   /** The generation of the node's kinds, which tells a node that lags from a change. */
   readonly generation: number;
-  /** A hash for each kind that exists. It is empty if the kind has no default. */
+  /** A hash for each kind that exists. It is empty if the kind is built in or has no default. */
   readonly hashes: Readonly<Record<string, string>>;
 }
 

@@ -94,13 +94,18 @@ async function readRows(needs) {
   return new Map(rows.map(({ id, count }) => [id, count]));
 }
 
-/** The row of a tenant that is placed only once keeps its transaction id, unless a rebuild writes it again. */
+/** The row of a tenant that is placed only once keeps its transaction id, unless the model writes it again. */
 const readUntouchedRows = () =>
   Promise.all(
     NEEDS.map((needs) =>
       cluster.sql(`SELECT tableoid, xmin::text FROM ${needs}_v1.tally WHERE id = 'untouched'`),
     ),
   );
+
+async function countJobs(needs) {
+  const [row] = await cluster.sql(`SELECT state FROM ${needs}_v1.metad_state WHERE name = 'model'`);
+  return JSON.parse(row.state).outcomes.length;
+}
 
 async function expectModelsToFollow() {
   const position = await place('awaited');
@@ -163,6 +168,8 @@ function testUpgradeFrom(commit, featureLevel) {
     expect(await readUntouchedRows()).toEqual(untouched);
     for (const handle of applications[0].handles)
       expect(await handle.verify()).toMatchObject({ differingRows: 0, notCompared: null });
+    // Each model has run only its first build and the verification.
+    expect(await Promise.all(NEEDS.map(countJobs))).toEqual([2, 2]);
     expect(errors).toEqual([]);
   });
 }

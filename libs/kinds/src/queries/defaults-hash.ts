@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { invalidFieldError, type KindDefaults } from '@metad/contract';
 import { canonicalJson, memoizeByObject } from '@metad/foundation';
 import { fieldDefaultValue, itemDeclaration, type FieldDeclaration } from '../index.js';
-import type { ActiveKinds, KindRegistry } from '../rules/index.js';
+import { mayLackFieldDefaults, type ActiveKinds, type KindRegistry } from '../rules/index.js';
 import type { WatchFilter } from './watch-filter.js';
 
 type Fields = Readonly<Record<string, FieldDeclaration>>;
@@ -19,8 +19,6 @@ function listDefaults(field: FieldDeclaration, path: string): FieldDefault[] {
 
 const listMemberDefaults = (fields: Fields, prefix: string): FieldDefault[] =>
   Object.entries(fields).flatMap(([name, field]) => listDefaults(field, prefix + name));
-
-const NO_FIELDS: Fields = {};
 
 const hashDefaults = memoizeByObject((fields: Fields) => {
   const defaults = Object.fromEntries(listMemberDefaults(fields, ''));
@@ -46,9 +44,7 @@ export function describeDefaults(
 ): KindDefaults {
   const hashes = kinds.flatMap((kind) => {
     const text = defaultsHashOf(kind, registry);
-    return text === null
-      ? []
-      : [[kind, text === hashDefaults(NO_FIELDS).text ? '' : text] as const];
+    return text === null ? [] : [[kind, mayLackFieldDefaults(kind, registry) ? text : ''] as const];
   });
   return { generation, hashes: Object.fromEntries(hashes) };
 }
