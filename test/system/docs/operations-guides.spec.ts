@@ -44,7 +44,7 @@ const COMPLETIONS = {
   'backup forget': '<location>',
   'backup status': '/backups/prod',
   'bucket remove': 'sites',
-  'cluster report': '--output report.json',
+  'cluster report': '--file report.json',
   'delete --force': 'project acme/shop -n prod',
   edit: 'resource acme/db-1 -n prod',
   'job show': '<jobId>',
