@@ -86,6 +86,12 @@ const known = (node: ProjectedNode): Promise<unknown> =>
     return (await node.sql('SELECT FROM schema_node WHERE fits')).length > 0;
   });
 
+/** The tables are live before the automatic job that has built them has saved its final state. */
+async function untilBuilt(node: ProjectedNode): Promise<void> {
+  await node.settled();
+  await eventually('the first build ends', () => !node.projections.jobs.isBusy('node_load'));
+}
+
 /** Computes the expected sums from the records, independently of the code under test. */
 function expected(): object[] {
   const sums = new Map<string, [records: bigint, weight: bigint, disks: bigint]>();
@@ -150,7 +156,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
   it('are rebuilt from the log and from a snapshot', async () => {
     const node = start();
     node.work(1, 900);
-    await node.settled();
+    await untilBuilt(node);
     for (const source of ['log', 'snapshot'] as const) {
       const options = { source, throttle: null, activate: true, compareWithLive: true };
       const job = await node.projections.jobs.rebuild('node_load', options);
@@ -166,7 +172,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
   it('are verified: manual changes are reported, and a rebuild fixes them', async () => {
     const node = start();
     node.work(1, 600);
-    await node.settled();
+    await untilBuilt(node);
     const { jobs } = node.projections;
     const at = `node = 'node-1' AND partition = 2`;
     await node.sql(`UPDATE node_load_v1 SET weight = weight + 4294967296 WHERE ${at};
