@@ -182,7 +182,8 @@ describe('a job goes on and reports', () => {
     );
     await beforeCopy('(version)', `RAISE 'no room' USING ERRCODE = '53400'`);
     const statement = 'CREATE INDEX ON "resource_v2" USING btree (version)';
-    const report = { lostIndexes: [{ name: 'a', statement, cause: '53400: no room' }] };
+    const cause = '53400: PostgreSQL reports an error: no room';
+    const report = { lostIndexes: [{ name: 'a', statement, cause }] };
     expect(await prepare()).toMatchObject({ state: 'ready', report });
     expect(node.troubles).toEqual([expect.stringContaining(statement)]);
     expect(await run('activate')).toMatchObject({ state: 'done', report });
