@@ -25,6 +25,7 @@ const OLDEST_USABLE: Ranges = { rxjs: '7.2.0' };
 const companionsOf = (name: string, ranges: Ranges): Ranges => ({
   ...(name === '@metad/client' && {
     '@nestjs/platform-express': ranges['@nestjs/core'] ?? '*',
+    '@nestjs/terminus': ranges['@nestjs/core'] ?? '*',
     '@nestjs/typeorm': ranges['@nestjs/core'] ?? '*',
   }),
   '@nestjs/testing': ranges['@nestjs/core'] ?? '*',
