@@ -130,7 +130,6 @@ describeWith(missing, 'metactl cluster report', () => {
   });
 
   it('holds no secret and no record, although the replies and their errors do', async () => {
-    await metactl('secret activate');
     await cluster.admin('_any', 'kind.apply', { written: ACCOUNT });
     await cluster.client.command('PutAccount', { name: MARK, plan: MARK, password: MARK });
     await assign('first');
