@@ -7,20 +7,21 @@ export type ValueCounts = ReadonlyMap<string, number>;
 export const formatValueCount = (count: number): string =>
   `${count} ${count === 1 ? 'value' : 'values'}`;
 
+export const describeNeededKey = (id: string, active: string | null, counts: ValueCounts): string =>
+  id === active
+    ? `the active field key ${id}`
+    : `the field key ${id}, which seals ${formatValueCount(counts.get(id) ?? 0)}`;
+
 /** Lists the members that have answered and lack the active key or a key of current values. */
 export function findMissingKeys(
   { active, members }: SecretStatusReply,
   counts: ValueCounts = new Map(),
 ): string[] {
   const needed = new Set([...(active === null ? [] : [active]), ...counts.keys()]);
-  const describe = (id: string): string =>
-    id === active
-      ? `the active field key ${id}`
-      : `the field key ${id}, which seals ${formatValueCount(counts.get(id) ?? 0)}`;
   return members.flatMap(({ node, keys }) =>
     [...needed]
       .filter((id) => keys?.includes(id) === false)
-      .map((id) => `${node} lacks ${describe(id)}`),
+      .map((id) => `${node} lacks ${describeNeededKey(id, active, counts)}`),
   );
 }
 

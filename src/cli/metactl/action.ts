@@ -84,6 +84,9 @@ export function subcommandWithRequestTimeout<F extends FlagDefinitions>(
   return { ...action, run };
 }
 
+/** Returns the timeout among the flags of a `subcommandWithRequestTimeout`. */
+export const timeoutOf = (flags: object): number => (flags as { readonly timeout: number }).timeout;
+
 /** Returns a signal that aborts on SIGINT or SIGTERM, for subcommands that run until Ctrl-C. */
 export function createInterruptSignal(): AbortSignal {
   const interrupted = new AbortController();

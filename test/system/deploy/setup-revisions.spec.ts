@@ -1,11 +1,13 @@
 // @covers src/cli/setup src/admin/setup-revision-tracker.ts src/cli/metactl/cluster/check-setup.ts
+// @covers src/cli/metactl/cluster/removed-field-keys.ts
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { connect, nkeyAuthenticator } from '@nats-io/transport-node';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { TestSetup } from '../../fixtures/cli/setup-folder.js';
-import { eventually } from '../../fixtures/eventually.js';
+import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { installTimeoutMs } from '../../fixtures/packages.js';
 import { testPort } from '../../fixtures/ports.js';
@@ -32,17 +34,41 @@ async function restart(program = currentBuild.metad) {
 }
 
 /** Returns the exit code and the output. */
-async function check(line: string) {
+async function metactl(line: string) {
   const context = join(folder.root, 'setup/admin/metad.json');
-  const args = [currentBuild.metactl, 'check', ...line.split(' '), '--context', context];
+  const args = [currentBuild.metactl, ...line.split(' '), '--context', context];
   const result = await promisify(execFile)(process.execPath, args, { cwd: folder.root }).catch(
     (error) => error,
   );
   return `${result.code ?? 0} ${result.stdout}${result.stderr}`;
 }
 
+const check = (line: string) => metactl(`check ${line}`);
+const succeeds = async (line: string) => expect(await metactl(line)).toMatch(/^0 /);
 const OK = '0 ok: setup\n';
 const passes = async (line = 'setup setup') => expect(await check(`${line} --within 1m`)).toBe(OK);
+
+const installedKeys = () => folder.read('etc/metad/field-keys').trim().split('\n');
+
+/** Leaves only the given field keys in the folder, and runs the check that `metad setup` then prints. */
+function checkRemovalOfAllBut(...keys: string[]) {
+  const list = `field-keys: ${JSON.stringify(keys)}\n`;
+  folder.replace('setup/secrets.yaml', /^field-keys:.*\n(?: .*\n)*/m, list);
+  const [printed] = folder.begin('update').commands;
+  return check(`setup setup ${/--revision \d+/.exec(printed)[0]}`);
+}
+
+/** Leaves the values sealed with their old key, as an interrupted `metactl secret rotate` does. */
+async function activateLastKey() {
+  const connection = await connect({
+    servers: JSON.parse(folder.read('setup/admin/metad.json')).url,
+    authenticator: nkeyAuthenticator(Buffer.from(folder.read('setup/admin/admin.nk').trim())),
+  });
+  const reply = await connection
+    .request('metad.v1.admin.n1.secret.activate', '{}', { timeout: patienceMs })
+    .finally(() => connection.close());
+  expect(reply.json()).toMatchObject({ changed: true });
+}
 
 describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup', () => {
   beforeAll(async () => {
@@ -118,6 +144,31 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
     expect(await check('setup copy --copy-only')).toMatch(/^7 .*is older or has forked/);
     folder.run('add-bucket sites', 'copy');
     expect(await check('setup copy --copy-only')).toMatch(/^7 .*has another revision 6/);
+  });
+
+  it('fails before the removal of a field key that is active or seals a value', async () => {
+    const fields = '{ password: { type: text, secret: true } }';
+    folder.write('login.yaml', `{ kind: login, about: A login, key: [name], fields: ${fields} }`);
+    await succeeds('kind apply -f login.yaml');
+    await succeeds('cmd PutLogin -n prod --set name=a password=sealed');
+    const [unused, , used] = installedKeys();
+
+    expect(await checkRemovalOfAllBut(unused)).toMatch(
+      /^7 degraded: the folder lacks the active field key \w{8}, so do not install it: copy the key/,
+    );
+    // The key is put back, as the message says. The remaining key seals nothing, and stays removed.
+    expect(await checkRemovalOfAllBut(unused, used)).toBe(OK);
+
+    folder.run('rotate field-key');
+    folder.install();
+    await passes();
+    await activateLastKey();
+    expect(await checkRemovalOfAllBut(installedKeys()[2])).toMatch(
+      /^7 degraded: the folder lacks the field key \w{8}, which seals 1 value, so do not install it/,
+    );
+    await succeeds('secret rotate');
+    folder.install();
+    await passes();
   });
 
   it.each([

@@ -4,11 +4,14 @@ import { parseJson } from '@metad/foundation';
 import { revisionReportSchema } from '../../../config/revision-stamp.js';
 import { FILE_BYTES_MAX, readTextFile } from '../../../files/text-file.js';
 import { UsageError } from '../../errors.js';
+import { SetupFolder } from '../../setup/folder.js';
 import { REVISIONS_PATH, revisionsSchema, type Revisions } from '../../setup/revisions.js';
-import { subcommandWithRequestTimeout } from '../action.js';
+import { subcommandWithRequestTimeout, timeoutOf } from '../action.js';
 import { booleanFlag, integerFlag, timeSpanFlag } from '../flags.js';
+import { connectSecretCluster } from '../secrets/secret-cluster.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { printCheckResult } from './check.js';
+import { findRemovedKeysInUse } from './removed-field-keys.js';
 import { findCopyProblem, findSetupProblems, type MemberRevision } from './setup-problems.js';
 
 const pollMs = 500;
@@ -30,7 +33,8 @@ const FLAGS = {
 
 export const checkSetupRevisions = subcommandWithRequestTimeout(
   FLAGS,
-  async (session, { revision, copyOnly, within = 0 }, path?: string) => {
+  async (session, flags, path?: string) => {
+    const { revision, copyOnly, within = 0 } = flags;
     if (path === undefined && (revision !== undefined || copyOnly))
       throw new UsageError('--revision and --copy-only need the folder of the set-up');
     const folder = path === undefined ? null : readRevisions(path);
@@ -49,8 +53,14 @@ export const checkSetupRevisions = subcommandWithRequestTimeout(
       await sleep(pollMs);
       problems = await findProblems();
     }
-    if (problems.length > 0 && revision !== undefined) problems.push(HOW_TO_REVOKE);
-    printCheckResult(session, 'setup', problems);
+    const cluster = connectSecretCluster(session, timeoutOf(flags));
+    const keyProblems =
+      path === undefined || copyOnly
+        ? []
+        : await findRemovedKeysInUse(new SetupFolder(path), cluster);
+    const mayRevoke = revision !== undefined && keyProblems.length === 0;
+    if (problems.length > 0 && mayRevoke) problems.push(HOW_TO_REVOKE);
+    printCheckResult(session, 'setup', [...keyProblems, ...problems]);
   },
 );
 

@@ -1,6 +1,6 @@
 import type { MemberKeys } from '@metad/contract';
 import { CheckFailedError } from '../../errors.js';
-import { subcommandWithRequestTimeout } from '../action.js';
+import { subcommandWithRequestTimeout, timeoutOf } from '../action.js';
 import { integerFlag } from '../flags.js';
 import { ProgressBar } from '../../progress-bar.js';
 import { fieldColumns } from '../output/table.js';
@@ -11,8 +11,6 @@ import { connectSecretCluster } from './secret-cluster.js';
 
 /** The default timeout, which outlasts an election and an activation's wait for older commands. */
 const timeoutMsDefault = 60_000;
-
-const timeoutOf = (flags: object): number => (flags as { readonly timeout: number }).timeout;
 
 export const showSecretStatus = subcommandWithRequestTimeout(
   {},

@@ -1,0 +1,28 @@
+/** Finds out whether the cluster still needs a field key that a pending change of a set-up removes. */
+import { describeNeededKey } from '../../../admin/health/field-key-problems.js';
+import { parseKeyFile } from '../../../secrets/key-file.js';
+import { SECRETS_PATH, type SetupFolder } from '../../setup/folder.js';
+import { countValues } from '../secrets/key-usage.js';
+import type { SecretCluster } from '../secrets/secret-cluster.js';
+
+/** The count reads all records that have a secret field, so the cluster is asked only while a removal is pending. */
+export async function findRemovedKeysInUse(
+  folder: SetupFolder,
+  cluster: SecretCluster,
+): Promise<string[]> {
+  if (!folder.readPending().some(({ revokingFiles }) => revokingFiles.includes('field-keys')))
+    return [];
+  const keys = parseKeyFile(folder.readSetup().secrets['field-keys'].join('\n'), 'field-keys');
+  const { active, members } = await cluster.status();
+  const lost = [...new Set(members.flatMap((member) => member.keys ?? []))].filter(
+    (id) => !keys.some((key) => key.id === id),
+  );
+  if (lost.length === 0) return [];
+  const counts = await countValues(cluster, () => {});
+  return lost
+    .filter((id) => id === active || counts.has(id))
+    .map(
+      (id) =>
+        `the folder lacks ${describeNeededKey(id, active, counts)}, so do not install it: copy the key from a node's key file back into ${SECRETS_PATH}, and run metad setup update`,
+    );
+}
