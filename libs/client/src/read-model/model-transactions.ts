@@ -60,7 +60,7 @@ export class ModelTransactions {
     return this.lockWaits.values().next().value ?? null;
   }
 
-  run<Result>(
+  async run<Result>(
     dataSource: DataSource,
     work: (manager: EntityManager) => Promise<Result>,
     options: Pick<TransactionOptions, 'endsPeersAfterMs' | 'isQuiet'> = {},

@@ -4,8 +4,9 @@ import { describe, expect, it } from '@jest/globals';
 import { Controller, Get, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { TypeOrmModule } from '@nestjs/typeorm';
-import { MetadataClientModule } from '@metad/client/nest';
+import { METADATA_CLIENT, MetadataClientModule } from '@metad/client/nest';
 import { InjectReadModel, MetadataReadModelModule } from '@metad/client/read-model';
+import { DataSource } from 'typeorm';
 import { eventually } from '../../../fixtures/eventually.js';
 import { historyModel, rowsOf, useModelRig } from './model-rig.js';
 
@@ -88,4 +89,13 @@ it('ends the waits that would keep HTTP from draining', async () => {
   const reasons = (await waits).map((one: any) => one.reason?.message);
   open();
   expect(reasons).toEqual(Array(2).fill('read model moves has stopped'));
+});
+
+it('closes the client although the application has already closed the data source', async () => {
+  const moves = await rig.start(historyModel());
+  await moves.ready();
+  await moves.app.get(DataSource).destroy();
+  const client = moves.app.get(METADATA_CLIENT);
+  await rig.stop(moves);
+  await expect(client.command('PutCell', { cell: 'a', slots: 1 })).rejects.toThrow('closed');
 });
