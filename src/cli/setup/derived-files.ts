@@ -1,7 +1,8 @@
 /** Renders every file that is derived from a set-up. The same set-up always gives the same files. */
 import { renderBrokerFiles, type BrokerOptions } from './broker-file.js';
 import { renderClientFiles } from './client-files.js';
-import { parseDatabaseUrl, renderDatabaseScript } from './database.js';
+import { renderDatabaseScript } from './database-script.js';
+import { parseDatabaseUrl } from './database.js';
 import { renderKubernetesFiles } from './kubernetes-files.js';
 import { renderMonitoringFiles } from './monitoring-files.js';
 import { loginsOf, publicKeyOf } from './secrets.js';

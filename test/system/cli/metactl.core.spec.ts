@@ -7,6 +7,7 @@ import type { EmbeddedBroker } from '../../../tools/dev-cluster/index.js';
 import { FakeService } from '../../fixtures/cli/fake-service.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import type { MetactlRun } from '../../fixtures/cli/metactl.js';
+import { installTimeoutMs, runIn, tarballOf } from '../../fixtures/packages.js';
 
 let broker: EmbeddedBroker;
 let service: FakeService;
@@ -259,3 +260,14 @@ describe('metactl', () => {
     expect(await metactl(...words)).toMatchObject({ code: 1, err: expect.stringMatching(said) });
   });
 });
+
+// Packing fails if any subcommand imports a package of the server.
+it(
+  'runs from its own package, which has no dependencies',
+  async () => {
+    runIn(folder, 'tar', ['-xzf', await tarballOf('metactl')]);
+    const help = runIn(folder, process.execPath, ['package/metactl.mjs', 'check', '--help']);
+    expect(help).toContain('setup [<folder>]');
+  },
+  installTimeoutMs,
+);
