@@ -634,7 +634,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'setup [<folder>]',
-        'check that every member uses the files that are installed for it; with the folder of metad setup, also check that these are the latest files of that folder',
+        'check that every member uses the files that are installed for it; with the folder of metad setup, also check that these are the latest files of that folder, and that no pending change removes a field key that is in use',
         from(() => import('./cluster/check-setup.js'), 'checkSetupRevisions'),
       ],
     ],

@@ -117,7 +117,10 @@ describe.each([
     expectCheck('rotate database-password', 2);
     folder.run('rotate field-key');
     folder.replace('setup/secrets.yaml', /(?<=^field-keys:\n).*\n/m, '');
-    expectCheck('update', 4);
+    const { commands, text } = folder.run('update');
+    expect(commands[0]).toEqual(checkOf(4));
+    expect(text).toContain('Do not skip this check');
+    expect(text).not.toContain('revoke anyway');
   });
 
   it('begins with the check if it removes an authority', () => {

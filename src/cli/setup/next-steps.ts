@@ -69,9 +69,12 @@ export class NextSteps {
     if (change.requiredRevision !== null) {
       const hasSafeBrokerStep =
         this.hasChanged(/^broker\.conf$/) && !change.revokingFiles.includes('broker.conf');
+      const otherwise = change.revokingFiles.includes('field-keys')
+        ? 'Do not skip this check, and do not go on while it reports a field key, because nobody can read the values of a lost key.'
+        : 'To revoke anyway, go on; whatever still uses the revoked value is locked out until it has the new one.';
       return [
         check(`--revision ${change.requiredRevision} --within ${SETTLING_TIME[setup.target]}`),
-        `Go on only if the check passes, because the next steps revoke a secret, a login or an authority. If the check names a member that is behind, ${hasSafeBrokerStep ? 'update the brokers and then ' : ''}give that member its files, and repeat the check. The check does not see your services. To revoke anyway, go on; whatever still uses the revoked value is locked out until it has the new one.`,
+        `Go on only if the check passes, because the next steps revoke a secret, a login or an authority. If the check names a member that is behind, ${hasSafeBrokerStep ? 'update the brokers and then ' : ''}give that member its files, and repeat the check. The check does not see your services. ${otherwise}`,
       ];
     }
     // Under systemd, install.sh refuses a fork. Nothing keeps kubectl from replacing the keys of another copy.

@@ -19,7 +19,7 @@ import {
   releaseNamed,
 } from '../../fixtures/releases.js';
 
-// Runs `metactl check setup` against one node that has its files from install.sh. The suite of the maintenance
+// Runs `metactl check setup` against nodes that have their files from install.sh. The suite of the maintenance
 // page does so with several machines. Each test continues where the one before has ended.
 
 const { commit } = releaseNamed('0.9');
@@ -55,7 +55,7 @@ function checkRemovalOfAllBut(...keys: string[]) {
   const list = `field-keys: ${JSON.stringify(keys)}\n`;
   folder.replace('setup/secrets.yaml', /^field-keys:.*\n(?: .*\n)*/m, list);
   const [printed] = folder.begin('update').commands;
-  return check(`setup setup ${/--revision \d+/.exec(printed)[0]}`);
+  return check(`setup setup ${/--revision \d+/.exec(printed)[0]} --timeout ${patienceMs}`);
 }
 
 /** Leaves the values sealed with their old key, as an interrupted `metactl secret rotate` does. */
@@ -70,17 +70,30 @@ async function activateLastKey() {
   expect(reply.json()).toMatchObject({ changed: true });
 }
 
+/** Writes and installs a set-up with the given nodes, and starts its broker. */
+async function setUp(...names: string[]) {
+  folder = new TestSetup();
+  const clientPort = await testPort();
+  const nodes = names.map((name, index) => `${name}=localhost:${8080 + index}`).join(',');
+  folder.init({ nodes, broker: `nats://127.0.0.1:${clientPort}` });
+  const own = 'DATABASE_URL_FILE: null, METAD_HTTP_PORT: 0, METAD_FOUNDING_GUARD: null';
+  folder.replace('setup/setup.yaml', /^settings: .*/m, `settings: { ${own} }`);
+  folder.run('update');
+  for (const name of names) folder.install({ node: name });
+  const settings = 'include setup/broker.conf';
+  broker = await NatsServer.start({ name: 'nats', directory: folder.root, clientPort, settings });
+}
+
+async function writeSecretValue() {
+  const fields = '{ password: { type: text, secret: true } }';
+  folder.write('login.yaml', `{ kind: login, about: A login, key: [name], fields: ${fields} }`);
+  await succeeds('kind apply -f login.yaml');
+  await succeeds('cmd PutLogin -n prod --set name=a password=sealed');
+}
+
 describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup', () => {
   beforeAll(async () => {
-    folder = new TestSetup();
-    const clientPort = await testPort();
-    folder.init({ nodes: 'n1=localhost', broker: `nats://127.0.0.1:${clientPort}` });
-    const own = 'DATABASE_URL_FILE: null, METAD_HTTP_PORT: 0, METAD_FOUNDING_GUARD: null';
-    folder.replace('setup/setup.yaml', /^settings: .*/m, `settings: { ${own} }`);
-    folder.run('update');
-    folder.install();
-    const settings = 'include setup/broker.conf';
-    broker = await NatsServer.start({ name: 'nats', directory: folder.root, clientPort, settings });
+    await setUp('n1');
     await restart((await buildRelease(commit)).metad);
   }, installTimeoutMs);
 
@@ -147,10 +160,7 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
   });
 
   it('fails before the removal of a field key that is active or seals a value', async () => {
-    const fields = '{ password: { type: text, secret: true } }';
-    folder.write('login.yaml', `{ kind: login, about: A login, key: [name], fields: ${fields} }`);
-    await succeeds('kind apply -f login.yaml');
-    await succeeds('cmd PutLogin -n prod --set name=a password=sealed');
+    await writeSecretValue();
     const [unused, , used] = installedKeys();
 
     expect(await checkRemovalOfAllBut(unused)).toMatch(
@@ -177,5 +187,44 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
     ['setup setup --revision 99', 'has no revision 99'],
   ])('rejects check %s', async (line, message) => {
     expect(await check(line)).toContain(message);
+  });
+});
+
+describeWith(missingNatsServer(), 'the removal of a field key from three nodes', () => {
+  const names = ['n1', 'n2', 'n3'];
+  let nodes: ProcessUnderTest[] = [];
+
+  beforeAll(async () => {
+    await setUp(...names);
+    folder.run('rotate field-key');
+    for (const name of names) folder.install({ node: name });
+    nodes = names
+      .map((name) => folder.readSettings(`etc/metad/${name}.env`))
+      .map((settings) => new ProcessUnderTest(currentBuild.metad, ['serve'], settings));
+    await Promise.all(nodes.map((one) => one.says(/"msg":"ready"/)));
+    await eventually('the cluster is healthy', async () => /^0 /.test(await check('health')));
+    await writeSecretValue();
+  }, installTimeoutMs);
+
+  afterAll(async () => {
+    await Promise.all(nodes.map((one) => one.kill()));
+    await broker?.stop();
+    folder.close();
+  });
+
+  it('names the key and the member that is down, and does not offer to revoke anyway', async () => {
+    await nodes[2].stop();
+    const result = await checkRemovalOfAllBut(installedKeys()[0]);
+    expect(result).toMatch(/^7 degraded: the folder lacks the active field key .*; n3 is down/);
+    expect(result).not.toContain('revoke anyway');
+  });
+
+  it('names the members that are down if the cluster has no leader', async () => {
+    await nodes[1].stop();
+    const result = await check('setup setup --revision 3');
+    expect(result).toMatch(
+      /^7 degraded: the folder removes a field key, and the cluster cannot tell .*; n2 is down.*; n3 is down/,
+    );
+    expect(result).not.toContain('revoke anyway');
   });
 });

@@ -1,6 +1,7 @@
 /** Finds out whether the cluster still needs a field key that a pending change of a set-up removes. */
 import { describeNeededKey } from '../../../admin/health/field-key-problems.js';
 import { parseKeyFile } from '../../../secrets/key-file.js';
+import { isUnavailable } from '../../errors.js';
 import { SECRETS_PATH, type SetupFolder } from '../../setup/folder.js';
 import { countValues } from '../secrets/key-usage.js';
 import type { SecretCluster } from '../secrets/secret-cluster.js';
@@ -13,9 +14,25 @@ export async function findRemovedKeysInUse(
   if (!folder.readPending().some(({ revokingFiles }) => revokingFiles.includes('field-keys')))
     return [];
   const keys = parseKeyFile(folder.readSetup().secrets['field-keys'].join('\n'), 'field-keys');
+  const keptIds = keys.map(({ id }) => id);
+  try {
+    return await findOtherKeysInUse(keptIds, cluster);
+  } catch (error) {
+    // An error would hide the other problems, which name the members that are down.
+    if (!isUnavailable(error)) throw error;
+    return [
+      `the folder removes a field key, and the cluster cannot tell whether the key is in use (${(error as Error).message}), so do not install the folder yet`,
+    ];
+  }
+}
+
+async function findOtherKeysInUse(
+  keptIds: readonly string[],
+  cluster: SecretCluster,
+): Promise<string[]> {
   const { active, members } = await cluster.status();
   const lost = [...new Set(members.flatMap((member) => member.keys ?? []))].filter(
-    (id) => !keys.some((key) => key.id === id),
+    (id) => !keptIds.includes(id),
   );
   if (lost.length === 0) return [];
   const counts = await countValues(cluster, () => {});
