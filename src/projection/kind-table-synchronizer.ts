@@ -78,6 +78,8 @@ export class KindTableSynchronizer {
   private readonly suspected = new WeakSet<ProjectionDefinition>();
   /** The definitions that could not be opened, for another reason than a lock. */
   private readonly unopenable = new WeakSet<ProjectionDefinition>();
+  /** The definitions that are not open yet, and for which the earlier jobs have been cancelled. */
+  private readonly prepared = new WeakSet<ProjectionDefinition>();
   /** The projections whose views could not be replaced yet. Queries read their tables instead. */
   private readonly viewsBehind = new Set<string>();
   readonly viewWaits: ViewWaitMonitor;
@@ -235,7 +237,9 @@ export class KindTableSynchronizer {
     const { name } = definition;
     const before = this.opened.get(name);
     if (before && serializeTableDefinitions(before) !== serializeTableDefinitions(definition)) {
-      await jobs.abandon(name);
+      // A repeated attempt must not cancel the rebuild that has begun since the first attempt.
+      if (!this.prepared.has(definition)) await jobs.abandon(name);
+      this.prepared.add(definition);
       // Opening may wait for the view, and the old table must not skip a new field meanwhile.
       const old = processor.versions.find((version) => version.name === name);
       if (
@@ -262,6 +266,7 @@ export class KindTableSynchronizer {
     if (found) await this.checkView(definition);
     this.opened.set(name, definition);
     this.suspected.delete(definition);
+    this.prepared.delete(definition);
     // If the kind has changed meanwhile, the synchronization for that change may already be over,
     // and this call may have undone it.
     if (!this.isCurrent(definition)) this.follow();

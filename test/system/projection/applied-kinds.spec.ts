@@ -7,6 +7,7 @@ import { KnownKinds } from '../../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import {
+  fromLog,
   ProjectedNode,
   type ProjectedNodeOptions,
 } from '../../fixtures/projection/projected-node.js';
@@ -222,6 +223,37 @@ describe('a kind that changes', () => {
       'projection gpu_pool failed on GpuPoolChanged of eu/new: ' + lacks,
     ]);
     await node.proven();
+  });
+
+  it('keeps its rebuild while the node retries to open its tables', async () => {
+    kinds = new KnownKinds();
+    apply(pool);
+    begin();
+    put('a');
+    await node.proven();
+    // Opening the tables with the new declaration marks the previous version as outdated. The trigger
+    // rejects that until a job has begun, and then twice more.
+    await node.finished(await node.projections.jobs.rebuild('gpu_pool', fromLog));
+    await node.sql(`DELETE FROM projection_job; CREATE SEQUENCE attempts;
+      CREATE FUNCTION fail_to_open() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        IF NOT EXISTS (SELECT FROM projection_job) OR nextval('attempts') <= 2
+        THEN RAISE lock_not_available; END IF;
+        RETURN NEW;
+      END $$;
+      CREATE TRIGGER failing BEFORE UPDATE ON projection_version
+        FOR EACH ROW WHEN (NEW.state = 'outdated') EXECUTE FUNCTION fail_to_open()`);
+    const release = await holdBuilding();
+    apply(grown);
+    await eventually('the tables are open', async () => {
+      return (await node.sql('SELECT FROM attempts WHERE last_value > 2')).length > 0;
+    });
+    await release();
+    put('b', { model: 'x' });
+    await shown();
+    expect(await pools({ model: 'x' })).toEqual(['b']);
+    await node.proven();
+    const rebuilds = (await node.projections.jobs.list()).filter(({ kind }) => kind === 'rebuild');
+    expect(rebuilds).toMatchObject([{ state: 'done', options: { source: 'snapshot' } }]);
   });
 
   it('is updated on a node that was down during the change', async () => {
