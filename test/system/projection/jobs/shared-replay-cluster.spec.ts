@@ -19,11 +19,13 @@ const except = (excluded, names = FILLED) => names.filter((name) => name !== exc
 const EQUAL = { state: 'done', report: { verification: { equal: true } } };
 const disk = { kind: 'disk', about: 'Disks', key: ['name'], fields: { gb: { type: 'integer' } } };
 
-/** While `held` has a row, rebuilds from the log must retry their batches. `retries` counts those. */
+/** While `held` has a row, requested rebuilds must retry their batches. `retries` counts those. */
 const HOLD_SQL = `CREATE TABLE public.held (); CREATE SEQUENCE public.retries;
   CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET search_path FROM CURRENT AS $$ BEGIN
-    IF NEW.index > 0 AND EXISTS (SELECT FROM public.held, projection_version v WHERE
-      (v.projection, v.version, v.state, v.source) = (NEW.projection, NEW.version, 'building', 'log'))
+    IF NEW.index > 0 AND EXISTS (SELECT FROM public.held, projection_version v
+      JOIN projection_job j USING (projection, version)
+      WHERE (projection, version, v.state, j.state) = (NEW.projection, NEW.version, 'building', 'running')
+        AND j.options->'isAutomatic' IS NULL)
     THEN PERFORM nextval('public.retries'); RAISE serialization_failure; END IF;
     RETURN NEW;
   END $$;
@@ -45,6 +47,8 @@ describe.each([
   let node: string;
   let names: string[];
   let written = 0;
+  /** The projections that each request of the latest run of metactl has named. */
+  let requests: string[][] = [];
   const load = { isOver: false, ended: Promise.resolve() };
 
   const sql = (text) => cluster.rows(node, text);
@@ -108,6 +112,14 @@ describe.each([
     await sql(HOLD_SQL);
     await cluster.start(...cluster.nodes);
     await cluster.settled();
+    for (const verb of ['rebuild', 'verify'])
+      cluster.nats.subscribe(`${cluster.broker.prefix}.admin.${node}.projection.${verb}`, {
+        callback: (_error, message) => {
+          const { name, with: others = [] } = message.json();
+          requests.push([name, ...others]);
+        },
+      });
+    await cluster.nats.flush();
   });
   afterAll(() => cluster.close());
 
@@ -119,7 +131,7 @@ describe.each([
   });
   afterEach(async () => {
     load.isOver = true;
-    await load.ended;
+    await Promise.all([load.ended, releaseRebuilds()]);
   });
 
   async function countReplays(reader: string) {
@@ -141,28 +153,42 @@ describe.each([
     }
   }
 
-  async function metactl(line: string) {
+  /**
+   * Runs jobs that must prove their tables equal, and returns the sizes of their groups. There is
+   * one group, unless a busy node runs out of time to start jobs, and metactl requests the rest.
+   */
+  async function metactl(line: string, wanted = names) {
+    requests = [];
     const { out } = await cluster.metactl(['projection', ...line.split(' '), '--node', node]);
-    return JSON.parse(out).jobs;
+    const { jobs } = JSON.parse(out);
+    expect(jobs).toHaveLength(wanted.length);
+    expectEqual(jobs, wanted);
+    await cluster.nats.flush();
+    expect(requests[0]).toEqual(wanted);
+    // If the node rejected a group, metactl would request its first job again, alone.
+    expect(new Set(requests.map(([first]) => first)).size).toBe(requests.length);
+    return requests.map(({ length }, at) => length - (requests[at + 1]?.length ?? 0));
   }
 
-  /** Runs jobs that must prove their tables equal, and returns the number of their replays. */
+  /** Like `metactl`, but returns the number of replays per group. */
   async function run(line: string, wanted = names) {
     const reader = line.startsWith('rebuild') ? 'rebuild' : 'other';
     const before = await countReplays(reader);
-    const jobs = await metactl(line);
-    expect(jobs).toHaveLength(wanted.length);
-    expectEqual(jobs, wanted);
-    return (await countReplays(reader)) - before;
+    const groups = await metactl(line, wanted);
+    return ((await countReplays(reader)) - before) / groups.length;
   }
 
-  /** Rebuilds `FILLED`, and returns the ended jobs. It polls them only after `meanwhile`. */
+  /** Rebuilds `FILLED`, and returns the ended jobs. It runs `meanwhile` when all have started. */
   async function rebuildFilled(meanwhile?) {
-    const request = { name: 'history', with: except('history') };
-    const first = await cluster.admin(node, 'projection.rebuild', request);
-    const ids = [first, ...first.with].map(({ jobId }) => jobId);
+    const ids = [];
+    while (ids.length < FILLED.length) {
+      const [name, ...others] = FILLED.slice(ids.length);
+      const first = await cluster.admin(node, 'projection.rebuild', { name, with: others });
+      const started = [first, ...first.with].filter(({ error }) => error?.code !== 'OVERLOADED');
+      ids.push(...started.map(({ jobId }) => jobId));
+    }
     expect(ids).not.toContain(undefined);
-    await meanwhile;
+    await meanwhile?.();
     return eventually('the rebuilds have ended', async () => {
       const { items } = await cluster.admin(node, 'job.list');
       const jobs = items.filter(({ jobId }) => ids.includes(jobId));
@@ -170,20 +196,27 @@ describe.each([
     });
   }
 
-  /** Runs `action` while all the rebuilds of `start` are in their replay. Returns the ended jobs. */
-  async function duringReplay(action, start = rebuildFilled, count = FILLED.length) {
-    await sql(`INSERT INTO public.held DEFAULT VALUES; ALTER SEQUENCE public.retries RESTART`);
-    const act = async () => {
-      await eventually('a batch is held', async () => {
-        return (await sql('SELECT FROM public.retries WHERE is_called')).length > 0;
-      });
-      const running = `SELECT FROM projection_job WHERE kind = 'rebuild' AND state = 'running'`;
-      expect(await sql(running)).toHaveLength(count);
+  const holdRebuilds = () =>
+    sql(`INSERT INTO public.held DEFAULT VALUES; ALTER SEQUENCE public.retries RESTART`);
+  const releaseRebuilds = () => sql('DELETE FROM public.held');
+
+  /** Waits until a batch is held, and returns the number of running rebuilds. */
+  async function countHeldRebuilds() {
+    await eventually('a batch is held', async () => {
+      return (await sql('SELECT FROM public.retries WHERE is_called')).length > 0;
+    });
+    const running = `SELECT FROM projection_job WHERE kind = 'rebuild' AND state = 'running'`;
+    return (await sql(running)).length;
+  }
+
+  /** Runs `action` while the rebuilds of `FILLED` are in their replay. Returns the ended jobs. */
+  async function duringReplay(action) {
+    await holdRebuilds();
+    return rebuildFilled(async () => {
+      expect(await countHeldRebuilds()).toBe(FILLED.length);
       await action();
-    };
-    const acting = act().finally(() => sql('DELETE FROM public.held'));
-    const [jobs] = await Promise.all([start(acting), acting]);
-    return jobs;
+      await releaseRebuilds();
+    });
   }
 
   const waitForTargets = (targets) =>
@@ -196,7 +229,9 @@ describe.each([
   // This test comes first, because a node without a replica caches the entries of an earlier job
   // for some seconds, and then needs no replay at all.
   it('replay each partition once', async () => {
-    expect(await run('rebuild --all')).toBe(PARTITIONS);
+    const replays = await run('rebuild --all');
+    expect(replays).toBeLessThanOrEqual(PARTITIONS);
+    expect(replays * requests.length).toBeGreaterThanOrEqual(PARTITIONS);
     // A snapshot is restored once for its records, and once for the entries after it.
     expect(await run('rebuild --current', except('history', names))).toBeLessThanOrEqual(
       2 * PARTITIONS,
@@ -269,13 +304,9 @@ describe.each([
   it('rebuild together under a throttle', async () => {
     // With their own tables, the nodes rebuild one projection at a time for --all-nodes.
     const line = `rebuild --all --throttle 2000${settings.METAD_TABLES ? '' : ' --all-nodes'}`;
-    expectEqual(
-      await duringReplay(
-        () => undefined,
-        () => metactl(line),
-        names.length,
-      ),
-      names,
-    );
+    await holdRebuilds();
+    const counting = countHeldRebuilds().finally(releaseRebuilds);
+    const [groups, held] = await Promise.all([metactl(line), counting]);
+    expect(held).toBe(groups[0]);
   });
 });
