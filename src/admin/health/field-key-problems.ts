@@ -12,14 +12,19 @@ export const describeNeededKey = (id: string, active: string | null, counts: Val
     ? `the active field key ${id}`
     : `the field key ${id}, which seals ${formatValueCount(counts.get(id) ?? 0)}`;
 
-/** Lists the members that have answered and lack the active key or a key of current values. */
+/** Returns the ids of the active key and of the keys of current values. */
+export const listNeededKeys = (active: string | null, counts: ValueCounts): string[] => [
+  ...new Set([...(active === null ? [] : [active]), ...counts.keys()]),
+];
+
+/** Lists the members that have answered and lack a needed key. */
 export function findMissingKeys(
   { active, members }: SecretStatusReply,
   counts: ValueCounts = new Map(),
 ): string[] {
-  const needed = new Set([...(active === null ? [] : [active]), ...counts.keys()]);
+  const needed = listNeededKeys(active, counts);
   return members.flatMap(({ node, keys }) =>
-    [...needed]
+    needed
       .filter((id) => keys?.includes(id) === false)
       .map((id) => `${node} lacks ${describeNeededKey(id, active, counts)}`),
   );

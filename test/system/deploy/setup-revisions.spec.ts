@@ -106,7 +106,7 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
   it('names a node of release 0.9, which starts with the new files', async () => {
     expect(node.text).not.toContain('configuration warning');
     expect(await check('setup setup --revision 2')).toMatch(
-      /^7 degraded: n1 runs release 0\.9\.0, .*; to revoke anyway, skip this check/,
+      /^7 degraded: n1 runs release 0\.9\.0, .*; to revoke anyway, run the remaining commands/,
     );
     expect(await check('setup setup --copy-only')).toBe(OK);
     await restart();
@@ -179,6 +179,25 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
     await succeeds('secret rotate');
     folder.install();
     await passes();
+  });
+
+  it('fails after the installation of a removal that has left a value without its key', async () => {
+    folder.run('rotate field-key');
+    folder.install();
+    await passes();
+    await activateLastKey();
+    const keys = installedKeys();
+    await checkRemovalOfAllBut(keys[1]);
+    folder.install();
+    await restart();
+    expect(await check('setup setup')).toMatch(
+      /^7 degraded: neither the folder nor a member that answers has the field key \w{8}, which seals 1 value: copy/,
+    );
+
+    await checkRemovalOfAllBut(...keys);
+    folder.install();
+    await passes();
+    await succeeds('secret rotate');
   });
 
   it.each([

@@ -16,7 +16,7 @@ import { findCopyProblem, findSetupProblems, type MemberRevision } from './setup
 
 const pollMs = 500;
 const HOW_TO_REVOKE =
-  'to revoke anyway, skip this check and run the remaining commands, which can lock these members out until they have their files';
+  'to revoke anyway, run the remaining commands, which can lock these members out until they have their files';
 
 const FLAGS = {
   revision: integerFlag(

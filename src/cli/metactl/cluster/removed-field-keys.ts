@@ -1,5 +1,5 @@
 /** Finds out whether the cluster still needs a field key that a pending change of a set-up removes. */
-import { describeNeededKey } from '../../../admin/health/field-key-problems.js';
+import { describeNeededKey, listNeededKeys } from '../../../admin/health/field-key-problems.js';
 import { parseKeyFile } from '../../../secrets/key-file.js';
 import { isUnavailable } from '../../errors.js';
 import { SECRETS_PATH, type SetupFolder } from '../../setup/folder.js';
@@ -31,15 +31,14 @@ async function findOtherKeysInUse(
   cluster: SecretCluster,
 ): Promise<string[]> {
   const { active, members } = await cluster.status();
-  const lost = [...new Set(members.flatMap((member) => member.keys ?? []))].filter(
-    (id) => !keptIds.includes(id),
-  );
-  if (lost.length === 0) return [];
   const counts = await countValues(cluster, () => {});
-  return lost
-    .filter((id) => id === active || counts.has(id))
-    .map(
-      (id) =>
-        `the folder lacks ${describeNeededKey(id, active, counts)}, so do not install it: copy the key from a node's key file back into ${SECRETS_PATH}, and run metad setup update`,
-    );
+  const remedy = `back into ${SECRETS_PATH}, and run metad setup update`;
+  return listNeededKeys(active, counts)
+    .filter((id) => !keptIds.includes(id))
+    .map((id) => {
+      const key = describeNeededKey(id, active, counts);
+      return members.some(({ keys }) => keys?.includes(id))
+        ? `the folder lacks ${key}, so do not install it: copy the key from a node's key file ${remedy}`
+        : `neither the folder nor a member that answers has ${key}: copy the key from a replaced folder or from your safe copy ${remedy}`;
+    });
 }
