@@ -50,7 +50,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: metad:0.10.0
+              image: metad:0.11.0
               imagePullPolicy: IfNotPresent
               command: [sh, -c, 'metactl backup create && metactl backup verify']
               env:

@@ -79,7 +79,7 @@ async function step(action: () => Promise<unknown>) {
 
 describeWith(missing, 'the chart with the values of metad init', () => {
   beforeAll(async () => {
-    image = await buildImage(repository, `${IMAGE}:0.10.0`);
+    image = await buildImage(repository, `${IMAGE}:0.11.0`);
     const rules = await buildImage(join(import.meta.dirname, 'kubernetes'), `${IMAGE}:rules-2`);
     platform = await Platform.open(4, [image, rules]);
     const install = await platform.prepare();
@@ -343,7 +343,7 @@ function describeRelease(name: string, declareTests: () => void) {
       const { root } = await buildRelease(commit);
       const images = [
         await buildImage(root, `${IMAGE}:${name}.0`),
-        await buildImage(repository, `${IMAGE}:0.10.0`),
+        await buildImage(repository, `${IMAGE}:0.11.0`),
       ];
       platform = await Platform.open(3, images);
       await type(await platform.prepare(root));
@@ -369,7 +369,7 @@ describeRelease('0.9', () => {
       await runJob('before', 'metad-backup');
       await expectRestart(() => type(page.blocks('Upgrading')[0]));
       const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
-      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.10.0`));
+      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.11.0`));
       await waitUntilHealthy();
     }));
 
@@ -406,7 +406,7 @@ describeRelease('0.9', () => {
         await type(stopNodes);
         await interruption.holdJob();
         await interruption.cancelHelm(
-          `${restore.replace('$CHART', OLD_CHART)} --set image.tag=0.10.0`,
+          `${restore.replace('$CHART', OLD_CHART)} --set image.tag=0.11.0`,
           /is restoring/,
         );
         await deleteHook();
@@ -446,7 +446,7 @@ describeRelease('0.8', () => {
       // A node of 0.8 closes its port at once.
       await traffic.forgive('http-reader');
       const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
-      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.10.0`));
+      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.11.0`));
       await Promise.all(['backup', 'verify'].map((job) => runJob(job, `metad-${job}`)));
       await waitUntilHealthy();
     }));
