@@ -8,6 +8,8 @@ import {
 import type { ProjectionEngineDependencies, ProjectionSettings } from './projection-ports.js';
 import { migrateProjectionSchema, SchemaTooNew } from './schema/projection-schema.js';
 
+type ConnectionPorts = Pick<ProjectionEngineDependencies, 'clock' | 'node' | 'onTrouble'>;
+
 /** Connections to the projections' database: one pool for the writers, one for queries. */
 export interface ProjectionPools {
   readonly database: PgDatabase;
@@ -35,7 +37,7 @@ const attemptsPerWarning = 20;
  */
 export async function connectToProjections(
   settings: ProjectionSettings,
-  ports: Pick<ProjectionEngineDependencies, 'clock' | 'node' | 'onTrouble'>,
+  ports: ConnectionPorts,
   isStopped: () => boolean,
   onWaiting: (reason: string, isMisconfigured: boolean) => void,
 ): Promise<ProjectionPools | null> {
@@ -43,7 +45,7 @@ export async function connectToProjections(
   let otherFailures = 0;
   for (let attempt = 0; !isStopped(); attempt += 1) {
     try {
-      return await open(settings, ports.node);
+      return await open(settings, ports);
     } catch (error) {
       if (error instanceof SchemaTooNew) throw error;
       onWaiting(describeFailure(error), isMisconfiguration(error));
@@ -62,13 +64,16 @@ export function createProbePool(settings: ProjectionSettings): PgDatabase {
   return new PgDatabase({ ...settings, connectionsMax: 1, applicationName: 'metad queries' });
 }
 
-async function open(settings: ProjectionSettings, node: string): Promise<ProjectionPools> {
-  const { queryConnectionsMax, adapter, ...connection } = settings;
-  await migrateProjectionSchema(connection, adapter);
+async function open(
+  settings: ProjectionSettings,
+  ports: ConnectionPorts,
+): Promise<ProjectionPools> {
+  const { queryConnectionsMax, ...connection } = settings;
+  for (const warning of await migrateProjectionSchema(connection)) ports.onTrouble(warning, null);
   const writers = { connectionsMax: writerConnectionsMax, applicationName: 'metad projection' };
   const readers = { connectionsMax: queryConnectionsMax, applicationName: 'metad queries' };
   return {
-    database: new PgDatabase({ ...connection, ...writers, owner: node }),
+    database: new PgDatabase({ ...connection, ...writers, owner: ports.node }),
     queries: new PgDatabase({ ...connection, ...readers, lockMs: queryLockMs, timesAsText: true }),
   };
 }

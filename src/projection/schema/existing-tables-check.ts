@@ -1,9 +1,9 @@
-import { Inject, Injectable, Optional, type OnModuleInit } from '@nestjs/common';
+import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { PgDatabase, quoteIdentifier, type SqlSession } from '@metad/projection';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { defaultDatabaseSchema, type Configuration } from '../../config/configuration.js';
 import { FoundingGuard } from '../../consensus/membership/founding-guard.js';
-import { PROJECTION_ADAPTER, type ProjectionAdapter } from '../projection-adapter.js';
+import { isFirstReleaseSchema } from '../first-release/first-release-schema.js';
 import { describeTablesOfAnother } from './schema-membership.js';
 import type { SchemaOwnerEntity } from './schema-owner.entity.js';
 
@@ -34,7 +34,6 @@ export class ExistingTablesCheck implements OnModuleInit {
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Settings,
     @Inject(FoundingGuard) private readonly guard: Pick<FoundingGuard, 'useCheck'>,
-    @Optional() @Inject(PROJECTION_ADAPTER) private readonly adapter?: ProjectionAdapter,
   ) {}
 
   onModuleInit(): void {
@@ -67,7 +66,9 @@ export class ExistingTablesCheck implements OnModuleInit {
       if (owner !== undefined && (schema === own || owner.cluster === this.configuration.cluster))
         return describeTablesOfAnother(schema, owner.incarnation);
     }
-    return (await this.adapter?.describeEarlierTables?.(session, own)) ?? null;
+    // Release 0.1 recorded no owner.
+    if (!(await isFirstReleaseSchema(session))) return null;
+    return `schema ${own} holds the tables of metad release 0.1: carry that cluster's data over with \`metad migrate\``;
   }
 
   private schemasToCheck(own: string): string[] {

@@ -17,7 +17,8 @@ import type {
 import { connectionOf, ignoreConnectionErrors } from '@metad/projection/typeorm';
 import type { QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
-import type { ProjectionAdapter } from '../projection-adapter.js';
+import { isFirstReleaseSchema } from '../first-release/first-release-schema.js';
+import { upgradeFirstReleaseSchema } from '../first-release/first-release-upgrade.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
 /**
@@ -88,11 +89,12 @@ export const MIGRATIONS_TABLE = 'schema_migration';
  * A migration that waits for a table's lock blocks all later statements on that table, so it does
  * not wait for a long reader such as `pg_dump`. It rolls back and rejects with a lock timeout, whose
  * message says what the migration waits for.
+ *
+ * Returns the warnings for the operator.
  */
 export async function migrateProjectionSchema(
   options: MigrationOptions,
-  adapter?: ProjectionAdapter,
-): Promise<void> {
+): Promise<readonly string[]> {
   const { schema } = options;
   const applicationName = 'metad schema';
   const server = await PgDatabase.findServer({ ...options, applicationName });
@@ -143,20 +145,23 @@ export async function migrateProjectionSchema(
         throw error;
       });
     };
-    const migrate = async (): Promise<(() => void) | void> => {
+    const migrate = async (): Promise<readonly string[]> => {
       await runner.query(SCHEMA_LOCK_TIMEOUT);
       await openSchema(runner, schema);
       await rejectNewerSchema(runner, schema);
-      return adapter?.migrate(session, schema, runMigrations) ?? runMigrations();
+      if (await isFirstReleaseSchema(session))
+        return upgradeFirstReleaseSchema(session, schema, runMigrations);
+      await runMigrations();
+      return [];
     };
-    const onCommit = await migrate().catch(async (error: unknown) => {
+    const warnings = await migrate().catch(async (error: unknown) => {
       if (!isLockTimeout(error)) throw error;
       await runner.rollbackTransaction();
       throw withObstacle(error, schema, await describeLockWait(session, schema, earlierUsers));
     });
     await runner.commitTransaction();
-    onCommit?.();
     await runner.release();
+    return warnings;
   } finally {
     // Closing the connection also rolls back a failed transaction.
     if (source.isInitialized) await source.destroy();

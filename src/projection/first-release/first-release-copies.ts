@@ -1,5 +1,5 @@
 import { quoteIdentifier, type SqlSession } from '@metad/projection';
-import type { UnversionedCopy } from '../../projection/erasure/unversioned-copies.js';
+import type { UnversionedCopy } from '../erasure/unversioned-copies.js';
 import { movedSchemaName } from './first-release-schema.js';
 
 /** The SQL expressions for a record's kind and key in each table of release 0.1. */
