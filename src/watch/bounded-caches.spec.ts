@@ -215,7 +215,7 @@ describe('a cache with maxStaleMs', () => {
   });
 
   it('stays readable when a test advances the time of MemoryMetad', async () => {
-    const metad = new MemoryMetad();
+    const metad = new MemoryMetad({ gathered: 'none' });
     cleanups.push(() => metad.close());
     const cache = (await metad.client('prod')).cache('tenant', { maxStaleMs: 600_000 });
     await cache.ready();

@@ -66,7 +66,7 @@ export async function runCluster(
     environment: {
       METAD_PLANT: options.plant,
       METAD_SNAPSHOT_ENTRIES: '300',
-      ...(options.gather && { METAD_GATHERED_NAMESPACES: '*' }),
+      METAD_GATHERED_NAMESPACES: options.gather ? '*' : 'none',
     },
   });
   try {

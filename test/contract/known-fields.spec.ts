@@ -53,7 +53,7 @@ const name = 'a';
 
 let memory, metad, warnings;
 async function start(kind) {
-  memory = new MemoryMetad({ kinds: [kind] });
+  memory = new MemoryMetad({ kinds: [kind], gathered: 'none' });
   warnings = [];
   const onWarning = (warning) => warnings.push(warning);
   metad = await memory.client({ namespace: 'prod', kinds: [first], timeoutMs: 600_000, onWarning });
@@ -158,7 +158,7 @@ it('filters by a list that replaces a field, before and after the contraction', 
   const zones = { type: 'list', from: '[self.zone]' };
   expect(() => generate(declare({ zones, zone }))).toThrow('would have the same filter');
   const both = generate(declare({ zone, zones }, { indexes: ['zone', 'zones'] }));
-  memory = new MemoryMetad({ kinds: [both] });
+  memory = new MemoryMetad({ kinds: [both], gathered: 'none' });
   const disks = (await memory.client('prod')).kind(both);
   const count = async (filter) => (await disks.list(filter)).length;
   const { record } = await disks.put({ name, zones: ['a', 'b'] });
@@ -180,7 +180,7 @@ describe('a put that carries a computed value', () => {
   });
   const kind = generate(computed, { omitComputed: true });
   async function open(declaration = kind) {
-    memory = new MemoryMetad({ kinds: [kind] });
+    memory = new MemoryMetad({ kinds: [kind], gathered: 'none' });
     warnings = [];
     metad = await memory.client({ namespace: 'prod', onWarning: (one) => warnings.push(one) });
     const disks = metad.kind(declaration);
@@ -231,7 +231,7 @@ describe('a put that carries a computed value', () => {
 it('filters by the last key field after the change that the errors advise', async () => {
   expect(() => generate(declare({}, { indexes: ['name'] }))).toThrow('add the list [name]');
   const kind = generate(declare({}, { indexes: [['name']] }));
-  memory = new MemoryMetad({ kinds: [kind] });
+  memory = new MemoryMetad({ kinds: [kind], gathered: 'none' });
   const disks = (await memory.client('prod')).kind(kind);
   for (const each of ['a', 'b']) await disks.put({ name: each });
   expect(await disks.list({ name: 'b' })).toMatchObject([{ id: 'b' }]);

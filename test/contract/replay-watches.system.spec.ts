@@ -4,7 +4,7 @@ import { MemoryMetad } from '@metad/client/testing';
 import { eventually } from '../fixtures/eventually.js';
 import { Collector, describeReplayWatches, kindNamed, KINDS } from './replay-watches.suite.js';
 
-const shared = new MemoryMetad({ kinds: KINDS, partitions: 3 });
+const shared = new MemoryMetad({ kinds: KINDS, partitions: 3, gathered: 'none' });
 let client;
 beforeAll(async () => {
   client = await shared.client('prod');
@@ -21,7 +21,7 @@ describeReplayWatches('in MemoryMetad', () => ({
 describe('MemoryMetad', () => {
   let memory, metad;
   beforeEach(async () => {
-    memory = new MemoryMetad({ kinds: KINDS, partitions: 2 });
+    memory = new MemoryMetad({ kinds: KINDS, partitions: 2, gathered: 'none' });
     metad = await memory.client('prod');
   });
   afterEach(() => memory.close());

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { ann, CUSTOMER, DECLARATIONS, describeSecretFields } from './secret-fields.suite.js';
 
-const memory = new MemoryMetad({ kinds: [CUSTOMER] });
+const memory = new MemoryMetad({ kinds: [CUSTOMER], gathered: 'none' });
 const onWarning = jest.fn();
 let metad;
 
@@ -31,7 +31,7 @@ it('sends a plain field whose value looks like a sealed text', async () => {
 });
 
 it('gives each MemoryMetad its own key, also for a kind that is applied later', async () => {
-  const other = new MemoryMetad();
+  const other = new MemoryMetad({ gathered: 'none' });
   await other.applyKind(CUSTOMER);
   const customers = (await other.client('prod')).kind(CUSTOMER);
   const { record } = await metad.kind(CUSTOMER).put(ann);

@@ -4,7 +4,7 @@ import { MemoryMetad } from '@metad/client/testing';
 import { loadKeyHashFunction } from '@metad/contract';
 import { describeZeroValues } from './zero-values.suite.js';
 
-const memory = new MemoryMetad();
+const memory = new MemoryMetad({ gathered: 'none' });
 const { connection } = memory.wire;
 beforeAll(() => loadKeyHashFunction());
 afterAll(() => memory.close());

@@ -151,7 +151,7 @@ it('protects a TypeScript kind from its own command', async () => {
 
 describe('a reference on a filled kind', () => {
   it('is rejected, added and removed in MemoryMetad', async () => {
-    const memory = new MemoryMetad({ kinds: [plan, plainSite] });
+    const memory = new MemoryMetad({ kinds: [plan, plainSite], gathered: 'none' });
     const metad = await memory.client('prod');
     const send = ({ command, data }) => metad.command(command, data);
     for (const one of [putPlan, putSite('a'), putSite('b', 'gone')]) await send(one);
@@ -230,7 +230,9 @@ describe('the rules among kinds', () => {
   });
 
   it('hold for the initial kinds of MemoryMetad', () => {
-    expect(() => new MemoryMetad({ kinds: [site] })).toThrow('there is no kind plan');
+    expect(() => new MemoryMetad({ kinds: [site], gathered: 'none' })).toThrow(
+      'there is no kind plan',
+    );
   });
 
   it('keep a target kind from being removed', () => {

@@ -75,7 +75,7 @@ export class Deployment {
       database: { url: postgres.url, close: () => postgres.stop() },
       env: {
         ...SMALL_SEGMENTS,
-        ...(isGathered && { METAD_GATHERED_NAMESPACES: '*' }),
+        METAD_GATHERED_NAMESPACES: isGathered ? '*' : 'none',
         HANDLER_EVENTS: join(folder, 'events'),
         HANDLER_HOLD: join(folder, 'hold'),
       },

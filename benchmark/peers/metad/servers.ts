@@ -79,7 +79,7 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const gathered = options.isGathered === true ? '*' : 'none';
   const environment = {
     ...TABLES[tables ?? 'shared'],
-    ...(options.isGathered && { METAD_GATHERED_NAMESPACES: gathered }),
+    METAD_GATHERED_NAMESPACES: gathered,
     ...options.environment,
   };
   const nodes: MetadNode[] = [];

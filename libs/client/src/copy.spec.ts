@@ -23,7 +23,7 @@ beforeEach(async () => {
       parseKindDeclaration({ kind: 'note', about: 'A note', key: ['name'], fields }, []),
     ),
   );
-  memory = new MemoryMetad({ kinds: [note] });
+  memory = new MemoryMetad({ kinds: [note], gathered: 'none' });
   client = await memory.client('prod');
 });
 afterEach(() => memory.close());

@@ -37,7 +37,7 @@ function instanceWith(values) {
 
 let memory, client, notes;
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds: [note] });
+  memory = new MemoryMetad({ kinds: [note], gathered: 'none' });
   client = await memory.client('prod');
   notes = client.kind(note);
   await notes.put({ name: 'n', body: 1 });

@@ -164,7 +164,7 @@ describe.each([undefined, null, NaN, '', '*', '>', 'a.b', 'a b', 'x'.repeat(65),
     });
 
     it("is refused by MemoryMetad's erase", async () => {
-      const memory = new MemoryMetad();
+      const memory = new MemoryMetad({ gathered: 'none' });
       client = await memory.client('fleet');
       await expect(memory.erase({ namespace: name })).rejects.toEqual(invalid);
       await memory.close();

@@ -6,6 +6,12 @@ import {
 } from '../../../tools/dev-cluster/launcher/node-process.js';
 import { Child, eventually } from './child.js';
 
+/**
+ * The layout of the nodes in tests and benchmarks, unless their settings name another. Releases before
+ * 0.7 spread every namespace anyway, and only warn that they do not know the setting.
+ */
+export const SPREAD = { METAD_GATHERED_NAMESPACES: 'none' };
+
 export interface MetadNodeOptions {
   readonly name: string;
   readonly members: readonly string[];
@@ -130,6 +136,7 @@ export class MetadNode {
       METAD_MEMBERS: members.join(','),
       METAD_DATA_DIR: this.dataDirectory,
       METAD_PARTITIONS: String(partitions),
+      ...SPREAD,
       METAD_HTTP_PORT: String(httpPort),
       METAD_PROBE_PORT: '0',
       NATS_URL: natsUrl,

@@ -95,7 +95,7 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     await sql(
       'TRUNCATE metad_checkpoint, arrival; ALTER ROLE app RESET ALL; ALTER ROLE app RESET role',
     );
-    const memory = new MemoryMetad({ partitions: 1 });
+    const memory = new MemoryMetad({ partitions: 1, gathered: 'none' });
     client = await memory.client('prod');
     [placed, errors, cleanups, afterInsert] = [[], [], [() => memory.close()], () => {}];
   });

@@ -13,7 +13,7 @@ import { writeServiceCertificate } from '../../deploy/service-certificate.js';
 import { Shell } from '../../fixtures/cli/console-session.js';
 import { GuideFolder } from '../../fixtures/cli/guide-folder.js';
 import { expectGuideOutput } from '../../fixtures/cli/typed-guide.js';
-import { TestNode } from '../../fixtures/cluster/test-node.js';
+import { DEFAULT_LAYOUT, TestNode } from '../../fixtures/cluster/test-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingProgram } from '../../fixtures/needs.js';
 import { installTimeoutMs, repository, runIn, tarballOf } from '../../fixtures/packages.js';
@@ -85,9 +85,9 @@ const tlsSettings = () =>
 
 async function startNodes(environments: object[], overrides = {}): Promise<void> {
   const addresses = { METAD_HTTP_HOST: '127.0.0.1', METAD_HTTP_PORT: '0', METAD_PROBE_PORT: '0' };
+  const defaults = { METAD_PARTITIONS: undefined, ...DEFAULT_LAYOUT };
   const nodes = environments.map(
-    (env) =>
-      new TestNode(folder, { METAD_PARTITIONS: undefined, ...env, ...addresses, ...overrides }),
+    (env) => new TestNode(folder, { ...defaults, ...env, ...addresses, ...overrides }),
   );
   cleanups.push(() => Promise.all(nodes.map((node) => node.stop())));
   await Promise.all(nodes.map((node) => node.ready()));
@@ -139,7 +139,7 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
       sh(`metactl ${args}`, { NATS_URL: stack.url, METAD_NAMESPACE: 'prod' });
     const apply = () => metactl('kind apply -f examples/kinds/placement.yaml');
     const warning = /^warning: the kind placement .* every namespace of this cluster is spread/m;
-    await stack.startNodes({ DATABASE_URL, METAD_GATHERED_NAMESPACES: undefined });
+    await stack.startNodes({ DATABASE_URL, METAD_GATHERED_NAMESPACES: 'none' });
     expect((await apply()).stderr).toMatch(warning);
     for (const cell of ['a', 'b']) await metactl(`cmd PutCell --set cell=${cell} slots=1`);
 

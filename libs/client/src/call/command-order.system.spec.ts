@@ -8,7 +8,7 @@ const place = (client, tenantId, options = {}) =>
   client.command('PlaceTenant', { tenantId, cell: 'eu' }, options);
 
 it('evicts every tenant that a burst places and then evicts', async () => {
-  const metad = new MemoryMetad();
+  const metad = new MemoryMetad({ gathered: 'none' });
   const client = await metad.client({ namespace: 'prod', clock: new ManualClock() });
   const evict = (tenantId) => client.command('EvictTenant', { tenantId });
   await Promise.all(
@@ -169,7 +169,7 @@ describe('while the send windows are full', () => {
   let metad, clock, client, other, flood;
 
   beforeEach(async () => {
-    [metad, clock, flood] = [new MemoryMetad(), new ManualClock(), []];
+    [metad, clock, flood] = [new MemoryMetad({ gathered: 'none' }), new ManualClock(), []];
     const { connection } = metad.wire;
     const publish = connection.publish.bind(connection);
     connection.publish = (subject, payload, options) =>

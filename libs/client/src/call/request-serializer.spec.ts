@@ -9,7 +9,7 @@ let memory, strict, lenient, warnings;
 
 beforeEach(async () => {
   warnings = [];
-  memory = new MemoryMetad({ strict: true, kinds: [note] });
+  memory = new MemoryMetad({ strict: true, kinds: [note], gathered: 'none' });
   strict = await memory.client('prod');
   const onWarning = (warning) => warnings.push(warning);
   lenient = await memory.client({ namespace: 'prod', strict: false, onWarning });

@@ -16,7 +16,7 @@ let peers;
 const levelTooLow = new MetadError('RULE_VIOLATED', 'level 3', { rule: 'feature-level' });
 
 beforeEach(() => {
-  metad = new MemoryMetad();
+  metad = new MemoryMetad({ gathered: 'none' });
   clock = new ManualClock();
   peers = [];
 });

@@ -7,7 +7,7 @@ let memory: MemoryMetad;
 let client: MetadClient;
 
 beforeEach(async () => {
-  memory = new MemoryMetad();
+  memory = new MemoryMetad({ gathered: 'none' });
   client = await memory.client('prod');
 });
 afterEach(() => memory.close());

@@ -17,7 +17,7 @@ let calls;
 let violations;
 
 beforeEach(async () => {
-  metad = new MemoryMetad({ strictBatches: true });
+  metad = new MemoryMetad({ strictBatches: true, gathered: 'none' });
   clock = new ManualClock();
   peers = [];
   calls = [];

@@ -21,7 +21,7 @@ import {
 let memory, app, warnings;
 const resource = (tenantId, resourceId = 'r') => ({ tenantId, resourceId, node: 'n1' });
 
-beforeEach(() => void ([memory, warnings] = [new MemoryMetad(), []]));
+beforeEach(() => void ([memory, warnings] = [new MemoryMetad({ gathered: 'none' }), []]));
 afterEach(async () => {
   await app.close();
   await memory.close();

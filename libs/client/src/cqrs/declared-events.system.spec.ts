@@ -25,7 +25,7 @@ const { BerthChanged, BerthDeleted, PatchBerth, PutCrane, RetireCrane, CraneReti
 const { MoorShip, MoveShip, TowShip, ScrapShip, ShipMoored, ShipMoved, ShipScrapped } = generated;
 let [memory, app] = [] as any[];
 
-beforeEach(() => void (memory = new MemoryMetad({ kinds })));
+beforeEach(() => void (memory = new MemoryMetad({ kinds, gathered: 'none' })));
 afterEach(async () => {
   await app?.close();
   app = undefined;

@@ -34,7 +34,7 @@ let rows: string[];
 let warnings: string[];
 
 beforeEach(async () => {
-  memory = new MemoryMetad();
+  memory = new MemoryMetad({ gathered: 'none' });
   client = await memory.client('prod');
   [apps, rows, warnings] = [[], [], []];
 });

@@ -7,7 +7,7 @@ let [memory, metad, berths] = [] as any[];
 const ship = 'ada';
 
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds });
+  memory = new MemoryMetad({ kinds, gathered: 'none' });
   metad = await memory.client('prod');
   berths = metad.kind(BerthKind);
   await berths.command('MoorShip', { ship, at: 'd1' });

@@ -23,7 +23,7 @@ const ids = (records) => records.map(({ id }) => id);
 
 let memory, metad;
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds: parsed });
+  memory = new MemoryMetad({ kinds: parsed, gathered: 'none' });
   metad = await memory.client({ namespace: 'prod', kinds: [], timeoutMs: 600_000 });
 });
 afterEach(() => memory.close());

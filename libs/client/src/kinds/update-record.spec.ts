@@ -17,7 +17,7 @@ let memory: MemoryMetad<typeof counter>;
 let metad: MetadClient<typeof counter>;
 
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds: [counter] });
+  memory = new MemoryMetad({ kinds: [counter], gathered: 'none' });
   metad = await memory.client({ namespace: 'prod', backoff: { baseMs: 1, capMs: 2 } });
   await metad.command('PutCounter', { name: 'c', count: 0, note: 'new' });
 });

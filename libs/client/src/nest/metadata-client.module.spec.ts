@@ -51,7 +51,7 @@ describe('the Nest module', () => {
     @Module({ imports: [MetadataClientModule.forFeature([TenantKind])], providers: [Signup] })
     class SignupModule {}
 
-    const memory = new MemoryMetad();
+    const memory = new MemoryMetad({ gathered: 'none' });
     const root = MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
     const module = await Test.createTestingModule({ imports: [root, SignupModule] }).compile();
     const { record } = await module.get(Signup).tenants.put({ tenantId: 'acme', cell: 'eu' });
@@ -61,7 +61,7 @@ describe('the Nest module', () => {
   });
 
   it('unregisters the named caches of all namespaces at shutdown', async () => {
-    const memory = new MemoryMetad();
+    const memory = new MemoryMetad({ gathered: 'none' });
     const root = MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
     const imports = [root, MetadataClientModule.forFeature([TenantKind])];
     const module = await Test.createTestingModule({ imports }).compile();

@@ -74,7 +74,7 @@ async function connect(options = {}) {
 }
 
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds, partitions: 2 });
+  memory = new MemoryMetad({ kinds, partitions: 2, gathered: 'none' });
   fleet = await memory.client('fleet');
   [clients, calls, errors, gates] = [[], [], [], []];
 });

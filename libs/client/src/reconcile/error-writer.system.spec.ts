@@ -30,7 +30,7 @@ async function start({ kind = 'app', call = work, ...options }: any = {}) {
 }
 
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds: [app, note], partitions: 1 });
+  memory = new MemoryMetad({ kinds: [app, note], partitions: 1, gathered: 'none' });
   [user, clock, problem] = [await memory.client('prod'), new ManualClock(), 'boom'];
   await send('Put');
 });

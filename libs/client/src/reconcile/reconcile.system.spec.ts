@@ -126,7 +126,7 @@ function gate(result?) {
 }
 
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds, partitions: 2 });
+  memory = new MemoryMetad({ kinds, partitions: 2, gathered: 'none' });
   user = await memory.client('prod');
   clock = new ManualClock();
   workers = [];

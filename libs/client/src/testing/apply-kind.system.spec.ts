@@ -16,7 +16,7 @@ let memory, metad;
 const put = (name, data) => metad.command('PutDisk', { name, ...data });
 const list = async (params = {}) => (await metad.query('ListDisks', params)).items;
 async function start(kind, sizes) {
-  memory = new MemoryMetad({ kinds: [kind] });
+  memory = new MemoryMetad({ kinds: [kind], gathered: 'none' });
   metad = await memory.client('prod');
   await Promise.all(sizes.map((gb, at) => put(`d${at}`, { gb })));
 }

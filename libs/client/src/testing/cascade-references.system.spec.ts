@@ -63,7 +63,7 @@ function grow(choices) {
 }
 
 async function withRecords(records, test) {
-  const memory = new MemoryMetad({ kinds });
+  const memory = new MemoryMetad({ kinds, gathered: 'none' });
   try {
     const metad = await memory.client('prod');
     for (const record of records) {

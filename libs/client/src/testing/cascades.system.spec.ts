@@ -22,7 +22,7 @@ async function fill(name) {
     await metad.command('PutSite', { org: name, team: 't', site: host, host });
 }
 async function start(...kinds) {
-  memory = new MemoryMetad({ kinds });
+  memory = new MemoryMetad({ kinds, gathered: 'none' });
   metad = await memory.client('prod');
   await fill('a');
 }
@@ -107,6 +107,8 @@ describe('cascade', () => {
     [{ fields: { deletingAt: { type: 'time' } } }, 'the option cascade adds'],
     [{ ...cleaned, finalizers: [...'abcdefghijklmnop'] }, 'at most 15'],
   ])('rejects %j', (options, message) => {
-    expect(() => new MemoryMetad({ kinds: [{ ...org, ...options }] })).toThrow(message);
+    expect(() => new MemoryMetad({ kinds: [{ ...org, ...options }], gathered: 'none' })).toThrow(
+      message,
+    );
   });
 });

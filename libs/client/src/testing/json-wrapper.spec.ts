@@ -13,7 +13,7 @@ const noteKind = {
 
 it('MemoryMetad neither calls a wrapper of JSON.parse nor misreads escaped keys', async () => {
   JSON.parse = (text) => nativeParse(text.replaceAll('as sent', 'wrapped'));
-  const memory = new MemoryMetad({ kinds: [noteKind] });
+  const memory = new MemoryMetad({ kinds: [noteKind], gathered: 'none' });
   const notes = (await memory.client('prod')).kind(noteKind);
   for (const [at, key] of ['\\', '"'].entries()) {
     const note = { name: `n${at}`, labels: { '!': 'as sent', [key]: 'value' } };

@@ -3,7 +3,7 @@ import { encodeCursor, hashQueryForPageCursor } from '@metad/kinds/queries';
 import type { MetadClient } from '../metad-client.js';
 import { MemoryMetad } from './index.js';
 
-const memory = new MemoryMetad();
+const memory = new MemoryMetad({ gathered: 'none' });
 let metad: MetadClient;
 
 beforeAll(async () => {

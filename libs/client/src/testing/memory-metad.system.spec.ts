@@ -20,7 +20,7 @@ let memory: MemoryMetad<typeof gpuPool>;
 let metad: MetadClient<typeof gpuPool>;
 
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds: [gpuPool] });
+  memory = new MemoryMetad({ kinds: [gpuPool], gathered: 'none' });
   metad = await memory.client('prod');
 });
 afterEach(() => memory.close());
@@ -31,7 +31,7 @@ describe('MemoryMetad', () => {
     [{ rules: { version: 1 } }, /^kind job: .*rules.*only in a real node/],
   ])('rejects a declaration with %j', (options, message) => {
     const job = { kind: 'job', about: 'A job', key: ['name'], ...options };
-    expect(() => new MemoryMetad({ kinds: [job] })).toThrow(message);
+    expect(() => new MemoryMetad({ kinds: [job], gathered: 'none' })).toThrow(message);
   });
 
   describe('shows in GetHistory', () => {
@@ -208,7 +208,7 @@ describe('a batch over two tenants that share a partition', () => {
   }));
 
   it('succeeds with a warning, which the client reports once', async () => {
-    const single = new MemoryMetad({ partitions: 1 });
+    const single = new MemoryMetad({ partitions: 1, gathered: 'none' });
     const reported: unknown[] = [];
     const client = await single.client({
       namespace: 'prod',
@@ -225,7 +225,7 @@ describe('a batch over two tenants that share a partition', () => {
   });
 
   it('is rejected with strictBatches', async () => {
-    const single = new MemoryMetad({ partitions: 1, strictBatches: true });
+    const single = new MemoryMetad({ partitions: 1, strictBatches: true, gathered: 'none' });
     const client = await single.client('prod');
     await expect(client.batch(commands)).rejects.toMatchObject({ code: 'CROSS_PARTITION' });
     expect(await client.find('GetTenant', { tenantId: 'a' })).toBeNull();

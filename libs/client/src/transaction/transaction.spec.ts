@@ -30,7 +30,10 @@ const unmet = { code: 'PRECONDITION_FAILED', details: { at: 0 } };
 
 let memory, metad, machines, steps;
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds: [MachineKind, ReservationKind, WorkloadKind] });
+  memory = new MemoryMetad({
+    kinds: [MachineKind, ReservationKind, WorkloadKind],
+    gathered: 'none',
+  });
   metad = await memory.client(options);
   machines = metad.kind(MachineKind);
   steps = machines.steps;

@@ -21,7 +21,7 @@ afterEach(async () => {
 });
 
 async function startCache() {
-  const metad = new MemoryMetad({ kinds: [placement] });
+  const metad = new MemoryMetad({ kinds: [placement], gathered: 'none' });
   const writer = await metad.client('prod');
   const place = (name) => writer.command('PutPlacement', { name, cell: 'eu-1' });
   await place('acme');

@@ -16,7 +16,7 @@ const PAIRED = site({
 });
 
 it('a cache keeps its records when a rename drops the field of its filter', async () => {
-  const metad = new MemoryMetad({ kinds: [site({ team: { type: 'text' } })] });
+  const metad = new MemoryMetad({ kinds: [site({ team: { type: 'text' } })], gathered: 'none' });
   const { connection, ...wire } = metad.wire;
   const [warnings, errors]: string[][] = [[], []];
   const onWarning = ({ code }) => warnings.push(code);

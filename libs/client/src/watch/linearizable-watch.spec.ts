@@ -16,7 +16,7 @@ it('says that a node of an earlier release must be upgraded', async () => {
 });
 
 it('rejects an unknown consistency', async () => {
-  const memory = new MemoryMetad();
+  const memory = new MemoryMetad({ gathered: 'none' });
   const cache = (await memory.client('prod')).cache('tenant', { consistency: 'strong' as never });
   await expect(cache.ready()).rejects.toThrow('must be linearizable');
   await memory.close();

@@ -58,7 +58,7 @@ beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-cache-'));
   persist = join(folder, 'cache');
   [errors, clients] = [[], []];
-  metad = new MemoryMetad({ kinds: [placement] });
+  metad = new MemoryMetad({ kinds: [placement], gathered: 'none' });
   await place('acme', 'eu-1');
   const { client, cache, connect } = await start();
   connect();
@@ -123,7 +123,11 @@ describe('a cache with persist', () => {
     ['filter', { filter: { id: 'acme' } }, {}],
     ['namespace', {}, { namespace: 'test' }],
     ['subjectPrefix', {}, { subjectPrefix: 'other.v1' }],
-    ['declaration', {}, { kinds: new MemoryMetad({ kinds: [withTier] }).wire.kinds }],
+    [
+      'declaration',
+      {},
+      { kinds: new MemoryMetad({ kinds: [withTier], gathered: 'none' }).wire.kinds },
+    ],
   ])('ignores a file with another %s', async (name, options, clientOptions) => {
     const { cache } = await start(options, clientOptions);
     expect(cache.size).toBe(0);
@@ -131,7 +135,7 @@ describe('a cache with persist', () => {
   });
 
   it('stops serving a file of another incarnation, and replaces it', async () => {
-    const restored = new MemoryMetad({ kinds: [placement] });
+    const restored = new MemoryMetad({ kinds: [placement], gathered: 'none' });
     await place('acme', 'ap-1', restored);
     const duringReload: string[] = [];
     const cell = ({ data }) => {

@@ -7,7 +7,7 @@ let metad, connection, client, warnings: string[];
 
 beforeEach(async () => {
   warnings = [];
-  metad = new MemoryMetad();
+  metad = new MemoryMetad({ gathered: 'none' });
   connection = metad.wire.connection;
   const onWarning = ({ code, message }) => warnings.push(`${code} ${message}`);
   client = await MetadClient.over(connection, { namespace: 'prod', onWarning });

@@ -9,7 +9,7 @@ it.each([
   [true, 'metad.v1.watch.prod'],
   [false, 'metad.v1.watch.prod.tenant'],
 ])('with watchKinds %s, a cache in Nest does not need %s', async (watchKinds, denied) => {
-  const metad = new MemoryMetad();
+  const metad = new MemoryMetad({ gathered: 'none' });
   const writer = await metad.client('prod');
   await writer.command('PlaceTenant', { tenantId: 'acme', cell: 'a' });
   const { wire } = metad;

@@ -6,7 +6,7 @@ const expand = (data): any => expandEqualShards({ map: 'orders', ...data });
 
 describe('the short form of CreateShardMap', () => {
   it.each([1, 3, 10, 11, 64, 500])('gives a valid map of %i equal shards', async (count) => {
-    const memory = new MemoryMetad();
+    const memory = new MemoryMetad({ gathered: 'none' });
     const client = await memory.client('prod');
     await client.command('CreateShardMap', expand({ shards: String(count) }));
     const { shards } = (await client.query('GetShardMap', { map: 'orders' })).item.data;

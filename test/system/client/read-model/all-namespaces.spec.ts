@@ -113,7 +113,7 @@ describe('a model over _all', () => {
 
   it('receives the erasure of a spread namespace from each partition', async () => {
     await rig.memory.close();
-    rig.memory = new MemoryMetad({ partitions: 3 });
+    rig.memory = new MemoryMetad({ partitions: 3, gathered: 'none' });
     rig.client = await rig.memory.client('prod');
     const erased = [];
     const bill = await start({ hooks: { beforeErasure: (one) => erased.push(one) } });

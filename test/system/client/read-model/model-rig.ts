@@ -147,7 +147,7 @@ export function useModelRig(memoryOptions = {}) {
   beforeAll(async () => void (database = await openTestDatabase()));
   afterAll(() => database.close());
   beforeEach(async () => {
-    rig.memory = new MemoryMetad(memoryOptions);
+    rig.memory = new MemoryMetad({ gathered: 'none', ...memoryOptions });
     rig.client = await rig.memory.client('prod');
     [rig.warnings, rig.errors] = [[], []];
   });

@@ -119,7 +119,7 @@ describe.each([
     const readIncarnations = async () =>
       (await sql('SELECT position FROM metad_checkpoint')).map((row) => row.position.split('.')[1]);
     const before = await readIncarnations();
-    const memories = [new MemoryMetad(), new MemoryMetad()];
+    const memories = [new MemoryMetad({ gathered: 'none' }), new MemoryMetad({ gathered: 'none' })];
     const tests = await Promise.all(
       memories.map((memory) => start(connectTestingModule(builderOf(database.url), memory, name))),
     );
@@ -145,7 +145,7 @@ describe.each([
 
   it("a model on MemoryMetad refuses the service's schema, also if no instance runs", async () => {
     const rows = await sql('SELECT * FROM current_v1.assignment ORDER BY id');
-    const memory = new MemoryMetad();
+    const memory = new MemoryMetad({ gathered: 'none' });
     const expectRefusal = async (options) => {
       const builder = builderOf(database.url, options);
       builder.overrideProvider(METADATA_CLIENT).useValue(await memory.client(name));

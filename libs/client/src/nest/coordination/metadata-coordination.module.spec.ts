@@ -21,7 +21,7 @@ let client: MetadClient;
 let applications: TestingModule[];
 
 beforeEach(async () => {
-  memory = new MemoryMetad();
+  memory = new MemoryMetad({ gathered: 'none' });
   client = await memory.client('prod');
   applications = [];
 });

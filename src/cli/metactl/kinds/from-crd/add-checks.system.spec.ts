@@ -143,7 +143,7 @@ it.each([
   ],
 ])('enforces %s', async (_title, spec, top, valid, invalid, message) => {
   const { declaration } = convert(spec, top);
-  const memory = new MemoryMetad({ kinds: [declaration] });
+  const memory = new MemoryMetad({ kinds: [declaration], gathered: 'none' });
   try {
     const things = (await memory.client('prod')).kind(declaration);
     await things.put({ name: 'a', spec: valid });
