@@ -1,3 +1,4 @@
+import { DEFAULT_GATHERED_NAMESPACES } from '@metad/contract';
 import { UnknownFlagError } from '../config/command-line.js';
 import {
   ConfigurationError,
@@ -45,6 +46,8 @@ function derivedDefault(
 ): string | null {
   const tables = tableSharing(parseEnvironmentVariables(environment).values);
   if (variable === 'METAD_TABLES') return tables;
+  // The schema has no such default, because a node compares only a given value with its cluster's layout.
+  if (variable === 'METAD_GATHERED_NAMESPACES') return DEFAULT_GATHERED_NAMESPACES;
   const node = readNonEmptyEnvVariable(environment, 'METAD_NODE');
   if (node !== undefined) {
     if (variable === 'METAD_MEMBERS') return node;

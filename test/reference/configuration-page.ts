@@ -78,8 +78,8 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_GATHERED_NAMESPACES: {
     meaning:
-      'The namespaces that a new cluster [gathers](../operations/layout.md) in one partition each: a list such as `prod,staging`, or `*` with exceptions, such as `*,-events`. `prod=3` names the partition. An existing cluster keeps its layout.',
-    otherwise: '`none`',
+      'The namespaces that a new cluster [gathers](../operations/layout.md) in one partition each: a list such as `prod,staging`, or `*` with exceptions, such as `*,-events`. `prod=3` names the partition, and `none` spreads every namespace. It must be the same on all initial members. An existing cluster keeps its layout.',
+    otherwise: '`*`',
   },
   METAD_REPLICAS: {
     meaning:

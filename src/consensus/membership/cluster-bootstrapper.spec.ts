@@ -60,7 +60,7 @@ describe('the bootstrap of a cluster', () => {
     const { birth, proposed, state, round } = newBirth(true);
     birth.start();
     expect([await round(), await round()]).toEqual([true, true]);
-    const began = { disks: { n1: 'a', n2: 'b' }, partitions: 8 };
+    const began = { disks: { n1: 'a', n2: 'b' }, partitions: 8, gathered: { '*': true } };
     const rules = { pool: 'rules 1' };
     const command = expect.objectContaining({
       type: 'InitCluster',
@@ -89,7 +89,13 @@ describe('the bootstrap of a cluster', () => {
     const { birth, proposed, round } = newBirth(true, 8, 3);
     birth.start();
     await round();
-    const began = { disks: { n1: 'a', n2: 'b' }, partitions: 8, replicas: 3, zones: { n1: 'x' } };
+    const began = {
+      disks: { n1: 'a', n2: 'b' },
+      partitions: 8,
+      gathered: { '*': true },
+      replicas: 3,
+      zones: { n1: 'x' },
+    };
     expect(proposed).toEqual([expect.objectContaining({ began })]);
   });
 

@@ -1,5 +1,10 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { formatGatheredNamespaces, parseGatheredNamespaces, type Layout } from '@metad/contract';
+import {
+  DEFAULT_GATHERED_NAMESPACES,
+  formatGatheredNamespaces,
+  parseGatheredNamespaces,
+  type Layout,
+} from '@metad/contract';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { DEFAULT_PARTITIONS, type Configuration } from '../../config/configuration.js';
@@ -9,7 +14,7 @@ type LayoutSettings = Pick<Configuration, 'partitions' | 'gatheredNamespaces'>;
 
 /** Returns the layout that a new cluster gets from a node's settings. */
 export function configuredLayout({ partitions, gatheredNamespaces }: LayoutSettings): Layout {
-  const gathered = parseGatheredNamespaces(gatheredNamespaces ?? 'none');
+  const gathered = parseGatheredNamespaces(gatheredNamespaces ?? DEFAULT_GATHERED_NAMESPACES);
   return { partitions, ...(gathered && { gathered }) };
 }
 

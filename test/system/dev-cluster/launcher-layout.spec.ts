@@ -11,13 +11,13 @@ const PLACE = 'cmd PutPlacement --set tenant=acme cell=eu-1 size=10';
 
 afterAll(() => folder.close());
 
-async function npmStart(flags, env = {}) {
+async function npmStart(flags) {
   await folder.launcher?.stop();
   const ports = ['--http-port', '0', '--nats-port', String(await testPort())];
   folder.launcher = new ProcessUnderTest(
     'start',
     ['--', '--data', data, ...ports, ...flags],
-    { ...process.env, NATS_URL: undefined, DATABASE_URL: undefined, ...env },
+    { ...process.env, NATS_URL: undefined, DATABASE_URL: undefined },
     'npm',
   );
   return folder.launcher;
@@ -41,8 +41,9 @@ const readHistory = async () =>
 
 const layoutFolders = () => readdirSync(data).filter((name) => name.includes('layout'));
 
-it("gathers a default cluster for the README's rule, and keeps its history", async () => {
-  await startUntilReady();
+it("gathers a spread cluster for the README's rule, and keeps its history", async () => {
+  await startUntilReady('--spread');
+  expect(await startUntilReady()).not.toMatch(/keeps its|layout/);
   await metactl('kind apply -f examples/kinds/placement.yaml');
   for (const slots of [5, 10])
     expect(await metactl(`cmd PutCell --set cell=eu-1 slots=${slots}`)).toContain('applied');
@@ -70,7 +71,7 @@ it("gathers a default cluster for the README's rule, and keeps its history", asy
   expect(changed).not.toMatch(/start n\d|lease|chown|member add|different log/);
   expect(readdirSync(join(data, 'former-layout-1'))).toEqual(['n1', 'n2', 'n3']);
 
-  const refused = await npmStart(['--change-layout'], { METAD_GATHERED_NAMESPACES: 'none' });
+  const refused = await npmStart(['--spread', '--change-layout']);
   expect(await refused.exited()).toBe(1);
   expect(refused.text).toMatch(/prod has records of the kind placement.*writes are resumed/s);
 

@@ -43,7 +43,7 @@ function write(path: string, text: string) {
 }
 
 function launch(flags: string[], env: NodeJS.ProcessEnv = {}) {
-  const common = ['--data', at('data'), '--nodes', '1', '--partitions', '1', ...ports];
+  const common = ['--data', at('data'), '--nodes', '1', '--partitions', '1', '--spread', ...ports];
   const given = { NATS_URL: undefined, DATABASE_URL: undefined, ...env };
   const run = new LauncherUnderTest([...common, ...flags], given);
   runs.push(run);

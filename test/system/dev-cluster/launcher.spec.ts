@@ -26,7 +26,7 @@ function launch(
   env: NodeJS.ProcessEnv = {},
 ): LauncherUnderTest {
   const given = { NATS_URL: undefined, DATABASE_URL: '', ...env };
-  launcher = new LauncherUnderTest([...ports(), '--data', folder, ...args], given);
+  launcher = new LauncherUnderTest([...ports(), '--data', folder, '--spread', ...args], given);
   return launcher;
 }
 

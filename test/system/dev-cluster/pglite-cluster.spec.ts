@@ -66,7 +66,9 @@ async function restartOn(database: string): Promise<void> {
   await expectCompleteTables();
 }
 
-beforeAll(() => folder.start('--broker', 'embedded', '--database', 'pglite', '--partitions', '2'));
+beforeAll(() =>
+  folder.start('--spread', '--broker', 'embedded', '--database', 'pglite', '--partitions', '2'),
+);
 afterAll(() => folder.close());
 
 it('rebuilds projections while commands arrive, and audits the rebuilds', async () => {

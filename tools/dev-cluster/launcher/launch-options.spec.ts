@@ -6,7 +6,7 @@ describe('launch options', () => {
     expect(parseLaunchOptions(['--data', '/d'], {})).toEqual({
       nodes: 3,
       partitions: 8,
-      gather: false,
+      gatheredNamespaces: null,
       changesLayout: false,
       hasNodesFlag: false,
       hasPartitionsFlag: false,
@@ -48,6 +48,7 @@ describe('launch options', () => {
     ['--replicas', '4'],
     ['--broker', 'kafka'],
     ['--database', ''],
+    ['--gather', '--spread'],
     ['--yes'],
     ['--apply', ''],
     ['--write-env', ''],

@@ -10,8 +10,8 @@ const DATABASES = ['auto', 'postgres', 'pglite'] as const;
 export interface LaunchOptions {
   readonly nodes: number;
   readonly partitions: number;
-  /** True to gather all namespaces of a new cluster. */
-  readonly gather: boolean;
+  /** The value of METAD_GATHERED_NAMESPACES that `--gather` or `--spread` stands for, or null. */
+  readonly gatheredNamespaces: '*' | 'none' | null;
   /** True to give an existing cluster the layout that the other options ask for. */
   readonly changesLayout: boolean;
   /** Without these flags, a change of the layout keeps the cluster's own numbers. */
@@ -52,9 +52,10 @@ Runs a cluster on this machine for development, with one process per node.
 
   --nodes <n>        number of nodes, named n1, n2, … (default 3, at most 15)
   --partitions <n>   user partitions of a new cluster (default 8, at most ${NEW_CLUSTER_PARTITIONS_MAX})
-  --gather           keep each namespace of a new cluster in one partition
-  --change-layout    apply --gather and --partitions to an existing cluster too,
-                     which keeps its records and their history
+  --spread           divide each namespace of a new cluster among all partitions
+  --gather           keep each namespace in one partition (default)
+  --change-layout    apply --spread, --gather and --partitions to an existing
+                     cluster too, which keeps its records and their history
   --replicas <n>     nodes that hold each partition of a new cluster: 3, 5 or
                      all (default)
   --data <folder>    folder for all data and logs (default ./data)
@@ -97,13 +98,15 @@ export function parseLaunchOptions(
   const values = parse(args);
   if (values.help === true) return null;
   if (values.yes === true && values.reset !== true) throw new UsageError('--yes needs --reset');
+  if (values.gather === true && values.spread === true)
+    throw new UsageError('--gather and --spread contradict each other; pass only one of them');
   const envFile = values['write-env'];
   const number = (flag: keyof typeof values, fallback: string, min: number, max: number): number =>
     wholeNumber(`--${flag}`, String(values[flag] ?? fallback), min, max);
   return {
     nodes: number('nodes', '3', 1, nodesMax),
     partitions: number('partitions', env['METAD_PARTITIONS'] || '8', 1, PARTITIONS_MAX),
-    gather: values.gather === true,
+    gatheredNamespaces: values.spread === true ? 'none' : values.gather === true ? '*' : null,
     changesLayout: values['change-layout'] === true,
     hasNodesFlag: values.nodes !== undefined,
     hasPartitionsFlag: values.partitions !== undefined,
@@ -136,6 +139,7 @@ function parse(args: readonly string[]) {
         nodes: { type: 'string' },
         partitions: { type: 'string' },
         gather: { type: 'boolean' },
+        spread: { type: 'boolean' },
         'change-layout': { type: 'boolean' },
         replicas: { type: 'string' },
         data: { type: 'string' },

@@ -202,8 +202,8 @@ export class LocalCluster {
       DATABASE_URL: given.infrastructure.databaseUrl,
     };
     const { DATABASE_SCHEMA: schema, METAD_FORM: form } = given.env;
-    const { replicas, gather } = this.options;
-    if (gather) own['METAD_GATHERED_NAMESPACES'] = '*';
+    const { replicas, gatheredNamespaces } = this.options;
+    if (gatheredNamespaces !== null) own['METAD_GATHERED_NAMESPACES'] = gatheredNamespaces;
     if (replicas !== 'all' || given.env['METAD_REPLICAS']) own['METAD_REPLICAS'] = replicas;
     if (form) own['METAD_FORM'] = form;
     const tables = tableSharing(parseEnvironmentVariables(given.env).values);

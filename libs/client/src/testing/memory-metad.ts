@@ -2,6 +2,7 @@ import {
   MetadError,
   formatIdentity,
   createNatsSubjectBuilders,
+  DEFAULT_GATHERED_NAMESPACES,
   findLayoutError,
   invalidFieldError,
   parseGatheredNamespaces,
@@ -42,7 +43,10 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
    * commands is rejected if its records are in different partitions.
    */
   readonly partitions?: number;
-  /** The gathered namespaces, as in `METAD_GATHERED_NAMESPACES`, such as `*`. Default: none. */
+  /**
+   * The gathered namespaces, as in `METAD_GATHERED_NAMESPACES`. Default `*`, as in a real cluster.
+   * `none` spreads every namespace.
+   */
   readonly gathered?: string;
   /**
    * If true, a batch whose records have different partition keys is rejected with CROSS_PARTITION,
@@ -66,7 +70,7 @@ const OPTION_NAMES = optionNames<MemoryMetadOptions>({
 
 const runPendingPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-function layoutOf(partitions: number, gathered = 'none'): Layout {
+function layoutOf(partitions: number, gathered = DEFAULT_GATHERED_NAMESPACES): Layout {
   try {
     const layout = { partitions, gathered: parseGatheredNamespaces(gathered) };
     const reason = findLayoutError(layout);

@@ -15,6 +15,8 @@ export interface Layout {
 }
 
 export const OTHER_NAMESPACES = '*';
+/** A new cluster gathers every namespace, unless its settings say otherwise. */
+export const DEFAULT_GATHERED_NAMESPACES = OTHER_NAMESPACES;
 const NONE = 'none';
 const entriesMax = 256;
 

@@ -8,6 +8,7 @@ it.each([
   [[], {}, current, null],
   [['--partitions', '4'], { METAD_GATHERED_NAMESPACES: 'prod' }, current, null],
   [['--gather'], {}, { partitions: 4, gathered: { '*': true } }, 'add --change-layout'],
+  [['--spread'], { METAD_GATHERED_NAMESPACES: 'prod' }, { partitions: 4 }, 'add --change-layout'],
   [['--partitions', '8'], {}, { ...current, partitions: 8 }, 'add --change-layout'],
   [[], { METAD_GATHERED_NAMESPACES: 'none' }, { partitions: 4 }, 'add --change-layout'],
   [[], { METAD_PARTITIONS: '2' }, current, 'add --partitions 2 --change-layout'],

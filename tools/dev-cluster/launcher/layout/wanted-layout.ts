@@ -8,7 +8,7 @@ export function wantedLayout(
   options: LaunchOptions,
   env: NodeJS.ProcessEnv,
 ): Layout {
-  const namespaces = options.gather ? '*' : env['METAD_GATHERED_NAMESPACES'];
+  const namespaces = options.gatheredNamespaces ?? env['METAD_GATHERED_NAMESPACES'];
   const gathered = namespaces ? parseGatheredNamespaces(namespaces) : current.gathered;
   const { partitions } = options.hasPartitionsFlag ? options : current;
   return { partitions, ...(gathered && { gathered }) };
