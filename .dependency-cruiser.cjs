@@ -1,9 +1,14 @@
 /** The import rules of the repository. `npm run check` enforces them. */
 const lib = (name) => `^libs/${name}/`;
 const SPEC = '\\.spec\\.ts$';
-/** The files through which a library may be imported. */
-const LIBRARY_ENTRY =
-  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests|node-report|status|typeorm)/)?index\\.ts$';
+/**
+ * The files through which a library may be imported. The libraries of the tools have no index file,
+ * because it would make `metactl` evaluate the code of every subcommand at each start.
+ */
+const LIBRARY_ENTRIES = [
+  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests|node-report|status|typeorm)/)?index\\.ts$',
+  '^libs/(metactl|setup|backup|terminal|settings|diagnosis)/src/',
+];
 
 /** The folders of rules that serve every kind. Each other folder holds one built-in kind. */
 const SHARED_RULES =
@@ -11,7 +16,6 @@ const SHARED_RULES =
 
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [
-  ['cli'],
   ['compat'],
   ['node', 'application', 'audit', 'dashboard'],
   ['http', 'bucket'],
@@ -21,14 +25,18 @@ const SOURCE_LAYERS = [
   ['secrets'],
   ['consensus'],
   ['transport'],
-  ['auth', 'limits', 'events', 'backup'],
+  ['auth', 'limits', 'events'],
   ['common'],
-  ['config'],
-  ['telemetry', 'files'],
+  ['telemetry'],
 ];
 
 /** The libraries, from the top layer down. */
 const LIBRARY_LAYERS = [
+  ['metactl'],
+  ['setup'],
+  ['backup'],
+  ['terminal'],
+  ['settings', 'diagnosis'],
   ['client'],
   ['state-machine'],
   ['kinds'],
@@ -72,17 +80,17 @@ module.exports = {
     },
     {
       name: 'the-server-never-imports-metactl',
-      comment: 'The package @metad/server lacks these folders.',
+      comment: 'The package @metad/server lacks this library.',
       severity: 'error',
-      from: { path: '^(src/cli/([^/]+$|init/)|tools/dev-cluster/)', pathNot: '\\.spec\\.ts$' },
-      to: { path: '^src/cli/(metactl|mirror|undo)/' },
+      from: { path: '^(src|tools/dev-cluster)/', pathNot: SPEC },
+      to: { path: lib('metactl') },
     },
     {
-      name: 'cli-never-imports-the-dashboard',
-      comment: 'What the CLI and the dashboard share belongs in libs/contract.',
+      name: 'a-running-node-uses-no-tool',
+      comment: 'Only the subcommands of `metad` in program.ts run the tools.',
       severity: 'error',
-      from: { path: '^src/cli/' },
-      to: { path: '^src/dashboard/' },
+      from: { path: '^src/', pathNot: ['^src/program\\.ts$', SPEC] },
+      to: { path: [lib('backup'), lib('setup')] },
     },
     {
       name: 'the-dashboard-imports-only-served-libraries',
@@ -205,7 +213,7 @@ module.exports = {
       from: { path: '^libs/([^/]+)/' },
       to: {
         path: '^libs/([^/]+)/',
-        pathNot: ['^libs/$1/', LIBRARY_ENTRY],
+        pathNot: ['^libs/$1/', ...LIBRARY_ENTRIES],
       },
     },
     {
@@ -215,7 +223,7 @@ module.exports = {
       from: { path: '^(src|migrations)/' },
       to: {
         path: '^libs/',
-        pathNot: LIBRARY_ENTRY,
+        pathNot: LIBRARY_ENTRIES,
       },
     },
     {

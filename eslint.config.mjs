@@ -142,14 +142,7 @@ export default defineConfig(
   },
   {
     // Command-line programs print to the console.
-    files: [
-      ...JAVASCRIPT,
-      'src/cli/**',
-      'tools/**',
-      'benchmark/**',
-      'examples/**',
-      'libs/raft/src/testing/**',
-    ],
+    files: [...JAVASCRIPT, 'tools/**', 'benchmark/**', 'examples/**', 'libs/raft/src/testing/**'],
     rules: { 'no-console': 'off' },
   },
 );

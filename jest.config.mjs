@@ -51,6 +51,9 @@ export default {
     ],
   },
   globalSetup: '<rootDir>/test/jest/bundle-packages.mjs',
+  moduleNameMapper: {
+    '^@metad/(\\w+)/(.+)\\.js$': '<rootDir>/libs/$1/src/$2.ts',
+  },
   resolver: '<rootDir>/test/jest/resolver.cjs',
   setupFilesAfterEnv: [
     '<rootDir>/test/jest/equal-bytes.cjs',

@@ -23,7 +23,7 @@ import {
   ConnectionLimitingExpressAdapter,
 } from './http/connection-limiting-express-adapter.js';
 import { HttpsFiles } from './http/https-files.js';
-import { outliveTerminal } from './config/sighup.js';
+import { outliveTerminal } from '@metad/settings/sighup.js';
 import { explainListenError } from './http/listen-error.js';
 import { toListenHost, toLocalUrlHost } from './http/socket-addresses.js';
 import {
@@ -38,7 +38,7 @@ import { LocalNodeInfo } from './common/local-node-info.js';
 import type { Logger } from './common/logger.js';
 import { createNestLogger } from './node/nest-logger.js';
 import { exitOnSignalDuring } from './node/stop-signals.js';
-import { isLoginRejection } from './transport/nats/broker-login.js';
+import { isLoginRejection } from '@metad/settings/broker/broker-login.js';
 import { connectNats } from './transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy, ReservedPatternError } from './transport/nats/nats-server.strategy.js';
 import { MetricsRegistry } from './telemetry/metrics-registry.js';

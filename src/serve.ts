@@ -1,7 +1,7 @@
 import type { UntypedCustomProjection, CustomKindWithRules } from '@metad/kinds/custom';
 import { repairJsonParse } from '@metad/foundation';
 import type { ApplicationNestComponents } from './common/extensions.js';
-import { handleSighup } from './config/sighup.js';
+import { handleSighup } from '@metad/settings/sighup.js';
 import { keepSemiSpaceSmall } from './limits/memory/semi-space.js';
 
 export interface ServeOptions extends Partial<ApplicationNestComponents> {

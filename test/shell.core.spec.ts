@@ -1,4 +1,4 @@
-// @covers .ci deploy src/cli/setup
+// @covers .ci deploy libs/setup/src
 // Checks the shell scripts of the repository, and those that metad and the chart generate, with ShellCheck.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -55,7 +55,7 @@ describeWith(missingProgram('shellcheck') ?? missingProgram('helm'), 'ShellCheck
       (path) =>
         path.endsWith('.sh') || (!/[^/]\.\w+$/.test(path) && /^#!.*\b(ba)?sh\b/.test(read(path))),
     );
-    expect(scripts).toEqual(expect.arrayContaining(['.ci/run', 'src/cli/setup/install.sh']));
+    expect(scripts).toEqual(expect.arrayContaining(['.ci/run', 'libs/setup/src/install.sh']));
     expectNoFindings(scripts);
   });
 

@@ -293,7 +293,7 @@ describe('on real nodes', () => {
         METAD_SUBJECT_PREFIX,
         METAD_NAMESPACE: 'prod',
       });
-      const program = join(repository, 'dist/src/cli/metactl/main.js');
+      const program = join(repository, 'dist/libs/metactl/src/main.js');
       await shell.type(
         `metactl() { '${process.execPath}' '${program}' "$@" --timeout ${patienceMs}; }`,
       );

@@ -1,6 +1,6 @@
 // The example, installed from the packages, serves customers on three nodes under the roles that `metad init`
 // generates. The operator types the commands of the guide. Each test continues where the previous one ended.
-// @covers src/cli/setup libs/client/src/read-model libs/client/src/reconcile
+// @covers libs/setup/src libs/client/src/read-model libs/client/src/reconcile
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';

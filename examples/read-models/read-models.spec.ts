@@ -290,7 +290,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
   it('prints what the README shows', async () => {
     const env = { ...process.env, NATS_URL: cluster.broker.url };
     const shell = new Shell(app.folder, env);
-    const program = join(repository, 'dist/src/cli/metactl/main.js');
+    const program = join(repository, 'dist/libs/metactl/src/main.js');
     await shell.type(
       `metactl() { '${process.execPath}' '${program}' "$@" --timeout ${patienceMs}; }`,
     );

@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { asPartitionId, type PartitionId } from '@metad/foundation';
+import { asPartitionId, type PartitionId, mapInGroups } from '@metad/foundation';
 import type { NamespaceRecordUsage } from '@metad/state-machine';
 import { z } from 'zod';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
@@ -9,7 +9,6 @@ import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
 import { PeerOperation } from './admin-operation.js';
-import { mapInGroups } from './map-in-groups.js';
 import { partitionNumberSchema } from './schemas.js';
 
 /** Upper bound on the size of one namespace's entry in a page of usage figures. */

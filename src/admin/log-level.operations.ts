@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { LOG_LEVELS } from '../config/configuration.js';
+import { LOG_LEVELS } from '@metad/settings/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER } from '../common/tokens.js';
 import {

@@ -1,9 +1,8 @@
 import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
-import type { PartitionId } from '@metad/foundation';
+import { type PartitionId, mapInGroups } from '@metad/foundation';
 import { LeaderRouter } from '../command/leader-router.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
-import { mapInGroups } from './map-in-groups.js';
 
 /** Runs an operation on the leaders of user partitions, whichever node received the request. */
 @Injectable()

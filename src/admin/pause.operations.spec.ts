@@ -11,7 +11,7 @@ import {
 import { LeaderRouter } from '../command/leader-router.js';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { PauseProposer } from '../consensus/log/pause-proposer.js';
-import { findPauseWarnings } from './health/pause-status.js';
+import { findPauseWarnings } from '@metad/diagnosis/health/pause-status.js';
 import { PartitionLeaderRouter } from './partition-leader-router.js';
 import { PauseOperations } from './pause.operations.js';
 

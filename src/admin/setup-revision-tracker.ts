@@ -4,8 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { Inject, Injectable, type OnModuleDestroy } from '@nestjs/common';
 import { NATS_CONNECTION, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
-import { pollFileForChanges } from '../config/poll-file.js';
+import type { Configuration } from '@metad/settings/configuration.js';
+import { pollFileForChanges } from '@metad/settings/poll-file.js';
 import {
   digestOf,
   findStamp,
@@ -13,9 +13,9 @@ import {
   type Revision,
   type RevisionReport,
   type RevisionStamp,
-} from '../config/revision-stamp.js';
-import { parseEnvironmentFile } from '../files/environment-file.js';
-import { FILE_BYTES_MAX, readTextFile } from '../files/text-file.js';
+} from '@metad/settings/revision-stamp.js';
+import { parseEnvironmentFile } from '@metad/settings/files/environment-file.js';
+import { FILE_BYTES_MAX, readTextFile } from '@metad/settings/files/text-file.js';
 
 /** The digests of one file of the set-up. Null stands for a file that cannot be read. */
 interface FileState {

@@ -1,9 +1,9 @@
 import { ServerNats, type MessageHandler, type NatsContext } from '@nestjs/microservices';
 import type { Msg } from '@nats-io/transport-node';
 import { defer, finalize, tap, throwError } from 'rxjs';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { isNodePattern, type NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
-import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
+import { ReplySubjectPolicy } from '@metad/settings/broker/reply-subject-policy.js';
 import { EscapedKeyDeserializer } from './escaped-keys.js';
 
 const SUBJECT = /^[^\s.]+(\.[^\s.]+)*$/;

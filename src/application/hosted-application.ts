@@ -6,7 +6,7 @@ import type { Request } from 'express';
 import type { ApplicationNestComponents } from '../common/extensions.js';
 import type { Logger } from '../common/logger.js';
 import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ApplicationNatsServer } from './application-nats-server.js';
 import { correctEscapedKeys } from './escaped-keys.js';

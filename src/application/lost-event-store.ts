@@ -11,7 +11,7 @@ import { parseJson, PeriodicTask, type Clock } from '@metad/foundation';
 import { readWholeFile, realFileSystem, writeFileAtomically } from '@metad/raft';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { ApplicationHandlers } from '../events/application-handlers.js';
 import { LostEventCounter } from '../events/lost-event-counter.js';
 

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { nodeReportSchema } from '@metad/contract/node-report';
-import { findHandlerWarnings } from '../admin/health/handler-problems.js';
-import { sampleNodeReport } from '../dashboard/testing/sample-report.js';
+import { findHandlerWarnings } from '@metad/diagnosis/health/handler-problems.js';
+import { sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
 import { LostEventCounter, lossWarningMs } from '../events/lost-event-counter.js';
 import { LostEventStore } from './lost-event-store.js';
 

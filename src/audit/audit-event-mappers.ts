@@ -3,7 +3,7 @@ import { isObject } from '@metad/foundation';
 import type { AdminOperationRecord } from '../admin/admin-router.js';
 import type { CommandRejection } from '../command/command-rejection-emitter.js';
 import type { AccessDenial } from '../http/access/http-authenticator.js';
-import type { AuditEvent } from './audit-event.js';
+import type { AuditEvent } from '@metad/diagnosis/audit/audit-event.js';
 
 type NewAuditEvent = Omit<AuditEvent, 'at'>;
 

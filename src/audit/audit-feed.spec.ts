@@ -1,6 +1,6 @@
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { expect, it } from '@jest/globals';
-import type { StoredAuditEvent } from './audit-event.js';
+import type { StoredAuditEvent } from '@metad/diagnosis/audit/audit-event.js';
 import { AuditFeed } from './audit-feed.js';
 
 const subjects = createNatsSubjectBuilders('metad.v1');

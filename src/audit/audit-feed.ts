@@ -3,7 +3,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { NATS_CONNECTION, NODE_NAME, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
-import { formatAuditEvent, type StoredAuditEvent } from './audit-event.js';
+import { formatAuditEvent, type StoredAuditEvent } from '@metad/diagnosis/audit/audit-event.js';
 
 /**
  * Publishes each stored audit row to NATS as JSON. Only one batch is in flight, so a slow broker

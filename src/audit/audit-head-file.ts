@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { realFileSystem, writeFileAtomically } from '@metad/raft';
 import { z } from 'zod';
 import { parseJson } from '@metad/foundation';
-import { AUDIT_EVENT_KINDS } from './audit-event.js';
+import { AUDIT_EVENT_KINDS } from '@metad/diagnosis/audit/audit-event.js';
 
 const FILE_NAME = 'heads.json';
 

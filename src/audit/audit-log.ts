@@ -7,7 +7,7 @@ import {
   type AuditEvent,
   type AuditEventKind,
   type StoredAuditEvent,
-} from './audit-event.js';
+} from '@metad/diagnosis/audit/audit-event.js';
 import { AuditQueue, type DroppedEventCounts } from './audit-queue.js';
 import { AUDIT_STORE, Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 

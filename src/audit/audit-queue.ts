@@ -1,4 +1,4 @@
-import type { AuditEvent, AuditEventKind } from './audit-event.js';
+import type { AuditEvent, AuditEventKind } from '@metad/diagnosis/audit/audit-event.js';
 
 export type DroppedEventCounts = Readonly<Record<AuditEventKind, number>>;
 

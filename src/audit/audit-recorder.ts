@@ -3,7 +3,7 @@ import { AdminRouter } from '../admin/admin-router.js';
 import { CommandRejectionEmitter } from '../command/command-rejection-emitter.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { AuditFeed } from './audit-feed.js';

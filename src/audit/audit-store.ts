@@ -1,4 +1,8 @@
-import type { AuditEvent, AuditEventKind, StoredAuditEvent } from './audit-event.js';
+import type {
+  AuditEvent,
+  AuditEventKind,
+  StoredAuditEvent,
+} from '@metad/diagnosis/audit/audit-event.js';
 
 export interface AuditQuery {
   /** Selects rows with a lower ID than this one. Null starts at the newest row. */

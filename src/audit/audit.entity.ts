@@ -1,6 +1,10 @@
 import { bigintToNumberTransformer, createColumnReadTransformer } from '@metad/projection';
 import { Column, Entity, PrimaryColumn } from '@metad/projection/typeorm';
-import type { AuditEvent, AuditEventKind, StoredAuditEvent } from './audit-event.js';
+import type {
+  AuditEvent,
+  AuditEventKind,
+  StoredAuditEvent,
+} from '@metad/diagnosis/audit/audit-event.js';
 
 const asEpochMs = createColumnReadTransformer((time: Date) => time.getTime());
 

@@ -6,7 +6,7 @@ import { AuditLog } from './audit-log.js';
 import { FileAuditStore } from './file-audit-store.js';
 import { AUDIT_STORE, type AuditStore } from './audit-store.js';
 import { PgDatabase } from '@metad/projection';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { CommandModule } from '../command/command.module.js';

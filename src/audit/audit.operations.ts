@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { formatAuditEvent, type StoredAuditEvent } from './audit-event.js';
+import { formatAuditEvent, type StoredAuditEvent } from '@metad/diagnosis/audit/audit-event.js';
 import { AuditLog } from './audit-log.js';
 import { MetadError } from '@metad/contract';
 import { ReadOnlyAdminOperation } from '../admin/admin-operation.js';

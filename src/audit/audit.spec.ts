@@ -6,7 +6,7 @@ import { AuditLog } from './audit-log.js';
 import { AuditQueue } from './audit-queue.js';
 import { FileAuditStore } from './file-audit-store.js';
 import { Unstorable, type AuditStore } from './audit-store.js';
-import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
+import type { AuditEvent, StoredAuditEvent } from '@metad/diagnosis/audit/audit-event.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import { systemClock } from '@metad/client';
 import {

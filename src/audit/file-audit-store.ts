@@ -1,9 +1,17 @@
 import { appendFile, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { parseJson } from '@metad/foundation';
-import { AuditChain, createAuditLogTruncationEvent, type AuditChainLink } from './audit-chain.js';
-import { AUDIT_EVENT_KINDS, type AuditEvent, type AuditEventKind } from './audit-event.js';
-import type { StoredAuditEvent } from './audit-event.js';
+import {
+  AuditChain,
+  createAuditLogTruncationEvent,
+  type AuditChainLink,
+} from '@metad/diagnosis/audit/audit-chain.js';
+import {
+  AUDIT_EVENT_KINDS,
+  type AuditEvent,
+  type AuditEventKind,
+} from '@metad/diagnosis/audit/audit-event.js';
+import type { StoredAuditEvent } from '@metad/diagnosis/audit/audit-event.js';
 import type { AuditQuery, AuditStore } from './audit-store.js';
 
 /**

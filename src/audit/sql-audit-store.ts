@@ -7,9 +7,13 @@ import {
   createAuditGapEvent,
   createAuditLogTruncationEvent,
   type AuditChainLink,
-} from './audit-chain.js';
-import { AUDIT_EVENT_KINDS } from './audit-event.js';
-import type { AuditEvent, AuditEventKind, StoredAuditEvent } from './audit-event.js';
+} from '@metad/diagnosis/audit/audit-chain.js';
+import { AUDIT_EVENT_KINDS } from '@metad/diagnosis/audit/audit-event.js';
+import type {
+  AuditEvent,
+  AuditEventKind,
+  StoredAuditEvent,
+} from '@metad/diagnosis/audit/audit-event.js';
 import type { AuditHeadFile, AuditHeads } from './audit-head-file.js';
 import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 import { AuditEntity } from './audit.entity.js';

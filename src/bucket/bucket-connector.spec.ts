@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { readConfiguration } from '../config/configuration.js';
-import { maskSecretsInSetting } from '../config/masking.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
+import { maskSecretsInSetting } from '@metad/settings/masking.js';
 
 const node = { METAD_NODE: 'n1', NATS_URL: 'nats://node:4222', NATS_NKEY: 'node.nk' };
 const natsOf = (env: object) => readConfiguration({ ...node, ...env }).buckets.nats;

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { CertificateMonitor } from '../admin/health/certificate-monitor.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { LoginRenewal, type BrokerConnectionOptions } from '../transport/nats/login-renewal.js';
 import { connectionOptions } from '../transport/nats/nats-connection-monitor.js';
 import { BucketError } from './bucket-error.js';

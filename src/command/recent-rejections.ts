@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { ErrorCode } from '@metad/contract';
 import { isObject, type Clock } from '@metad/foundation';
-import { detachText } from '../common/detach-text.js';
+import { detachText } from '@metad/diagnosis/detach-text.js';
 import { CLOCK } from '../common/tokens.js';
 import { CommandRejectionEmitter, type CommandRejection } from './command-rejection-emitter.js';
 

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { NODE_CONFIGURATION_TOKEN, SERVER_VERSION_TOKEN } from './tokens.js';
 
 /**

@@ -1,8 +1,8 @@
 import { pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
-import type { Configuration } from '../config/configuration.js';
-import { SECRET_MASK, maskedUrl } from '../config/masked-url.js';
+import type { Configuration } from '@metad/settings/configuration.js';
+import { SECRET_MASK, maskedUrl } from '@metad/settings/masked-url.js';
 import { escapeControlCharactersInLines, formatLogLine } from '@metad/foundation';
-import { isJournal, withPriority, type JournalLevel } from './journal.js';
+import { isJournal, withPriority, type JournalLevel } from '@metad/terminal/journal.js';
 import { LogOutput } from './log-output.js';
 
 /**

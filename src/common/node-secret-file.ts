@@ -1,8 +1,8 @@
 import { statSync } from 'node:fs';
-import { pollFileForChanges } from '../config/poll-file.js';
-import { environmentSchema, type Configuration } from '../config/configuration.js';
+import { pollFileForChanges } from '@metad/settings/poll-file.js';
+import { environmentSchema, type Configuration } from '@metad/settings/configuration.js';
 import type { Logger } from './logger.js';
-import { readNodeSecret } from '../config/secrets.js';
+import { readNodeSecret } from '@metad/settings/secrets.js';
 
 /**
  * Reloads the node secrets whenever their file changes. An invalid file is logged and ignored.

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { listPeerCertificates } from '../files/pem-certificates.js';
+import { listPeerCertificates } from '@metad/settings/files/pem-certificates.js';
 
 /** An authority stays in use for this long after its last client has disconnected. */
 const inUseMs = 86_400_000;

@@ -4,7 +4,7 @@ import { AdminModule } from '../admin/admin.module.js';
 import { OpenIdProvider } from '../auth/oidc/open-id-provider.js';
 import type { Logger } from '../common/logger.js';
 import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { WatchModule } from '../watch/index.js';
 import { RawBodyMiddleware } from './raw-body.middleware.js';
 import { ApiController } from './api.controller.js';

@@ -2,10 +2,13 @@ import { createPrivateKey } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '../common/logger.js';
-import type { HttpSettings } from '../config/configuration.js';
-import { pollFileForChanges } from '../config/poll-file.js';
-import { createCertificateReader, parsePemCertificates } from '../files/pem-certificates.js';
-import { readPemFile } from '../files/text-file.js';
+import type { HttpSettings } from '@metad/settings/configuration.js';
+import { pollFileForChanges } from '@metad/settings/poll-file.js';
+import {
+  createCertificateReader,
+  parsePemCertificates,
+} from '@metad/settings/files/pem-certificates.js';
+import { readPemFile } from '@metad/settings/files/text-file.js';
 import { ClientAuthorityTracker } from './client-authority-tracker.js';
 
 /** The paths of the TLS files, or their contents. */

@@ -1,10 +1,10 @@
 import type { NestExpressApplication } from '@nestjs/platform-express';
-import { isLoopback } from '../config/loopback.js';
+import { isLoopback } from '@metad/settings/loopback.js';
 import { OpenIdProvider } from '../auth/oidc/open-id-provider.js';
 import { TokenStore } from '../auth/tokens/token-store.js';
 import type { DroppedConnectionCounter } from './open-connections.js';
 import { AdminRouter } from '../admin/admin-router.js';
-import type { HttpSettings } from '../config/configuration.js';
+import type { HttpSettings } from '@metad/settings/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { MetricsRegistry, type MetricDefinitions } from '../telemetry/metrics-registry.js';
 import { HttpAuthenticator, type AccessDenial } from './access/http-authenticator.js';

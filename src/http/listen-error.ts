@@ -1,4 +1,4 @@
-import type { HttpSettings } from '../config/configuration.js';
+import type { HttpSettings } from '@metad/settings/configuration.js';
 
 /**
  * Maps each system error code that `listen` can report to the environment variable to correct and

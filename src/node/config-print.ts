@@ -1,5 +1,5 @@
 import { DEFAULT_GATHERED_NAMESPACES } from '@metad/contract';
-import { UnknownFlagError } from '../config/command-line.js';
+import { UnknownFlagError } from '@metad/settings/command-line.js';
 import {
   ConfigurationError,
   defaultDatabaseSchema,
@@ -10,16 +10,16 @@ import {
   tableSharing,
   type ConfigurationProblem,
   type EnvironmentVariable,
-} from '../config/configuration.js';
-import { readAndCheckConfiguration } from './checked-configuration.js';
-import { maskSecretsInSetting } from '../config/masking.js';
+} from '@metad/settings/configuration.js';
+import { readAndCheckConfiguration } from '@metad/settings/checked-configuration.js';
+import { maskSecretsInSetting } from '@metad/settings/masking.js';
 import {
   mergeSettingsFromAllSources,
   type MergedSettings,
   type SettingSource,
-} from '../config/sources.js';
-import { readServiceVariables, takeSettingsFlag } from '../config/service-settings.js';
-import { readKeyFile } from '../secrets/key-file.js';
+} from '@metad/settings/sources.js';
+import { readServiceVariables, takeSettingsFlag } from '@metad/settings/service-settings.js';
+import { readKeyFile } from '@metad/settings/field-key-file.js';
 
 export interface MaskedSetting {
   readonly variable: EnvironmentVariable;

@@ -3,7 +3,7 @@ import { Global, Module, type DynamicModule } from '@nestjs/common';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
 import { processMemoryLimit, ProcessMemoryMeter } from '../limits/memory/process-memory-meter.js';
-import { NODE_INBOX_PREFIX } from '../transport/nats/reply-subject-policy.js';
+import { NODE_INBOX_PREFIX } from '@metad/settings/broker/reply-subject-policy.js';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { AdminRouter } from '../admin/admin-router.js';
@@ -11,7 +11,7 @@ import {
   APPLICATION_NEST_COMPONENTS_TOKEN,
   type ApplicationNestComponents,
 } from '../common/extensions.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import type { Logger } from '../common/logger.js';
 import { LocalNodeInfo } from '../common/local-node-info.js';

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
 import { NotAdmitted } from '@metad/raft';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';

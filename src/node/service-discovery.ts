@@ -3,14 +3,14 @@ import { randomBytes } from 'node:crypto';
 import { LocalNodeInfo } from '../common/local-node-info.js';
 import { MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import { fitsInto, payloadBytesMaxOf } from '../transport/nats/broker-limits.js';
-import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
+import { ReplySubjectPolicy } from '@metad/settings/broker/reply-subject-policy.js';
 import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';
 import {
   NODE_CONFIGURATION_TOKEN,
   NATS_CONNECTION,
   NATS_SUBJECTS_TOKEN,
 } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { MESSAGE_PATTERNS, type MessagePatternName } from '../transport/patterns.js';
 

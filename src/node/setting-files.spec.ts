@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { readTokensFile } from '../auth/tokens/tokens-file.js';
-import { mergeSettingsFromAllSources } from '../config/sources.js';
-import { brokerTlsOptions } from '../transport/nats/broker-tls.js';
+import { readTokensFile } from '@metad/settings/tokens-file.js';
+import { mergeSettingsFromAllSources } from '@metad/settings/sources.js';
+import { brokerTlsOptions } from '@metad/settings/broker/broker-tls.js';
 import { formatConfiguration } from './config-print.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-settings-'));

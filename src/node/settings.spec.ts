@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { resolveDatabaseUrl } from '@metad/projection';
-import { ConfigurationError, readConfiguration } from '../config/configuration.js';
-import { readAndCheckConfiguration } from './checked-configuration.js';
+import { ConfigurationError, readConfiguration } from '@metad/settings/configuration.js';
+import { readAndCheckConfiguration } from '@metad/settings/checked-configuration.js';
 import { formatConfiguration } from './config-print.js';
-import { maskedUrl } from '../config/masked-url.js';
-import { collectSecrets } from '../config/masking.js';
-import { mergeSettingsFromAllSources } from '../config/sources.js';
-import { configurationWarnings } from '../config/warnings.js';
+import { maskedUrl } from '@metad/settings/masked-url.js';
+import { collectSecrets } from '@metad/settings/masking.js';
+import { mergeSettingsFromAllSources } from '@metad/settings/sources.js';
+import { configurationWarnings } from '@metad/settings/warnings.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-settings-'));
 const fileOf = (name: string, text: string): string => {

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { asNodeName, type PartitionId } from '@metad/foundation';
 import { desiredReplicas, isMoving, settledReplicas } from '@metad/state-machine';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { PartitionDirectory, type ClusterState } from '../consensus/partition-directory.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import { LocalEntrySource } from '../events/local-entry-source.js';

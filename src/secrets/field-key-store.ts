@@ -2,10 +2,10 @@ import { Inject, Injectable, type OnModuleDestroy } from '@nestjs/common';
 import { secretKeyMissingError, type FieldKey, type KeyRing } from '@metad/kinds/rules';
 import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import type { Configuration } from '../config/configuration.js';
-import { pollFileForChanges } from '../config/poll-file.js';
+import type { Configuration } from '@metad/settings/configuration.js';
+import { pollFileForChanges } from '@metad/settings/poll-file.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { readKeyFile } from './key-file.js';
+import { readKeyFile } from '@metad/settings/field-key-file.js';
 
 const NO_FILE = 'METAD_FIELD_KEYS_FILE is not set';
 

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { payloadBytesMaxOf } from '../transport/nats/broker-limits.js';
-import { createNodeInboxPrefix } from '../transport/nats/reply-subject-policy.js';
+import { createNodeInboxPrefix } from '@metad/settings/broker/reply-subject-policy.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
 import { NATS_CONNECTION, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { ConnectionWindows } from './connection-windows.js';

@@ -3,7 +3,7 @@ import { ManualClock, MemoryBroker } from '@metad/client/testing';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
-import type { Configuration } from '../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { InboxDelivery } from './inbox-delivery.js';

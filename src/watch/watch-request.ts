@@ -12,7 +12,7 @@ import {
 import { modelIdentitySchema } from '@metad/contract/requests';
 import { parseWatchReader, type Reader } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
-import type { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
+import type { ReplySubjectPolicy } from '@metad/settings/broker/reply-subject-policy.js';
 import { z } from 'zod';
 import {
   parseWatchConsistency,

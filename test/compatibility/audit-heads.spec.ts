@@ -2,8 +2,8 @@ import { copyFile, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { AuditChainVerifier } from '../../src/audit/audit-chain-verifier.js';
-import { AuditChain, createAuditGapEvent } from '../../src/audit/audit-chain.js';
+import { AuditChainVerifier } from '@metad/diagnosis/audit/audit-chain-verifier.js';
+import { AuditChain, createAuditGapEvent } from '@metad/diagnosis/audit/audit-chain.js';
 import { AuditHeadFile } from '../../src/audit/audit-head-file.js';
 import { createUnreleased, readGoldenJson } from './released-files.js';
 

@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { encodeJsonLogEntry, SystemStateMachine } from '@metad/state-machine';
-import { makeBackup } from '../../src/backup/create/make-backup.js';
+import { makeBackup } from '@metad/backup/create/make-backup.js';
 import {
   allRestorableTimeRanges,
   serializeManifestWithChecksum,
   verifyAndParseManifest,
-} from '../../src/backup/manifest.js';
-import { findAllBackedUpLogRanges } from '../../src/backup/read/history.js';
-import { InMemoryBackupSource } from '../../src/backup/testing/in-memory-backup-source.js';
+} from '@metad/backup/manifest.js';
+import { findAllBackedUpLogRanges } from '@metad/backup/read/history.js';
+import { InMemoryBackupSource } from '@metad/backup/testing/in-memory-backup-source.js';
 import { createUnreleased } from './released-files.js';
 
 async function readGolden(name, generate: () => Promise<string>) {

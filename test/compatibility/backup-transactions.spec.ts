@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
-import { TransactingCluster } from '../../src/backup/testing/transacting-cluster.js';
+import { TransactingCluster } from '@metad/backup/testing/transacting-cluster.js';
 import { backUp, restoreBackup } from './golden-backup.js';
 import { readGoldenJson } from './released-files.js';
 

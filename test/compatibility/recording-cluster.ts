@@ -11,7 +11,7 @@ import {
 } from '@metad/state-machine';
 import { partitionWith } from '@metad/state-machine/testing';
 import { resultOf } from '../../libs/state-machine/src/testing/control-plane.js';
-import { TransactingCluster } from '../../src/backup/testing/transacting-cluster.js';
+import { TransactingCluster } from '@metad/backup/testing/transacting-cluster.js';
 import { CommandRouter } from '../../src/command/command-router.js';
 import { backUp } from './golden-backup.js';
 

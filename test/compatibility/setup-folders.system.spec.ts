@@ -1,13 +1,13 @@
-// @covers src/cli/setup deploy
+// @covers libs/setup/src deploy
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
-import { pendingSchema } from '../../src/cli/setup/pending-changes.js';
-import { revisionsSchema } from '../../src/cli/setup/revisions.js';
-import { generateSeed } from '../../src/cli/setup/secrets.js';
-import { findStamp } from '../../src/config/revision-stamp.js';
+import { pendingSchema } from '@metad/setup/pending-changes.js';
+import { revisionsSchema } from '@metad/setup/revisions.js';
+import { generateSeed } from '@metad/setup/secrets.js';
+import { findStamp } from '@metad/settings/revision-stamp.js';
 import { TestSetup } from '../fixtures/cli/setup-folder.js';
 import { readGoldenJson } from './released-files.js';
 

@@ -9,7 +9,7 @@ import {
   changeLayoutInMemory,
   readLog,
   storeLayout,
-} from '../../src/backup/testing/memory-layout-change.js';
+} from '@metad/backup/testing/memory-layout-change.js';
 import { readGoldenJson } from './released-files.js';
 
 const about = 'A kind';

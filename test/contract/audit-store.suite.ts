@@ -4,8 +4,8 @@ import {
   sanitizeAuditEvent,
   type AuditEvent,
   type StoredAuditEvent,
-} from '../../src/audit/audit-event.js';
-import { AuditChainVerifier } from '../../src/audit/audit-chain-verifier.js';
+} from '@metad/diagnosis/audit/audit-event.js';
+import { AuditChainVerifier } from '@metad/diagnosis/audit/audit-chain-verifier.js';
 import type { AuditQuery, AuditStore } from '../../src/audit/audit-store.js';
 
 export const ALL: AuditQuery = { before: null, limit: 1_000, kind: null, actor: null };

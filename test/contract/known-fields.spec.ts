@@ -6,7 +6,7 @@ import { MetadError } from '@metad/contract';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { knownFieldsRetryMs } from '../../libs/client/src/kinds/known-fields.js';
 import { ManualClock } from '../../libs/client/src/testing/manual-clock.js';
-import { withClientOptions } from '../../src/cli/metactl/kinds/typescript.js';
+import { withClientOptions } from '@metad/metactl/kinds/typescript.js';
 
 // Applications with the generated declarations of different versions of a kind share its records.
 

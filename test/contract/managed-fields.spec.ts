@@ -1,6 +1,6 @@
 import { transformSync } from '@swc/core';
-import { readKindFiles } from '../../src/cli/metactl/kinds/kind-files.js';
-import { generateTypeScript } from '../../src/cli/metactl/kinds/typescript.js';
+import { readKindFiles } from '@metad/metactl/kinds/kind-files.js';
+import { generateTypeScript } from '@metad/metactl/kinds/typescript.js';
 import { memoryWay } from '../system/contract/ways/way.js';
 import { describeManagedFields, KINDS, KINDS_FILE } from './managed-fields.suite.js';
 

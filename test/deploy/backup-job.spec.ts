@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
-import { createMetactlProgram } from '../../src/cli/metactl/program.js';
+import { createMetactlProgram } from '@metad/metactl/program.js';
 
 const file = join(import.meta.dirname, '../../deploy/kubernetes/backup.yaml');
 const claim = z.object({ kind: z.literal('PersistentVolumeClaim') });

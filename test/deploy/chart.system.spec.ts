@@ -1,4 +1,4 @@
-// @covers deploy/helm deploy/kubernetes src/config src/cli/restore.ts
+// @covers deploy/helm deploy/kubernetes libs/settings/src libs/backup/src/commands/restore.ts
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,8 +6,8 @@ import { basename, dirname, join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { parseConnectionTargets } from '../../libs/projection/src/postgres/connection-url.js';
-import { parseRestoreArgs } from '../../src/cli/restore.js';
-import { readConfiguration } from '../../src/config/configuration.js';
+import { parseRestoreArgs } from '@metad/backup/commands/restore.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
 import { describeWith, missingProgram } from '../fixtures/needs.js';
 import { manifestsIn, oneOf, type Manifest } from './kubernetes-shapes.js';
 

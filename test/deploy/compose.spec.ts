@@ -6,9 +6,9 @@ import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { composeFile } from './compose-file.js';
 import { requiredPermissionOf, hasPermission } from '../../src/http/access/route-access.js';
-import { parseTokensFile } from '../../src/auth/tokens/tokens-file.js';
-import { environmentSchema, readConfiguration } from '../../src/config/configuration.js';
-import { readKeyFile } from '../../src/secrets/key-file.js';
+import { parseTokensFile } from '@metad/settings/tokens-file.js';
+import { environmentSchema, readConfiguration } from '@metad/settings/configuration.js';
+import { readKeyFile } from '@metad/settings/field-key-file.js';
 import { NODE_PROCESS_ENVIRONMENT } from '../../tools/dev-cluster/launcher/node-process.js';
 
 // Static checks of the deployment files: every setting must exist and be valid, and every reference

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { environmentSchema, readConfiguration } from '../../src/config/configuration.js';
+import { environmentSchema, readConfiguration } from '@metad/settings/configuration.js';
 import { requiredPermissionOf } from '../../src/http/access/route-access.js';
 import { manifestsIn, oneOf, type Manifest } from './kubernetes-shapes.js';
 

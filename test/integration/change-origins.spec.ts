@@ -5,10 +5,7 @@ import { commandEnvelopeSchema } from '@metad/contract/requests';
 import { toRewriteCommandId } from '@metad/kinds/rules';
 import { replayLog } from '@metad/raft';
 import { EMPTY_RAFT_CONFIG, machine, reservation } from '@metad/state-machine/testing';
-import {
-  changeLayoutInMemory,
-  storeLayout,
-} from '../../src/backup/testing/memory-layout-change.js';
+import { changeLayoutInMemory, storeLayout } from '@metad/backup/testing/memory-layout-change.js';
 import { DrivenPartitions } from '../fixtures/driven-partitions.js';
 
 const meta = { correlationId: 'order-7', causationId: 'click-1' };

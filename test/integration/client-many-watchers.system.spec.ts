@@ -6,7 +6,7 @@ import { createNatsSubjectBuilders } from '@metad/contract';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
 import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
-import type { Configuration } from '../../src/config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { InboxDelivery } from '../../src/watch/inbox-delivery.js';

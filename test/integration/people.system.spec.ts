@@ -9,7 +9,7 @@ import {
   BearerTokenAuthenticator,
   type TokenHolder,
 } from '../../src/auth/tokens/bearer-token-authenticator.js';
-import { generateApiToken, hashToken } from '../../src/auth/tokens/tokens-file.js';
+import { generateApiToken, hashToken } from '@metad/settings/tokens-file.js';
 import { KeysUnavailableError, OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
 import { TokenStore } from '../../src/auth/tokens/token-store.js';
 import express from 'express';

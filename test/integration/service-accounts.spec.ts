@@ -9,7 +9,7 @@ import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { KeysUnavailableError, OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
 import { BearerTokenAuthenticator } from '../../src/auth/tokens/bearer-token-authenticator.js';
 import { TokenStore } from '../../src/auth/tokens/token-store.js';
-import { readConfiguration } from '../../src/config/configuration.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
 
 // The server imitates the issuer in a Kubernetes API server: it requires a bearer token, names no
 // sign-in endpoints and offers its keys only as application/jwk-set+json.

@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { nodeReportSchema } from '@metad/contract/node-report';
 import { buildOpenTransactionViews } from '@metad/contract/status';
 import { decideToCommit } from '@metad/state-machine';
-import { findTransactionProblems } from '../../src/admin/health/stuck-work.js';
+import { findTransactionProblems } from '@metad/diagnosis/health/stuck-work.js';
 import { reportTransactions } from '../../src/dashboard/node/transaction-report.js';
-import { sampleNodeReport } from '../../src/dashboard/testing/sample-report.js';
+import { sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
 import { CommandTracer } from '../../src/telemetry/tracing/command-tracer.js';
 import { AT_HOME, PartitionWithParts } from '../fixtures/open-parts.js';
 

@@ -8,7 +8,11 @@ const { paths } = require('../../tsconfig.json').compilerOptions;
 const root = join(__dirname, '../..');
 
 /** The entry file of each library, by import name. */
-const libraries = new Map(Object.entries(paths).map(([name, [path]]) => [name, join(root, path)]));
+const libraries = new Map(
+  Object.entries(paths)
+    .filter(([name]) => !name.endsWith('*'))
+    .map(([name, [path]]) => [name, join(root, path)]),
+);
 
 /** The entry points of the packages that `bundle-packages.mjs` bundles. */
 const BUNDLED = [

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
 import { systemClock } from '@metad/client';
-import { loadRestoredNode } from '../../src/backup/testing/restored-node.js';
+import { loadRestoredNode } from '@metad/backup/testing/restored-node.js';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { answerMs } from '../fixtures/cluster/replies.js';
 import { tablesHolding } from '../fixtures/marked-value.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { parseRestoreArgs, restoreBackup } from '../../src/cli/restore.js';
+import { parseRestoreArgs, restoreBackup } from '@metad/backup/commands/restore.js';
 
 /** Runs `metad restore` in this process. Without a moment, it restores the latest state. */
 export async function restoreInto(

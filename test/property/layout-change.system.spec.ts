@@ -1,4 +1,4 @@
-// @covers libs/kinds libs/state-machine libs/eventsourcing src/backup/restore
+// @covers libs/kinds libs/state-machine libs/eventsourcing libs/backup/src/restore
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
@@ -15,13 +15,13 @@ import {
 } from '@metad/state-machine';
 import { RecordStore } from '../../libs/state-machine/src/records/record-store.js';
 import { stateDigest } from '../../libs/state-machine/src/state/machine-snapshot.js';
-import { FormerHistory } from '../../src/backup/restore/layout/former-history.js';
-import { TranscriptWriter } from '../../src/backup/restore/layout/transcript-writer.js';
+import { FormerHistory } from '@metad/backup/restore/layout/former-history.js';
+import { TranscriptWriter } from '@metad/backup/restore/layout/transcript-writer.js';
 import {
   changeLayoutInMemory,
   storeLayout,
   storeSnapshot,
-} from '../../src/backup/testing/memory-layout-change.js';
+} from '@metad/backup/testing/memory-layout-change.js';
 
 // The model is the history table: what a replay of the former logs leaves there, the new logs must leave too.
 

@@ -9,11 +9,8 @@ import { ManagedFieldRules } from '../../libs/state-machine/src/managed/managed-
 import { ConsumedTotals } from '../../libs/state-machine/src/records/consumed-totals.js';
 import { RequestExecutor } from '../../libs/state-machine/src/request-executor.js';
 import { cell, org, withBrokers } from '../../libs/state-machine/src/testing/control-plane.js';
-import {
-  changeLayoutInMemory,
-  storeLayout,
-} from '../../src/backup/testing/memory-layout-change.js';
-import { planWrites } from '../../src/cli/planner/write-planner.js';
+import { changeLayoutInMemory, storeLayout } from '@metad/backup/testing/memory-layout-change.js';
+import { planWrites } from '@metad/metactl/planner/write-planner.js';
 
 // The model keeps only what clients write. It computes each remainder as a sum over the records, and
 // predicts whether a request is accepted.

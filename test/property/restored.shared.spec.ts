@@ -1,4 +1,4 @@
-// @covers libs/kinds libs/state-machine libs/eventsourcing src/backup/restore
+// @covers libs/kinds libs/state-machine libs/eventsourcing libs/backup/src/restore
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { asLogTime } from '@metad/foundation';

@@ -1,4 +1,4 @@
-// @covers libs/kinds libs/state-machine libs/eventsourcing src/cli/undo
+// @covers libs/kinds libs/state-machine libs/eventsourcing libs/metactl/src/undo
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';
@@ -11,10 +11,10 @@ import { StateMachineHarness } from '@metad/state-machine/testing';
 import { formatIsoTime, hasSameJsonContent, type StoredRecord } from '@metad/eventsourcing';
 import { asPartitionId } from '@metad/foundation';
 import { validateSetRecordCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { executeUndoPlan, type RevertSender } from '../../src/cli/undo/execute-plan.js';
-import { planUndo } from '../../src/cli/undo/plan.js';
-import { selectReverts } from '../../src/cli/undo/select-reverts.js';
-import { buildRevertRequest, type ChangedRecord } from '../../src/cli/undo/changed-record.js';
+import { executeUndoPlan, type RevertSender } from '@metad/metactl/undo/execute-plan.js';
+import { planUndo } from '@metad/metactl/undo/plan.js';
+import { selectReverts } from '@metad/metactl/undo/select-reverts.js';
+import { buildRevertRequest, type ChangedRecord } from '@metad/metactl/undo/changed-record.js';
 import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS, type RandomCommand } from './kind-commands.js';
 import { stepsOf, type Step } from './model-run.js';

@@ -1,4 +1,4 @@
-// @covers libs/kinds libs/state-machine libs/eventsourcing src/cli/planner
+// @covers libs/kinds libs/state-machine libs/eventsourcing libs/metactl/src/planner
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';
@@ -9,16 +9,16 @@ import { partitionWith } from '@metad/state-machine/testing';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { NotPermitted } from '../../src/cli/errors.js';
-import { applyDocuments, diffDocuments } from '../../src/cli/metactl/declarative/apply.js';
-import { parseImportLine } from '../../src/cli/metactl/import/import-line.js';
-import { readerUntilDenied } from '../../src/cli/metactl/import/import-target.js';
-import { Importer } from '../../src/cli/metactl/import/importer.js';
-import { LineSender } from '../../src/cli/metactl/import/line-sender.js';
-import { SecretLineDetector } from '../../src/cli/metactl/import/secret-lines.js';
-import { undoChanges } from '../../src/cli/metactl/records/undo.js';
-import { KindDeclarationResolver } from '../../src/cli/metactl/session/kind-declaration-resolver.js';
-import { MetactlSession } from '../../src/cli/metactl/session/metactl-session.js';
+import { NotPermitted } from '@metad/terminal/errors.js';
+import { applyDocuments, diffDocuments } from '@metad/metactl/declarative/apply.js';
+import { parseImportLine } from '@metad/metactl/import/import-line.js';
+import { readerUntilDenied } from '@metad/metactl/import/import-target.js';
+import { Importer } from '@metad/metactl/import/importer.js';
+import { LineSender } from '@metad/metactl/import/line-sender.js';
+import { SecretLineDetector } from '@metad/metactl/import/secret-lines.js';
+import { undoChanges } from '@metad/metactl/records/undo.js';
+import { KindDeclarationResolver } from '@metad/metactl/session/kind-declaration-resolver.js';
+import { MetactlSession } from '@metad/metactl/session/metactl-session.js';
 import { dueRuns } from '../fixtures/share.js';
 import { createTransactingNodes } from '../fixtures/transacting-nodes.js';
 

@@ -10,11 +10,11 @@ import {
   secretReaderRole,
   serviceRole,
   type BrokerRole,
-} from '../../src/cli/setup/broker-roles.js';
-import { block, renderUser } from '../../src/cli/setup/broker-syntax.js';
+} from '@metad/setup/broker-roles.js';
+import { block, renderUser } from '@metad/setup/broker-syntax.js';
 
 const HEADER = `# A broker with one user for each of metad's roles (docs/operations/security.md). In the repository,
-# \`npm run docs\` generates this file from src/cli/setup/broker-roles.ts.
+# \`npm run docs\` generates this file from libs/setup/src/broker-roles.ts.
 #
 # Set the environment variables METAD_NODE_KEY, METAD_ACME_PASSWORD, METAD_ANN_PASSWORD and
 # METAD_OPS_PASSWORD. nats-server parses their values, so include double quotes in a password, as in

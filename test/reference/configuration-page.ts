@@ -1,10 +1,10 @@
-import type { EnvironmentVariable } from '../../src/config/configuration.js';
+import type { EnvironmentVariable } from '@metad/settings/configuration.js';
 import { defaultSettingValue, isRequiredEnvironmentVariable } from '../../src/node/config-print.js';
 import {
   SECRET_FILE_VARIABLES,
   secretNameOfFileVariable,
   type SecretFileVariable,
-} from '../../src/config/secrets.js';
+} from '@metad/settings/secrets.js';
 import { table } from './markdown.js';
 
 const INTRODUCTION = `# Configuration

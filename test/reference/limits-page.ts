@@ -31,9 +31,9 @@ import {
 } from '@metad/state-machine';
 import { logBufferBytesMax } from '../../src/common/log-output.js';
 import { connectionBytesMax } from '../../src/watch/session/connection-window.js';
-import { parseEnvironmentVariables } from '../../src/config/configuration.js';
-import { FILE_WARNINGS_MAX } from '../../src/files/file-warning.js';
-import { FILE_BYTES_MAX } from '../../src/files/text-file.js';
+import { parseEnvironmentVariables } from '@metad/settings/configuration.js';
+import { FILE_WARNINGS_MAX } from '@metad/settings/files/file-warning.js';
+import { FILE_BYTES_MAX } from '@metad/settings/files/text-file.js';
 import { HTTP_LIMITS } from '../../src/http/connection-limiting-express-adapter.js';
 import { code, table } from './markdown.js';
 import { sourceConstant } from './source-constant.js';
@@ -140,11 +140,11 @@ function declaredCommandRows(): Row[] {
 
 function secretRows(): Row[] {
   const ofRotation = (name: string): string =>
-    count(sourceConstant('src/cli/metactl/secrets/rotation.ts', name));
+    count(sourceConstant('libs/metactl/src/secrets/rotation.ts', name));
   return [
     [
       'Keys in `METAD_FIELD_KEYS_FILE`',
-      count(sourceConstant('src/secrets/key-file.ts', 'FIELD_KEYS_MAX')),
+      count(sourceConstant('libs/settings/src/field-key-file.ts', 'FIELD_KEYS_MAX')),
       'The node keeps the keys that it read before',
     ],
     [
@@ -750,7 +750,9 @@ function readRows(): Row[] {
     ],
     [
       'Erased namespaces that a change of the layout remembers',
-      count(sourceConstant('src/backup/restore/layout/namespace-erasures.ts', 'namespacesMax')),
+      count(
+        sourceConstant('libs/backup/src/restore/layout/namespace-erasures.ts', 'namespacesMax'),
+      ),
       "A read model's `resume` does not notice the others",
     ],
     [
@@ -937,7 +939,7 @@ function nodeRows(): Row[] {
     ],
     [
       'Rebuilds or verifications that one request starts',
-      count(sourceConstant('src/admin/projections/job-selection.ts', 'groupJobsMax')),
+      count(sourceConstant('libs/contract/src/admin/job-selection.ts', 'groupJobsMax')),
       '`INVALID_ARGUMENT`; metactl sends several requests',
     ],
     [
@@ -1078,14 +1080,15 @@ function deduplicationRows(): Row[] {
 }
 
 function fileRows(): Row[] {
-  const yaml = (name: string): string => count(sourceConstant('src/files/yaml-file.ts', name));
+  const yaml = (name: string): string =>
+    count(sourceConstant('libs/settings/src/files/yaml-file.ts', name));
   const rejected = 'The file is rejected';
   const ofApply = (name: string): number =>
-    sourceConstant('src/cli/metactl/declarative/documents.ts', name);
+    sourceConstant('libs/metactl/src/declarative/documents.ts', name);
   const ofCheck = (name: string): number =>
-    sourceConstant('src/cli/metactl/kinds/record-check.ts', name);
+    sourceConstant('libs/metactl/src/kinds/record-check.ts', name);
   const ofImport = (file: string, name: string): number =>
-    sourceConstant(`src/cli/metactl/import/${file}.ts`, name);
+    sourceConstant(`libs/metactl/src/import/${file}.ts`, name);
   return [
     [
       'Line, CSV row or array element of an import',
@@ -1102,7 +1105,7 @@ function fileRows(): Row[] {
     ['CRDs or a JSON Schema', bytes(FILE_BYTES_MAX.schemas), rejected],
     [
       'Past versions of a record that `metactl apply` searches for the version in a file',
-      count(sourceConstant('src/cli/metactl/declarative/stored-record.ts', 'pastVersionsMax')),
+      count(sourceConstant('libs/metactl/src/declarative/stored-record.ts', 'pastVersionsMax')),
       'The version counts as stale',
     ],
     [
@@ -1133,7 +1136,7 @@ function fileRows(): Row[] {
 
 function metactlRows(): Row[] {
   const constant = (file: string, name: string): string =>
-    count(sourceConstant(`src/cli/metactl/${file}.ts`, name));
+    count(sourceConstant(`libs/metactl/src/${file}.ts`, name));
   return [
     [
       'Children or referrers of one kind in `describe` and the dashboard',
@@ -1164,12 +1167,12 @@ function metactlRows(): Row[] {
     ],
     [
       'Lag of the tables that `node wait` accepts',
-      seconds(sourceConstant('src/cli/metactl/cluster/node-readiness.ts', 'tableLagMsMax')),
+      seconds(sourceConstant('libs/metactl/src/cluster/node-readiness.ts', 'tableLagMsMax')),
       'It goes on waiting',
     ],
     [
       'Records of one `undo`, including those that cascades deleted',
-      constant('../undo/changed-record', 'recordsMax'),
+      constant('undo/changed-record', 'recordsMax'),
       'Nothing is undone',
     ],
   ];

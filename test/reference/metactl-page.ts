@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { EXIT_CODES } from '../../src/cli/errors.js';
-import { loadAllSubcommands, createMetactlProgram } from '../../src/cli/metactl/program.js';
+import { EXIT_CODES } from '@metad/terminal/errors.js';
+import { loadAllSubcommands, createMetactlProgram } from '@metad/metactl/program.js';
 import { code, table } from './markdown.js';
 
 const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT_CODES, string>> = {

@@ -1,4 +1,4 @@
-import { renderSystemdSamples } from '../../src/cli/setup/systemd-files.js';
+import { renderSystemdSamples } from '@metad/setup/systemd-files.js';
 import { brokerSample } from './broker-sample.js';
 
 /** Returns the path and text of each file in `deploy` that has the same source as those of `metad init`. */

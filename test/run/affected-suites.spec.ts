@@ -18,8 +18,8 @@ const suites = [backup, restore, verbs, sql, cqrs, chart, go, example];
 
 describe('the system suites for a change', () => {
   it.each([
-    ['src/backup/create/make-backup.ts', [backup, restore]],
-    ['src/backup/restore/restore.ts', [restore, backup]],
+    ['libs/backup/src/create/make-backup.ts', [backup, restore]],
+    ['libs/backup/src/restore/restore.ts', [restore, backup]],
     ['src/projection/projection-runtime.ts', [sql]],
     ['libs/projection/src/rebuild/swap.ts', [sql]],
     ['libs/client/src/index.ts', [cqrs]],
@@ -33,14 +33,19 @@ describe('the system suites for a change', () => {
     ['examples/own-kinds/src/pool.ts', [example]],
     ['docs/guides/sql.md', [sql]],
     ['libs/client/README.md', []],
-    ['src/backup/manifest.spec.ts', []],
+    ['libs/backup/src/manifest.spec.ts', []],
     ['CHANGELOG.md', []],
   ])('are found for %s', (file, affected) => {
     expect(pathsOf(affectedSuites([[file]], suites))).toEqual(pathsOf(affected));
   });
 
   it('are each named once, in the order of the newest change that affects them', () => {
-    const changes = [[], ['src/admin/add.ts', restore.path], ['README.md'], ['src/backup/s3.ts']];
+    const changes = [
+      [],
+      ['src/admin/add.ts', restore.path],
+      ['README.md'],
+      ['libs/backup/src/s3.ts'],
+    ];
     expect(pathsOf(affectedSuites(changes, suites))).toEqual(pathsOf([restore, verbs, backup]));
   });
 

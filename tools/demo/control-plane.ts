@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import type { MetadClient } from '@metad/client';
 import { AccountKind, MachineKind } from '../../examples/control-plane/src/metad-kinds.js';
-import { parseYamlDocuments } from '../../src/files/yaml-file.js';
+import { parseYamlDocuments } from '@metad/settings/files/yaml-file.js';
 import { ServerProcess } from '../dev-cluster/process/server-process.js';
 import type { Trace } from './trace.js';
 

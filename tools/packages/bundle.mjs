@@ -29,7 +29,7 @@ export async function warmUp() {
 }`;
 
 /** The completion script needs every subcommand. Tests call `metactl` many times in one process. */
-const METACTL = `import { main, metactl } from './cli/metactl/metactl.js';
+const METACTL = `import { main, metactl } from '../libs/metactl/src/metactl.js';
 export { main as run, metactl };
 export async function warmUp() {
   process.argv = ['node', 'metactl', 'completion', 'bash'];
@@ -41,5 +41,5 @@ const v8Flags = shebang.split(' ').filter((word) => word.startsWith('--'));
 
 await Promise.all([
   bundleProgram({ entry: SERVER, folder, v8Flags }),
-  !program && bundleProgram({ entry: METACTL, folder: join(built, 'cli/metactl') }),
+  !program && bundleProgram({ entry: METACTL, folder: join(repository, 'dist/libs/metactl/src') }),
 ]);

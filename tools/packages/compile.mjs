@@ -17,7 +17,15 @@ const libraries = Object.fromEntries(
 const paths = Object.fromEntries(Object.entries(libraries).map(([name, path]) => [name, [path]]));
 
 /** Matches import specifiers of this repository's modules, in both code and type declarations. */
-const NAMES = /(['"])(@metad\/[a-z/-]+|\.[^'"\n]*\.js)\1/g;
+const NAMES = /(['"])(@metad\/[\w./-]+|\.[^'"\n]*\.js)\1/g;
+
+/** Returns the source file that `importer` imports under a name that `NAMES` matches. */
+function sourceOf(name, importer) {
+  const file = name.replace(/\.js$/, '.ts');
+  if (name.startsWith('.')) return join(dirname(importer), file);
+  const [, library, path] = /^(@metad\/[^/]+\/?)(.*)/.exec(file);
+  return libraries[name] ?? libraries[`${library}*`].replace('*', path);
+}
 
 const COMMON_JS = {
   module: ts.ModuleKind.CommonJS,
@@ -70,7 +78,7 @@ export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJ
       const [output] = outputsOf(path).filter(({ file }) => file.endsWith('.d.ts') === isTypes);
       if (output === undefined) continue;
       const named = output.text.replace(NAMES, (_all, quote, name) => {
-        const imported = libraries[name] ?? join(dirname(path), name.replace(/\.js$/, '.ts'));
+        const imported = sourceOf(name, path);
         if (ts.sys.fileExists(imported)) known.add(imported);
         const to = relative(dirname(path), imported).replaceAll('\\', '/').replace(/ts$/, 'js');
         return `${quote}${to.startsWith('.') ? to : `./${to}`}${quote}`;

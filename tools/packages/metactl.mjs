@@ -59,7 +59,7 @@ const requireBundledCel = {
  */
 export async function buildMetactlPackage(target) {
   const { metafile } = await build({
-    entryPoints: { metactl: join(repository, 'src/cli/metactl/main.ts') },
+    entryPoints: { metactl: join(repository, 'libs/metactl/src/main.ts') },
     outdir: target,
     outExtension: { '.js': '.mjs' },
     chunkNames: 'parts/[name]-[hash]',

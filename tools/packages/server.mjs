@@ -9,12 +9,7 @@ import { about, writePackageFiles, repository } from './package.mjs';
 
 /** The dependencies and files that only `metactl` needs. */
 const METACTL_DEPENDENCIES = ['commander', 'string-width'];
-const METACTL_FILES = [
-  'src/cli/bin/metactl.mjs',
-  'dist/src/cli/metactl',
-  'dist/src/cli/mirror',
-  'dist/src/cli/undo',
-];
+const METACTL_FILES = ['src/cli/bin/metactl.mjs', 'dist/libs/metactl'];
 
 /** Writes the package into `target`. `npm pack` applies the exclusions in `files`. */
 export function buildServerPackage(target) {

@@ -21,7 +21,7 @@ const turnsDuring = 12;
 const startMsMax = 600_000;
 const run = promisify(execFile);
 const programOf = (name: string): string =>
-  fileURLToPath(new URL(`../../../src/${name}`, import.meta.url));
+  fileURLToPath(new URL(`../../../${name}`, import.meta.url));
 
 /**
  * Measures command throughput during a backup of a million records, and the time to restore that
@@ -68,7 +68,7 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
 }
 
 export function createBackup({ natsUrl }: MetadServers, place: string): Promise<unknown> {
-  const args = [programOf('cli/metactl/main.js'), 'backup', 'create', place];
+  const args = [programOf('libs/metactl/src/main.js'), 'backup', 'create', place];
   return run(process.execPath, args, { env: { ...process.env, NATS_URL: natsUrl } });
 }
 
@@ -86,7 +86,7 @@ export async function restoreAndStart(
   const startedAt = performance.now();
   const to = ['--data-dir', node.dataDirectory, '--node', node.name, '--members', node.name];
   const restoring = run(process.execPath, [
-    programOf('main.js'),
+    programOf('src/main.js'),
     'restore',
     place,
     ...to,

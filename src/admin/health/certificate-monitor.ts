@@ -9,10 +9,13 @@ import {
 import { parseConnectionTargets, PgDatabase, resolveDatabaseUrl } from '@metad/projection';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NATS_CONNECTION, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration, NatsSettings } from '../../config/configuration.js';
-import { onSighup } from '../../config/sighup.js';
-import { createCertificateReader, listPeerCertificates } from '../../files/pem-certificates.js';
-import { readPemFile } from '../../files/text-file.js';
+import type { Configuration, NatsSettings } from '@metad/settings/configuration.js';
+import { onSighup } from '@metad/settings/sighup.js';
+import {
+  createCertificateReader,
+  listPeerCertificates,
+} from '@metad/settings/files/pem-certificates.js';
+import { readPemFile } from '@metad/settings/files/text-file.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
 import { brokerCertificateFetcher } from '../../transport/nats/broker-certificates.js';
 import {
@@ -22,7 +25,7 @@ import {
   warningTime,
   withAuthorities,
   type CertificateUse,
-} from './certificate-expiry.js';
+} from '@metad/diagnosis/health/certificate-expiry.js';
 import { ServerChain, serverChainCheckMs } from './server-chain.js';
 
 const databaseTimeoutMs = 5_000;

@@ -1,10 +1,10 @@
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
-import { readTokensFile } from '../../auth/tokens/tokens-file.js';
+import { readTokensFile } from '@metad/settings/tokens-file.js';
 import type { Logger } from '../../common/logger.js';
 import { watchNodeSecretFile } from '../../common/node-secret-file.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
-import { pollFileForChanges } from '../../config/poll-file.js';
+import type { Configuration } from '@metad/settings/configuration.js';
+import { pollFileForChanges } from '@metad/settings/poll-file.js';
 import { FieldKeyStore } from '../../secrets/field-key-store.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
 import {

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { readTokensFile } from '../../auth/tokens/tokens-file.js';
-import { readConfiguration } from '../../config/configuration.js';
-import { readKeyFile } from '../../secrets/key-file.js';
+import { readTokensFile } from '@metad/settings/tokens-file.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
+import { readKeyFile } from '@metad/settings/field-key-file.js';
 import { SampleSecretMonitor } from './sample-secret-monitor.js';
 import {
   hasSamplePassword,

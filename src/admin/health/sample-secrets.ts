@@ -1,6 +1,6 @@
 // The secrets that any release has published in its samples or its manual. Never remove one.
 import { FieldKey } from '@metad/kinds/rules';
-import { hashToken, type TokenEntry } from '../../auth/tokens/tokens-file.js';
+import { hashToken, type TokenEntry } from '@metad/settings/tokens-file.js';
 
 const PLACEHOLDER = /^change-me/i;
 const NODE_SECRETS = ['development-secret-of-the-compose-file'];

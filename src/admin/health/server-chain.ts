@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-import { warningTime } from './certificate-expiry.js';
+import { warningTime } from '@metad/diagnosis/health/certificate-expiry.js';
 
 export const serverChainCheckMs = 60_000;
 const ageMsMax = 3_600_000;

@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asNodeName, asPartitionId } from '@metad/foundation';
 import { requestWholeEntries } from '@metad/raft';
 import { encodeCarriedEntry } from '@metad/state-machine';
-import { AdminApiBackupSource } from '../../backup/create/admin-api-backup-source.js';
+import { AdminApiBackupSource } from '@metad/backup/create/admin-api-backup-source.js';
 import { PeerLogReader } from '../../consensus/log/peer-log-reader.js';
 import { LogOperations } from './log.operations.js';
 

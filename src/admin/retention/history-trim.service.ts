@@ -1,11 +1,10 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { invalidFieldError, type TrimmedHistory, type TrimReply } from '@metad/contract';
 import { formatIsoTime, parseRfc3339Time } from '@metad/eventsourcing';
-import type { Clock, PartitionId } from '@metad/foundation';
+import { type Clock, type PartitionId, mapInGroups } from '@metad/foundation';
 import type { Horizon } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { mapInGroups } from '../map-in-groups.js';
 import { HistoryInspector, type HorizonMove } from './history-inspector.js';
 import {
   HistoryRowCounter,

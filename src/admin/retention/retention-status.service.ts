@@ -6,14 +6,13 @@ import {
   type RetentionReply,
   type RetentionTarget,
 } from '@metad/contract';
-import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
+import { asLogIndex, asPartitionId, type PartitionId, mapInGroups } from '@metad/foundation';
 import { replicaHolders, retentionPolicyOf } from '@metad/state-machine';
 import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { ProjectionService } from '../../projection/projection.service.js';
-import { mapInGroups } from '../map-in-groups.js';
 import { HistoryInspector } from './history-inspector.js';
 import { timeOfHorizon } from './history-trim.service.js';
 import type { CheckBody } from './request-schemas.js';

@@ -1,8 +1,8 @@
 import type { SignInSettings } from '../browser/sign-in.js';
 import { createLocalJWKSet, errors, type CryptoKey, type JWSHeaderParameters } from 'jose';
 import { z } from 'zod';
-import { isHttpsOrLoopbackUrl } from '../../config/loopback.js';
-import { readSecret } from '../../config/secrets.js';
+import { isHttpsOrLoopbackUrl } from '@metad/settings/loopback.js';
+import { readSecret } from '@metad/settings/secrets.js';
 import { fetchJsonWithLimits } from './bounded-json.js';
 
 /**

@@ -1,7 +1,7 @@
 import type { OpenIdProvider } from '../oidc/open-id-provider.js';
 import { verifyIdToken } from '../oidc/verify-id-token.js';
 import type { TokenStore } from './token-store.js';
-import type { AccessRight } from './tokens-file.js';
+import type { AccessRight } from '@metad/settings/tokens-file.js';
 
 /** The authenticated sender of a bearer token: a named API token or a signed-in user. */
 export interface TokenHolder {

@@ -1,6 +1,11 @@
 import { parseArgs } from 'node:util';
-import { formatYaml } from '../../files/yaml-text.js';
-import { EVERY_NAMESPACE, hashToken, generateApiToken, parseTokensFile } from './tokens-file.js';
+import { formatYaml } from '@metad/settings/files/yaml-text.js';
+import {
+  EVERY_NAMESPACE,
+  hashToken,
+  generateApiToken,
+  parseTokensFile,
+} from '@metad/settings/tokens-file.js';
 
 export const TOKEN_COMMAND_USAGE = `metad token create --name <name> --role reader|writer|operator
                    [--namespace <namespace>]… [--all-namespaces]

@@ -1,12 +1,12 @@
 import { timingSafeEqual } from 'node:crypto';
-import { pollFileForChanges } from '../../config/poll-file.js';
+import { pollFileForChanges } from '@metad/settings/poll-file.js';
 import {
   hashToken,
   readTokensFile,
   type AccessRight,
   type TokenEntry,
   type TokensFile,
-} from './tokens-file.js';
+} from '@metad/settings/tokens-file.js';
 
 const tokenCharsMax = 256;
 

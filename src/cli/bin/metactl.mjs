@@ -2,4 +2,4 @@
 /** Entry point of `metactl`, the command-line tool for operators. */
 import { run } from './run.mjs';
 
-await run('src/cli/metactl/main.js', 'if missing');
+await run('libs/metactl/src/main.js', 'if missing');

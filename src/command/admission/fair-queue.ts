@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
 import { NodeLoad } from '../../limits/node-load.js';

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import {
   PartitionStateMachines,
   type CommandWork,

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { decideKindCommand, decodeStateMachineEntry } from '@metad/state-machine';
 import { partitionWith } from '@metad/state-machine/testing';
-import { isBeyondCutoff } from '../../backup/restore/restore-time.js';
+import { isBeyondCutoff } from '@metad/backup/restore/restore-time.js';
 import { KnownKinds } from '../known-kinds.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
 import { KindsPropagator } from './kinds-propagator.js';

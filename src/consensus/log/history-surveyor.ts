@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { HistoryCopies } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { PeerAdminClient } from '../membership/peer-admin-client.js';
 import { RaftNodeResources } from '../raft-node-resources.js';
 import { PartitionDirectory } from '../partition-directory.js';

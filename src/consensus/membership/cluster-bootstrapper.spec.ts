@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import type { SystemCommand } from '@metad/state-machine';
 import type { ConsensusService } from '../consensus.service.js';

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { findLayoutError } from '@metad/contract';
-import { NEW_CLUSTER_PARTITIONS_MAX, type Configuration } from '../../config/configuration.js';
+import { NEW_CLUSTER_PARTITIONS_MAX, type Configuration } from '@metad/settings/configuration.js';
 import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import type { Logger } from '../../common/logger.js';
 import {

@@ -7,7 +7,7 @@ import {
 } from '@metad/contract';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import { DEFAULT_PARTITIONS, type Configuration } from '../../config/configuration.js';
+import { DEFAULT_PARTITIONS, type Configuration } from '@metad/settings/configuration.js';
 import { PartitionDirectory } from '../partition-directory.js';
 
 type LayoutSettings = Pick<Configuration, 'partitions' | 'gatheredNamespaces'>;

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { invariant, PeriodicTask, type Clock } from '@metad/foundation';
 import { describeFailure } from '@metad/projection';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { RaftNodeResources } from '../raft-node-resources.js';
 
 const checkIntervalMs = 2_000;

@@ -11,7 +11,7 @@ import {
   readDirectoryIdentityFile,
   realFileSystem,
 } from '@metad/raft';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 
 /** Maximum number of entries of one directory that are examined. Further ones are ignored. */
 const entriesMax = 1_000;

@@ -16,7 +16,7 @@ import {
   NATS_SUBJECTS_TOKEN,
   NODE_CONFIGURATION_TOKEN,
 } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
 import { RaftNodeResources } from '../raft-node-resources.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';

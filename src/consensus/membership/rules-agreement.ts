@@ -16,7 +16,7 @@ import {
   LOGGER,
   COMPILED_RECORD_KINDS_TOKEN,
 } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { catchUpTimeoutMs } from '../catch-up-timeout.js';
 import { ConsensusService } from '../consensus.service.js';

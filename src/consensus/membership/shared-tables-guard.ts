@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { ConsensusService } from '../consensus.service.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';

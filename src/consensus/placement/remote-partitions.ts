@@ -18,7 +18,7 @@ import {
   NATS_SUBJECTS_TOKEN,
   NODE_CONFIGURATION_TOKEN,
 } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
 import { RAFT_NODE } from '../raft-node-resources.js';
 import { PartitionDirectory } from '../partition-directory.js';

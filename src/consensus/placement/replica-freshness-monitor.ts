@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import type { Freshness } from '../../events/replica-ports.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { RAFT_NODE } from '../raft-node-resources.js';

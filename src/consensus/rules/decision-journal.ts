@@ -6,7 +6,7 @@ import { readWholeFile, realFileSystem } from '@metad/raft';
 import type { PartitionStateMachine } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 
 /** The number of entries that a partition's file holds. Newer entries overwrite older ones. */
 export const journalEntriesMax = 65_536;

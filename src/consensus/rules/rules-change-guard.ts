@@ -13,7 +13,7 @@ import {
 } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { PeerAdminClient } from '../membership/peer-admin-client.js';
 import { RulesAgreement } from '../membership/rules-agreement.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';

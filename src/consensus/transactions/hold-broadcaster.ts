@@ -8,7 +8,7 @@ import {
   NATS_SUBJECTS_TOKEN,
   NODE_CONFIGURATION_TOKEN,
 } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
 
 /** All other topics of hints are schema names, which have no hyphen and so cannot equal this one. */

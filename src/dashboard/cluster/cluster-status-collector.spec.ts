@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import type { NodeReport } from '@metad/contract/node-report';
 import { asNodeName } from '@metad/foundation';
-import { sampleCommandSummary, sampleNodeReport } from '../testing/sample-report.js';
+import { sampleCommandSummary, sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
 import type { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import type { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { ClusterStatusCollector } from './cluster-status-collector.js';

@@ -12,7 +12,7 @@ import type { ClusterMember } from '@metad/state-machine';
 import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
 import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { NodeReporter } from '../node/node-reporter.js';
 import { mergeRecentCommands } from '../page/data/newest-commands.js';

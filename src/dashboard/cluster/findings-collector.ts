@@ -3,8 +3,12 @@ import {
   deriveFindings,
   fetchFindings,
   type ClusterReports,
-} from '../../admin/health/cluster-findings.js';
-import { mergeFindings, type AdminRequester, type Findings } from '../../admin/health/findings.js';
+} from '@metad/diagnosis/health/cluster-findings.js';
+import {
+  mergeFindings,
+  type AdminRequester,
+  type Findings,
+} from '@metad/diagnosis/health/findings.js';
 import type { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import type { ClusterStatusSnapshot } from './snapshot.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { buildPartitionViews } from '@metad/contract/status';
-import { sampleReplica, sampleNodeReport } from '../testing/sample-report.js';
+import { sampleReplica, sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
 
 const only = (...reports: Parameters<typeof buildPartitionViews>[0][number][]) => {
   const [view] = buildPartitionViews(reports);

@@ -8,7 +8,7 @@ import {
   summarizePlacement,
 } from '@metad/contract/status';
 import { encodePlacement } from '../node/placement-report.js';
-import { sampleNodeReport, sampleReplica } from '../testing/sample-report.js';
+import { sampleNodeReport, sampleReplica } from '@metad/diagnosis/testing/sample-report.js';
 
 const voters = ['n1', 'n2', 'n3'];
 

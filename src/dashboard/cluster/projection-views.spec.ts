@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { JobSummary } from '@metad/contract/node-report';
-import { sampleProjection, sampleNodeReport } from '../testing/sample-report.js';
+import { sampleProjection, sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
 import { buildProjectionViews } from './projection-views.js';
 
 const unknown = () => null;

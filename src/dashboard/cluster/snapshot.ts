@@ -5,7 +5,7 @@ import type {
   ProjectionSummary,
 } from '@metad/contract/node-report';
 import type { ClusterPlacementView, PartitionView } from '@metad/contract/status';
-import type { Findings } from '../../admin/health/findings.js';
+import type { Findings } from '@metad/diagnosis/health/findings.js';
 
 /** The state of the cluster as one node sees it at one moment. The dashboard displays it. */
 export interface ClusterStatusSnapshot {

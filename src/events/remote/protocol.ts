@@ -13,7 +13,7 @@ import { asLogIndex, asPartitionId } from '@metad/foundation';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import { watchedKindsMax } from '@metad/kinds/queries';
 import { z } from 'zod';
-import { PARTITIONS_MAX } from '../../config/configuration.js';
+import { PARTITIONS_MAX } from '@metad/settings/configuration.js';
 import { selectorsMax } from '../change-selection.js';
 import { LOG_READER_TYPES } from '../event-source.js';
 import type { RetentionHorizon } from '../replay-ports.js';

@@ -12,7 +12,7 @@ import {
   generateApiToken,
   parseTokensFile,
   type AccessRole,
-} from '../../auth/tokens/tokens-file.js';
+} from '@metad/settings/tokens-file.js';
 import { TokenStore } from '../../auth/tokens/token-store.js';
 import { callerName } from './caller.js';
 import { summarizePermissions } from './route-access.js';

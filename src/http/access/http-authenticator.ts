@@ -6,7 +6,7 @@ import {
   type TokenHolder,
 } from '../../auth/tokens/bearer-token-authenticator.js';
 import { KeysUnavailableError, type OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
-import type { AccessRight } from '../../auth/tokens/tokens-file.js';
+import type { AccessRight } from '@metad/settings/tokens-file.js';
 import type { TokenStore } from '../../auth/tokens/token-store.js';
 import type { NextFunction, Request, Response } from 'express';
 import { sendJsonError } from '../http-answer.js';

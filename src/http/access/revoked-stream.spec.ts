@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { hashToken, generateApiToken } from '../../auth/tokens/tokens-file.js';
+import { hashToken, generateApiToken } from '@metad/settings/tokens-file.js';
 import { TokenStore } from '../../auth/tokens/token-store.js';
 import { requireKindAccess } from './caller.js';
 import { HttpAuthenticator } from './http-authenticator.js';

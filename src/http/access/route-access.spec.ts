@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { parseTokensFile } from '../../auth/tokens/tokens-file.js';
+import { parseTokensFile } from '@metad/settings/tokens-file.js';
 import { hasPermission, permissionForKind, requiredPermissionOf } from './route-access.js';
 
 const { groups } = parseTokensFile(`groups:

@@ -1,6 +1,6 @@
 import { ALL_NAMESPACES } from '@metad/contract';
 import { decodeUrlComponent } from '@metad/foundation';
-import type { AccessRight } from '../../auth/tokens/tokens-file.js';
+import type { AccessRight } from '@metad/settings/tokens-file.js';
 import type { CallerPermissions } from './caller.js';
 
 /**

@@ -1,6 +1,6 @@
-import type { NatsSettings } from '../../config/configuration.js';
+import type { NatsSettings } from '@metad/settings/configuration.js';
 import { UNKNOWN_SUBJECT } from '../../transport/nats/denied-subscriptions.js';
-import { NODE_INBOX_PREFIX } from '../../transport/nats/reply-subject-policy.js';
+import { NODE_INBOX_PREFIX } from '@metad/settings/broker/reply-subject-policy.js';
 import type { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
 import type { HealthCheckResult } from './health-checks.js';
 

@@ -3,7 +3,7 @@ import type { PartitionId } from '@metad/foundation';
 import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { ClockSkewMonitor } from '../../consensus/comparison/clock-skew-monitor.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { LocalReplicas } from '../../consensus/local-replicas.js';

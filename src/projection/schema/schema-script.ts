@@ -15,7 +15,7 @@ import {
 } from '@metad/projection';
 import { FEATURE_LEVELS } from '@metad/state-machine';
 import type { QueryRunner } from 'typeorm';
-import { UnknownFlagError } from '../../config/command-line.js';
+import { UnknownFlagError } from '@metad/settings/command-line.js';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import { CREATE_EVENT_CURSOR_TABLE_SQL } from './event-cursor-table.js';
 import { MIGRATION_LOCK, MIGRATIONS_TABLE } from './projection-schema.js';

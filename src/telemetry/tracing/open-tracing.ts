@@ -1,15 +1,6 @@
 import type { SpanExporter } from '@opentelemetry/sdk-trace-base';
+import type { TracingSettings } from '@metad/settings/configuration.js';
 import { CommandTracer } from './command-tracer.js';
-
-export interface TracingSettings {
-  /** Base URL of the OTLP receiver, such as `http://collector:4318`. */
-  readonly endpoint: string;
-  /**
-   * Fraction of commands that are sampled, from 0 to 1. A caller's own sampling decision takes
-   * precedence.
-   */
-  readonly ratio: number;
-}
 
 interface TracedNode {
   readonly node: string;

@@ -4,9 +4,9 @@ import { connect as connectTcp } from 'node:net';
 import { connect as connectTls, TLSSocket, type DetailedPeerCertificate } from 'node:tls';
 import { findSocket } from '@metad/foundation';
 import type { NatsConnection } from '@nats-io/transport-node';
-import type { NatsSettings } from '../../config/configuration.js';
-import { listPeerCertificates } from '../../files/pem-certificates.js';
-import { readPemFile } from '../../files/text-file.js';
+import type { NatsSettings } from '@metad/settings/configuration.js';
+import { listPeerCertificates } from '@metad/settings/files/pem-certificates.js';
+import { readPemFile } from '@metad/settings/files/text-file.js';
 
 const handshakeMsMax = 5_000;
 

@@ -6,9 +6,9 @@ import {
   type BrokerOptions,
 } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import type { NatsSettings } from '../../config/configuration.js';
-import { onSighup } from '../../config/sighup.js';
-import { readPemFile } from '../../files/text-file.js';
+import type { NatsSettings } from '@metad/settings/configuration.js';
+import { onSighup } from '@metad/settings/sighup.js';
+import { readPemFile } from '@metad/settings/files/text-file.js';
 
 export type BrokerConnectionOptions = NodeConnectionOptions & BrokerOptions;
 

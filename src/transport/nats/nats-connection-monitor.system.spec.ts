@@ -1,6 +1,6 @@
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { readConfiguration } from '../../config/configuration.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
 import { connectNats } from './nats-connection-monitor.js';
 
 const info = { server_id: 'x', version: '2.9.10', proto: 1, headers: true, max_payload: 1_048_576 };

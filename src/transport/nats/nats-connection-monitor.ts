@@ -9,8 +9,8 @@ import {
   requiresTls,
   splitBrokerUrls,
 } from '@metad/foundation';
-import { createNodeInboxPrefix } from './reply-subject-policy.js';
-import type { NatsSettings } from '../../config/configuration.js';
+import { createNodeInboxPrefix } from '@metad/settings/broker/reply-subject-policy.js';
+import type { NatsSettings } from '@metad/settings/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import { DEFAULT_PAYLOAD_BYTES_MAX } from './broker-limits.js';
 import {
@@ -18,8 +18,8 @@ import {
   isLoginRejection,
   nkeyFileAuthenticator,
   urlAuthenticator,
-} from './broker-login.js';
-import { brokerTlsOptions } from './broker-tls.js';
+} from '@metad/settings/broker/broker-login.js';
+import { brokerTlsOptions } from '@metad/settings/broker/broker-tls.js';
 import { DeniedSubscriptions } from './denied-subscriptions.js';
 import { installFastPublish } from './fast-publish.js';
 import {

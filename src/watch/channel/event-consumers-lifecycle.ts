@@ -1,7 +1,7 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { LifecycleHooks } from '../../common/lifecycle-hooks.js';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import type { Configuration } from '../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { LocalEntrySource } from '../../events/local-entry-source.js';
 import { replayMetrics } from '../../events/replay-metrics.js';
 import { MetricsRegistry } from '../../telemetry/metrics-registry.js';

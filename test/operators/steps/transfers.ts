@@ -1,4 +1,4 @@
-import type { BackupManifest } from '../../../src/backup/manifest.js';
+import type { BackupManifest } from '@metad/backup/manifest.js';
 import { readBackedUpEntries } from '../backed-up-entries.js';
 import type { Step } from '../step.js';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { expect } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { withClientOptions } from '../../../src/cli/metactl/kinds/typescript.js';
+import { withClientOptions } from '@metad/metactl/kinds/typescript.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { pause } from '../../fixtures/eventually.js';
 import { execute } from '../../fixtures/test-database.js';

@@ -12,7 +12,7 @@ import { ReferenceProber } from '../../../libs/state-machine/src/transactions/dr
 import { TransactionCoordinator } from '../../../libs/state-machine/src/transactions/driver/transaction-coordinator.js';
 import { TransactionTable } from '../../../libs/state-machine/src/transactions/transaction-table.js';
 import { TransactionsReader } from '../../../libs/state-machine/src/transactions/transactions-reader.js';
-import { RestoredKindsResolver } from '../../../src/backup/restore/restored-kinds-resolver.js';
+import { RestoredKindsResolver } from '@metad/backup/restore/restored-kinds-resolver.js';
 import { patch } from '../../fixtures/patch.js';
 import { SimulatedPartition } from './simulated-partition.js';
 import { SimulatedRestore } from './simulated-restore.js';

@@ -7,7 +7,7 @@ import {
   type PartitionStateMachine,
 } from '@metad/state-machine';
 import { EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
-import { RestoredKindsResolver } from '../../../src/backup/restore/restored-kinds-resolver.js';
+import { RestoredKindsResolver } from '@metad/backup/restore/restored-kinds-resolver.js';
 import { partitionOf } from './simulated-cluster.js';
 import { check, type World } from './world.js';
 

@@ -9,7 +9,7 @@ import {
   type ResolveEntryPayload,
 } from '@metad/state-machine';
 import { readEntryNeeds } from '../../../libs/state-machine/src/command-codec.js';
-import { retryUntilKindsAgree } from '../../../src/backup/restore/restored-kinds-resolver.js';
+import { retryUntilKindsAgree } from '@metad/backup/restore/restored-kinds-resolver.js';
 import { restoreKinds } from './restore-kinds.js';
 import { createMachine, type SimulatedPartition } from './simulated-partition.js';
 import { checkCapacity, checkClaims, checkRestoredReferences, recordsOf } from './state-checks.js';

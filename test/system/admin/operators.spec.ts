@@ -1,4 +1,4 @@
-// @covers test/operators src/backup src/projection
+// @covers test/operators libs/backup/src src/projection
 import { join } from 'node:path';
 import { afterAll, beforeAll, it } from '@jest/globals';
 import { bundleNodeProgram, type BundledProgram } from '../../fixtures/bundle-node-program.js';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { PgDatabase } from '@metad/projection';
-import { AuditChainVerifier } from '../../../src/audit/audit-chain-verifier.js';
+import { AuditChainVerifier } from '@metad/diagnosis/audit/audit-chain-verifier.js';
 import { AuditHeadFile } from '../../../src/audit/audit-head-file.js';
 import { SqlAuditStore } from '../../../src/audit/sql-audit-store.js';
 import {

@@ -19,7 +19,7 @@ import { testPort } from '../../fixtures/ports.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
-const metactl = fileURLToPath(new URL('../../../dist/src/cli/metactl/main.js', import.meta.url));
+const metactl = fileURLToPath(new URL('../../../dist/libs/metactl/src/main.js', import.meta.url));
 const SECRETS = ['first-node-secret-4711', 'second-node-secret-0815', 'very/secret+password'];
 const writer = createToken(['--name', 'ci', '--role', 'writer', '--namespace', 'prod'], Date.now());
 const operator = createToken(['--name', 'ops', '--role', 'operator'], Date.now());

@@ -17,14 +17,14 @@ import {
   PutObjectLockConfigurationCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { makeBackup } from '../../../src/backup/create/make-backup.js';
-import type { BackupManifest } from '../../../src/backup/manifest.js';
-import { readManifest } from '../../../src/backup/read/open-backup.js';
-import { verifyBackup } from '../../../src/backup/read/verify-backup.js';
-import { resolveStagingDirectory } from '../../../src/backup/s3/s3-backup-location.js';
-import { S3ObjectClient } from '../../../src/backup/s3/s3-object-client.js';
-import { InMemoryBackupSource } from '../../../src/backup/testing/in-memory-backup-source.js';
-import { TrackedBackup } from '../../../src/backup/tracked-backup.js';
+import { makeBackup } from '@metad/backup/create/make-backup.js';
+import type { BackupManifest } from '@metad/backup/manifest.js';
+import { readManifest } from '@metad/backup/read/open-backup.js';
+import { verifyBackup } from '@metad/backup/read/verify-backup.js';
+import { resolveStagingDirectory } from '@metad/backup/s3/s3-backup-location.js';
+import { S3ObjectClient } from '@metad/backup/s3/s3-object-client.js';
+import { InMemoryBackupSource } from '@metad/backup/testing/in-memory-backup-source.js';
+import { TrackedBackup } from '@metad/backup/tracked-backup.js';
 import { describeWith } from '../../fixtures/needs.js';
 import {
   missingS3Server,
@@ -347,7 +347,7 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
 describe('the AWS SDK', () => {
   /** Imports built modules in a new process, and returns whether that has loaded the SDK. */
   function isLoadedBy(...modules: string[]) {
-    const urls = modules.map((path) => new URL(`../../../dist/src/${path}`, import.meta.url).href);
+    const urls = modules.map((path) => new URL(`../../../dist/libs/${path}`, import.meta.url).href);
     const script = `Promise.all(${JSON.stringify(urls)}.map((url) => import(url))).then(() =>
       console.log(Object.keys(require.cache).some((path) => path.includes('@aws-sdk'))))`;
     return JSON.parse(
@@ -356,7 +356,9 @@ describe('the AWS SDK', () => {
   }
 
   it('is not loaded with the code that creates and restores backups', () => {
-    expect(isLoadedBy('cli/metactl/cluster/backup.js', 'backup/restore/restore.js')).toBe(false);
-    expect(isLoadedBy('backup/s3/s3-object-client.js')).toBe(true);
+    expect(isLoadedBy('metactl/src/cluster/backup.js', 'backup/src/restore/restore.js')).toBe(
+      false,
+    );
+    expect(isLoadedBy('backup/src/s3/s3-object-client.js')).toBe(true);
   });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Kvm } from '@nats-io/kv';
 import { ADMIN_REPLY_SCHEMAS } from '../../../src/admin/reply-schemas.js';
-import { generateApiToken, hashToken } from '../../../src/auth/tokens/tokens-file.js';
+import { generateApiToken, hashToken } from '@metad/settings/tokens-file.js';
 import { startBroker } from '../../../tools/dev-cluster/index.js';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';

@@ -11,7 +11,7 @@ import { createStreams } from '../../../src/bucket/bucket-setup.js';
 import { BucketWriter } from '../../../src/bucket/bucket-writer.js';
 import { compareBucket } from '../../../src/bucket/compare-bucket.js';
 import { FakeSites } from '../../../src/bucket/testing/fake-sites.js';
-import { readConfiguration } from '../../../src/config/configuration.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
 import { eventually } from '../../fixtures/eventually.js';
 import type { JetStreamBrokers } from './jetstream-brokers.js';
 

@@ -138,7 +138,7 @@ describe('apply', () => {
 
 it('edits a record while its status changes', async () => {
   await apply(voyage({ days: 1, status: { place: 'home' } }));
-  const program = `'${process.execPath}' '${resolve('dist/src/cli/metactl/main.js')}'`;
+  const program = `'${process.execPath}' '${resolve('dist/libs/metactl/src/main.js')}'`;
   const VISUAL = file(
     'editor.sh',
     `#!/bin/sh -e

@@ -9,7 +9,7 @@ import { Operator } from './verbs/operator.js';
 // Runs metactl apply, edit, delete and wait against three real nodes.
 
 let operator: Operator;
-const program = resolve('dist/src/cli/metactl/main.js');
+const program = resolve('dist/libs/metactl/src/main.js');
 
 beforeAll(async () => {
   operator = await Operator.start();

@@ -1,4 +1,4 @@
-// @covers src/cli/metactl/session src/cli/setup
+// @covers libs/metactl/src/session libs/setup/src
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

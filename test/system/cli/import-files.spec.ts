@@ -1,8 +1,8 @@
-// @covers src/files
+// @covers libs/settings/src/files
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { addLineToImportInputHash } from '../../../src/cli/metactl/import/import-state.js';
+import { addLineToImportInputHash } from '@metad/metactl/import/import-state.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { TestCluster, type SharedCluster } from '../../fixtures/cluster/test-cluster.js';
 

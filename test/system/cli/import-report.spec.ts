@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { addLineToImportInputHash } from '../../../src/cli/metactl/import/import-state.js';
-import { deriveCommandId } from '../../../src/cli/metactl/sending/command-id.js';
+import { addLineToImportInputHash } from '@metad/metactl/import/import-state.js';
+import { deriveCommandId } from '@metad/metactl/sending/command-id.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { TestCluster, type SharedCluster } from '../../fixtures/cluster/test-cluster.js';
 

@@ -5,12 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { ConsulSource } from '../../../src/cli/mirror/consul-source.js';
-import { EtcdSource } from '../../../src/cli/mirror/etcd-source.js';
-import type {
-  SourceKeyValueBatch,
-  KeyValueStoreSource,
-} from '../../../src/cli/mirror/key-source.js';
+import { ConsulSource } from '@metad/metactl/mirror/consul-source.js';
+import { EtcdSource } from '@metad/metactl/mirror/etcd-source.js';
+import type { SourceKeyValueBatch, KeyValueStoreSource } from '@metad/metactl/mirror/key-source.js';
 import { eventually } from '../../fixtures/eventually.js';
 import {
   missingKeyStores,

@@ -1,6 +1,6 @@
 // `metactl cluster report` on three real nodes, with the administrator's login of `metad init`. Every
 // secret and every record's key and value contains MARK. The tests build on each other.
-// @covers src/cli/metactl/cluster src/admin src/config libs/contract/src/admin libs/contract/src/node-report
+// @covers libs/metactl/src/cluster src/admin libs/settings/src libs/contract/src/admin libs/contract/src/node-report
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// @covers src/cli/planner
+// @covers libs/metactl/src/planner
 // An import and an undo that meet the rules of a kind, on a real node.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 // Runs a Nest application with the generated files of test/types/generated on a real node.
-// @covers libs/client/src/cqrs libs/client/src/read-model src/cli/metactl/kinds
+// @covers libs/client/src/cqrs libs/client/src/read-model libs/metactl/src/kinds
 import 'reflect-metadata';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

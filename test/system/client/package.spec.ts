@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseNewKindDeclaration } from '@metad/kinds/rules';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { generateTypeScript } from '../../../src/cli/metactl/kinds/typescript.js';
+import { generateTypeScript } from '@metad/metactl/kinds/typescript.js';
 import { patienceMs } from '../../fixtures/eventually.js';
 import { installTimeoutMs, repository, runIn, tarballOf } from '../../fixtures/packages.js';
 import { PackedClient } from './package/packed-client.js';

@@ -14,7 +14,7 @@ import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
 
 const DIST = join(import.meta.dirname, '../../../dist');
 const METAD = 'src/main.js';
-const METACTL = 'src/cli/metactl/main.js';
+const METACTL = 'libs/metactl/src/main.js';
 const LAUNCHER = 'tools/dev-cluster/launcher/main.js';
 
 let broker: TestBroker;

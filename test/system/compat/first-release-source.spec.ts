@@ -6,7 +6,7 @@ import {
   openFirstReleaseSource,
   SourceError,
   type SourceEntry,
-} from '../../../src/compat/migrate/source/index.js';
+} from '@metad/backup/migrate/source/index.js';
 import {
   FIRST_RELEASE_DIRECTORIES,
   goldenPath,

@@ -5,10 +5,10 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock as clock } from '@metad/client';
 import { PartitionMap } from '@metad/contract';
 import { BUILT_IN_COMPILED_KINDS as program } from '@metad/kinds/custom';
-import { migrate } from '../../../src/compat/migrate/migrate.js';
-import type { FirstReleaseSource } from '../../../src/compat/migrate/source/index.js';
-import type { PartitionHistory } from '../../../src/compat/migrate/source/partition-history.js';
-import { replayPartition } from '../../../src/compat/migrate/source/replay-partition.js';
+import { migrate } from '@metad/backup/migrate/migrate.js';
+import type { FirstReleaseSource } from '@metad/backup/migrate/source/index.js';
+import type { PartitionHistory } from '@metad/backup/migrate/source/partition-history.js';
+import { replayPartition } from '@metad/backup/migrate/source/replay-partition.js';
 import { randomLog } from '../../fixtures/first-release-log.js';
 import { testSeed } from '../../fixtures/share.js';
 

@@ -1,5 +1,5 @@
 /**
- * Gives the same random input to the reader in `src/compat/migrate/source` and to the code of
+ * Gives the same random input to the reader in `libs/backup/src/migrate/source` and to the code of
  * release 0.1, and compares the results. METAD_READER_ROUNDS sets the number of seeds.
  */
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,20 +9,20 @@ import { isDeepStrictEqual } from 'node:util';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock as clock } from '@metad/client';
 import { seededRandom } from '@metad/foundation';
-import { applyEntry } from '../../../src/compat/migrate/source/state/apply-entry.js';
+import { applyEntry } from '@metad/backup/migrate/source/state/apply-entry.js';
 import {
   formatAddress,
   PartitionState,
-} from '../../../src/compat/migrate/source/state/partition-state.js';
-import { restorePartitionState } from '../../../src/compat/migrate/source/state/restore-partition-state.js';
+} from '@metad/backup/migrate/source/state/partition-state.js';
+import { restorePartitionState } from '@metad/backup/migrate/source/state/restore-partition-state.js';
 import {
   applySystemEntry,
   restoreSystemState,
-} from '../../../src/compat/migrate/source/state/system-state.js';
-import { readStamps } from '../../../src/compat/migrate/source/storage/directory-stamp.js';
-import { LogFolder } from '../../../src/compat/migrate/source/storage/log-folder.js';
-import { LogRecovery } from '../../../src/compat/migrate/source/storage/log-recovery.js';
-import { readSnapshotFile } from '../../../src/compat/migrate/source/storage/snapshot-file.js';
+} from '@metad/backup/migrate/source/state/system-state.js';
+import { readStamps } from '@metad/backup/migrate/source/storage/directory-stamp.js';
+import { LogFolder } from '@metad/backup/migrate/source/storage/log-folder.js';
+import { LogRecovery } from '@metad/backup/migrate/source/storage/log-recovery.js';
+import { readSnapshotFile } from '@metad/backup/migrate/source/storage/snapshot-file.js';
 import { encodeEntry, randomLog } from '../../fixtures/first-release-log.js';
 import { describeWith } from '../../fixtures/needs.js';
 import {

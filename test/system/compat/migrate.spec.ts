@@ -1,16 +1,16 @@
-// @covers src/backup
+// @covers libs/backup/src
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { systemClock as clock } from '@metad/client';
 import { BUILT_IN_COMPILED_KINDS, compileKinds } from '@metad/kinds/custom';
-import { loadRestoredNode } from '../../../src/backup/testing/index.js';
-import { migrate } from '../../../src/compat/migrate/migrate.js';
+import { loadRestoredNode } from '@metad/backup/testing/index.js';
+import { migrate } from '@metad/backup/migrate/migrate.js';
 import {
   openFirstReleaseSource,
   type FirstReleaseSource,
   type SourceEntry,
-} from '../../../src/compat/migrate/source/index.js';
+} from '@metad/backup/migrate/source/index.js';
 import { stateOf } from '../../compatibility/first-release-directory.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { storeFirstReleaseData, type FirstReleaseData } from '../../fixtures/first-release-data.js';

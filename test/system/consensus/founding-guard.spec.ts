@@ -1,4 +1,4 @@
-// @covers src/projection/schema/existing-tables-check.ts src/backup/restore/new-directory.ts
+// @covers src/projection/schema/existing-tables-check.ts libs/backup/src/restore/new-directory.ts
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,4 @@
-// @covers src/backup
+// @covers libs/backup/src
 import { readdirSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,11 +1,7 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  hashToken,
-  generateApiToken,
-  type AccessRole,
-} from '../../../src/auth/tokens/tokens-file.js';
+import { hashToken, generateApiToken, type AccessRole } from '@metad/settings/tokens-file.js';
 
 /** Tokens that the nodes under test accept, by role. */
 export const tokens = { reader: generateApiToken(), operator: generateApiToken() };

@@ -1,4 +1,4 @@
-// @covers src/cli/setup src/http/access src/auth/tokens libs/client/src/wire
+// @covers libs/setup/src src/http/access src/auth/tokens libs/client/src/wire
 // A broker and a node run with the unedited files of `metad init --all-namespaces`.
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';

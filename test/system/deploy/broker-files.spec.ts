@@ -1,4 +1,4 @@
-// @covers src/cli/setup
+// @covers libs/setup/src
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

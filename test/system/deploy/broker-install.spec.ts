@@ -1,4 +1,4 @@
-// @covers src/cli/setup
+// @covers libs/setup/src
 // install-broker.sh with a real nats-server. NATS_SERVER selects the program.
 import { spawnSync } from 'node:child_process';
 import {
@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Kvm } from '@nats-io/kv';
-import { readOwnBrokerEntries } from '../../../src/cli/setup/broker-own-entries.js';
+import { readOwnBrokerEntries } from '@metad/setup/broker-own-entries.js';
 import { findNatsServer } from '../../../tools/dev-cluster/index.js';
 import { connectTo } from '../../fixtures/broker/test-broker.js';
 import { TestSetup } from '../../fixtures/cli/setup-folder.js';

@@ -1,4 +1,4 @@
-// @covers src/cli/setup
+// @covers libs/setup/src
 // Changes of the broker's file are installed and reloaded while a node and its clients are connected.
 // The node uses the first broker and the clients use the last one. NATS_SERVER selects the program.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { Kvm } from '@nats-io/kv';
 import { createUser } from '@nats-io/nkeys';
 import { connect, nkeyAuthenticator } from '@nats-io/transport-node';
 import { MetadClient } from '@metad/client';
-import type { BrokerOptions } from '../../../src/cli/setup/broker-file.js';
+import type { BrokerOptions } from '@metad/setup/broker-file.js';
 import { connectTo, DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';

@@ -1,11 +1,11 @@
-// @covers src/cli/setup/database-script.ts src/cli/setup/database-steps.ts migrations
+// @covers libs/setup/src/database-script.ts libs/setup/src/database-steps.ts migrations
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import pg from 'pg';
-import { renderDatabaseScript } from '../../../src/cli/setup/database-script.js';
+import { renderDatabaseScript } from '@metad/setup/database-script.js';
 import { findPostgres, startPostgres } from '../../../tools/dev-cluster/index.js';
 import { TestSetup } from '../../fixtures/cli/setup-folder.js';
 import {

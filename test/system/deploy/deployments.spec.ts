@@ -1,4 +1,4 @@
-// @covers src/cli/setup
+// @covers libs/setup/src
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

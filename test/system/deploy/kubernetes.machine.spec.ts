@@ -1,4 +1,4 @@
-// @covers deploy/helm src/cli/setup Dockerfile
+// @covers deploy/helm libs/setup/src Dockerfile
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { eventually } from '../../fixtures/eventually.js';

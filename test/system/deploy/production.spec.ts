@@ -1,4 +1,4 @@
-// @covers src/cli/setup libs/state-machine/src/readers/models
+// @covers libs/setup/src libs/state-machine/src/readers/models
 import { execFile } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

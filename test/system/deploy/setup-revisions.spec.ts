@@ -1,5 +1,5 @@
-// @covers src/cli/setup src/admin/setup-revision-tracker.ts src/cli/metactl/cluster/check-setup.ts
-// @covers src/cli/metactl/cluster/removed-field-keys.ts
+// @covers libs/setup/src src/admin/setup-revision-tracker.ts libs/metactl/src/cluster/check-setup.ts
+// @covers libs/metactl/src/cluster/removed-field-keys.ts
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

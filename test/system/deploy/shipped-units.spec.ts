@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { renderJobUnits, renderNodeUnit } from '../../../src/cli/setup/systemd-units.js';
+import { renderJobUnits, renderNodeUnit } from '@metad/setup/systemd-units.js';
 import { verifyUnits } from '../../deploy/systemd-analyze.js';
 import { describeWith, missingProgram } from '../../fixtures/needs.js';
 

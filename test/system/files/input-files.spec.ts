@@ -1,4 +1,4 @@
-// @covers src/files
+// @covers libs/settings/src/files
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 // A change to a kind with a secret and a unique value rewrites its records in shared entries. The
 // tests check every reader of those entries, and run in order.
-// @covers libs/state-machine/src/kind-change src/backup/restore/layout
+// @covers libs/state-machine/src/kind-change libs/backup/src/restore/layout
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
 import { eventsOf } from '@metad/client/cqrs';

@@ -1,4 +1,4 @@
-// @covers src/config src/http src/transport/nats/login-renewal.ts src/serve.ts
+// @covers libs/settings/src src/http src/transport/nats/login-renewal.ts src/serve.ts
 import { spawn } from 'node:child_process';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';

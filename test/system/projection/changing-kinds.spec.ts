@@ -9,7 +9,7 @@ import { findDependentViewWarnings } from '../../../src/admin/dependent-view-war
 import { AdminRouter } from '../../../src/admin/admin-router.js';
 import { PendingTableOperations } from '../../../src/admin/projections/pending-table.operations.js';
 import { arePendingTablesReady } from '../../../src/consensus/kinds/pending-tables.js';
-import { findViewWaits } from '../../../src/admin/health/table-problems.js';
+import { findViewWaits } from '@metad/diagnosis/health/table-problems.js';
 import { KnownKinds } from '../../../src/consensus/known-kinds.js';
 import { findPostgres } from '../../../tools/dev-cluster/index.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';

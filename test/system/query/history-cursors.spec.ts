@@ -1,4 +1,4 @@
-// @covers src/backup/restore
+// @covers libs/backup/src/restore
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

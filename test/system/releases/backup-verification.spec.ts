@@ -1,4 +1,4 @@
-// @covers src/backup
+// @covers libs/backup/src
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { FEATURE_LEVELS } from '@metad/state-machine';

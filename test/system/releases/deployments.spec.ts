@@ -1,7 +1,7 @@
 // Runs the current build with the deployment files of a release from 0.7 on, as an operator does who
 // replaces only the image or the package. Only addresses, paths and the database's URL differ.
 // manual.spec.ts tests the release's broker roles and alerts.
-// @covers deploy src/config
+// @covers deploy libs/settings/src
 import { execFile } from 'node:child_process';
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, delimiter, join } from 'node:path';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { MetadClient } from '@metad/client';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { withClientOptions } from '../../../src/cli/metactl/kinds/typescript.js';
+import { withClientOptions } from '@metad/metactl/kinds/typescript.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
 import {

@@ -1,4 +1,4 @@
-// @covers src/admin/health src/backup
+// @covers src/admin/health libs/backup/src
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

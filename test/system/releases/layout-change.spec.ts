@@ -1,4 +1,4 @@
-// @covers src/backup/restore/layout
+// @covers libs/backup/src/restore/layout
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseAllDocuments } from 'yaml';
 import { parseLogPosition } from '@metad/contract';

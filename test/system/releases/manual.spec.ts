@@ -54,7 +54,7 @@ const RELEASED_PATHS = [
   // These fixtures depend on the text of the broker's configuration.
   'test/fixtures/secured',
   // One of them generates the broker's roles with this.
-  'src/cli/setup',
+  'libs/setup/src',
   'test/system',
 ];
 /** Jest compiles only the sources below its root, so links would not do for these. */

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync, appendFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { generateApiToken, hashToken } from '../../../src/auth/tokens/tokens-file.js';
+import { generateApiToken, hashToken } from '@metad/settings/tokens-file.js';
 import { OpenApiValidator } from '../../../src/http/openapi/testing/openapi-validator.js';
 import { generateFieldKey } from '../../fixtures/cluster/field-keys.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { deriveCommandId } from '../../../src/cli/metactl/sending/command-id.js';
+import { deriveCommandId } from '@metad/metactl/sending/command-id.js';
 import {
   generateFieldKey,
   startClusterWithKeys,

@@ -1,4 +1,4 @@
-// @covers src/config libs/foundation
+// @covers libs/settings/src libs/foundation
 // @covers node_modules/@nats-io/transport-node
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,8 +12,8 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { MetadClient } from '@metad/client';
 import { createUser } from '@nats-io/nkeys';
 import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
-import { brokerAddressFromEnv, connectBroker } from '../../../src/cli/broker-address.js';
-import { readConfiguration } from '../../../src/config/configuration.js';
+import { brokerAddressFromEnv, connectBroker } from '@metad/terminal/broker-address.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
 import {
   connectNats,
   NatsConnectionMonitor,

@@ -1,4 +1,4 @@
-// @covers src/config libs/foundation libs/client/src/wire
+// @covers libs/settings/src libs/foundation libs/client/src/wire
 // @covers node_modules/@nats-io/transport-node
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,8 +21,8 @@ import { MetadClient } from '@metad/client';
 import { openBrokerConnection } from '@metad/foundation';
 import { natsOptionsOf } from '../../../libs/client/src/wire/nats-options.js';
 import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
-import { brokerAddressFromEnv, connectBroker } from '../../../src/cli/broker-address.js';
-import { readConfiguration } from '../../../src/config/configuration.js';
+import { brokerAddressFromEnv, connectBroker } from '@metad/terminal/broker-address.js';
+import { readConfiguration } from '@metad/settings/configuration.js';
 import { connectNats } from '../../../src/transport/nats/nats-connection-monitor.js';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { startMetactl } from '../../fixtures/cli/metactl.js';

@@ -19,7 +19,7 @@ import { SecuredBroker } from '../../fixtures/secured/secured-broker.js';
 // Three nodes, a client and metactl run against a nats-server with TLS and passwords, whose
 // configuration changes under them.
 
-const METACTL = join(import.meta.dirname, '../../../dist/src/cli/metactl/main.js');
+const METACTL = join(import.meta.dirname, '../../../dist/libs/metactl/src/main.js');
 const NAMES = ['n1', 'n2', 'n3'];
 
 let folder: string;

@@ -1,10 +1,10 @@
-// @covers src/config libs/foundation
+// @covers libs/settings/src libs/foundation
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, afterAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { brokerAddressFromEnv, connectBroker } from '../../../src/cli/broker-address.js';
+import { brokerAddressFromEnv, connectBroker } from '@metad/terminal/broker-address.js';
 import { connectNats } from '../../../src/transport/nats/nats-connection-monitor.js';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { eventually } from '../../fixtures/eventually.js';

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { generateApiToken, hashToken } from '../../../src/auth/tokens/tokens-file.js';
+import { generateApiToken, hashToken } from '@metad/settings/tokens-file.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';

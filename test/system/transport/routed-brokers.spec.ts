@@ -10,7 +10,7 @@ import { CqrsModule, EventsHandler } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
-import { brokerAddressFromEnv, connectBroker } from '../../../src/cli/broker-address.js';
+import { brokerAddressFromEnv, connectBroker } from '@metad/terminal/broker-address.js';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';

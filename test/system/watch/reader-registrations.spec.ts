@@ -1,4 +1,4 @@
-// @covers libs/client/src/watch libs/state-machine/src/readers src/backup/restore
+// @covers libs/client/src/watch libs/state-machine/src/readers libs/backup/src/restore
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';

@@ -1,4 +1,4 @@
-// @covers src/events src/backup/restore
+// @covers src/events libs/backup/src/restore
 import { randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -11,7 +11,7 @@ import { canRunProgram } from '../process/can-run-program.js';
 import { withParentDeathSignal } from '../process/death-signal.js';
 import { displayPath } from './terminal.js';
 
-const ownMetactl = fileURLToPath(new URL('../../../src/cli/metactl/main.js', import.meta.url));
+const ownMetactl = fileURLToPath(new URL('../../../libs/metactl/src/main.js', import.meta.url));
 
 const metactlCommand = (): string[] =>
   existsSync(ownMetactl) ? [process.execPath, ownMetactl] : ['metactl'];

@@ -6,8 +6,8 @@ import {
   type Layout,
   type PartitionMapData,
 } from '@metad/contract';
-import { CliTimeoutError, NoRespondersError } from '../../../src/cli/errors.js';
-import type { JsonRequestClient } from '../../../src/cli/service-requester.js';
+import { CliTimeoutError, NoRespondersError } from '@metad/terminal/errors.js';
+import type { JsonRequestClient } from '@metad/terminal/service-requester.js';
 import type { LocalCluster } from './local-cluster.js';
 
 const requestMs = 30_000;

@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { readKeyFile } from '../../../src/secrets/key-file.js';
+import { readKeyFile } from '@metad/settings/field-key-file.js';
 import { prepareFieldKeysFile } from './field-keys-file.js';
 
 let folder: string;

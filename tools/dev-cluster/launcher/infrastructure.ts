@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { splitBrokerUrls } from '@metad/foundation';
-import { maskedUrl } from '../../../src/config/masked-url.js';
+import { maskedUrl } from '@metad/settings/masked-url.js';
 import { startBroker } from '../broker/embedded-broker.js';
 import { findNatsServer, startNatsServer } from '../broker/nats-server.js';
 import { startPglite } from '../pglite/pglite.js';

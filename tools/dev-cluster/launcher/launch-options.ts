@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { NEW_CLUSTER_PARTITIONS_MAX, PARTITIONS_MAX } from '../../../src/config/configuration.js';
+import { NEW_CLUSTER_PARTITIONS_MAX, PARTITIONS_MAX } from '@metad/settings/configuration.js';
 
 const BROKERS = ['auto', 'nats-server', 'embedded'] as const;
 const REPLICATION_FACTORS = ['all', '3', '5'] as const;

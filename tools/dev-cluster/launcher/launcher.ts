@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { NEW_CLUSTER_PARTITIONS_MAX } from '../../../src/config/configuration.js';
-import { maskedUrl } from '../../../src/config/masked-url.js';
-import { brokerAddressFromEnv } from '../../../src/cli/broker-address.js';
-import { ServiceRequester } from '../../../src/cli/service-requester.js';
+import { NEW_CLUSTER_PARTITIONS_MAX } from '@metad/settings/configuration.js';
+import { maskedUrl } from '@metad/settings/masked-url.js';
+import { brokerAddressFromEnv } from '@metad/terminal/broker-address.js';
+import { ServiceRequester } from '@metad/terminal/service-requester.js';
 import { applyFiles, checkFilesToApply } from './apply-files.js';
 import { ClusterAdmin } from './cluster-admin.js';
 import { LocalCluster } from './local-cluster.js';

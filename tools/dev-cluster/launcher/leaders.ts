@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createNatsSubjectBuilders } from '@metad/contract';
-import type { JsonRequestClient } from '../../../src/cli/service-requester.js';
+import type { JsonRequestClient } from '@metad/terminal/service-requester.js';
 
 /** Leadership status of the partitions, as reported by the nodes. */
 export interface PartitionLeadershipStatus {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ALL_NAMESPACES, createNatsSubjectBuilders, type ErrorBody } from '@metad/contract';
-import type { JsonRequestClient } from '../../../src/cli/service-requester.js';
+import type { JsonRequestClient } from '@metad/terminal/service-requester.js';
 import type { ProjectionStatus } from '../../../src/projection/projection-status.js';
 import type { LocalCluster } from './local-cluster.js';
 

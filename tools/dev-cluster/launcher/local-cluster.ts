@@ -8,8 +8,8 @@ import { prepareFieldKeysFile } from './field-keys-file.js';
 import type { BrokerAndDatabase } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import type { LogLine } from '@metad/foundation';
-import { parseEnvironmentVariables, tableSharing } from '../../../src/config/configuration.js';
-import { SECRET_FILE_VARIABLES } from '../../../src/config/secrets.js';
+import { parseEnvironmentVariables, tableSharing } from '@metad/settings/configuration.js';
+import { SECRET_FILE_VARIABLES } from '@metad/settings/secrets.js';
 import { NodeProcess, type NodeProcessExitStatus, type NodeLaunchConfig } from './node-process.js';
 
 const restartDelayMs = 3_000;

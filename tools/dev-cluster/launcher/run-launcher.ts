@@ -1,4 +1,4 @@
-import { mergeSettingsFromAllSources } from '../../../src/config/sources.js';
+import { mergeSettingsFromAllSources } from '@metad/settings/sources.js';
 import { withoutLauncherDatabase } from './database-port.js';
 import { Launcher, type StartApplication } from './launcher.js';
 import {

@@ -1,5 +1,5 @@
 import type { NatsSubjectBuilders } from '@metad/contract';
-import type { Configuration } from '../../../config/configuration.js';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { PROBE_TOKEN } from '../denied-subscriptions.js';
 import type { NatsConnectionMonitor } from '../nats-connection-monitor.js';
 import { QUEUE, queueNameOf } from './group-status.js';

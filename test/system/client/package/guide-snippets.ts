@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { parseAllDocuments } from 'yaml';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { generateTypeScript } from '../../../../src/cli/metactl/kinds/typescript.js';
+import { generateTypeScript } from '@metad/metactl/kinds/typescript.js';
 import { nodeNext } from './nest-projects.js';
 import { applyGuideDiffs } from '../../../fixtures/cli/guide-diffs.js';
 import { repository, runIn } from '../../../fixtures/packages.js';

@@ -1,6 +1,6 @@
 import { parse } from 'yaml';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { generateCqrsClasses } from '../../../../src/cli/metactl/kinds/cqrs-classes.js';
+import { generateCqrsClasses } from '@metad/metactl/kinds/cqrs-classes.js';
 import { build, filesOf, gpuPoolYaml } from './guide-snippets.js';
 import type { PackedClient } from './packed-client.js';
 

@@ -1,6 +1,6 @@
 // An operator uses metactl on read models that run against a real node and PostgreSQL. Each test has a
 // namespace of its own. The last two trim and restore the cluster.
-// @covers libs/client/src/read-model libs/state-machine/src/readers src/watch/readers src/cli/metactl/cluster
+// @covers libs/client/src/read-model libs/state-machine/src/readers src/watch/readers libs/metactl/src/cluster
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { renameSync } from 'node:fs';
@@ -24,7 +24,7 @@ import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
 import { FailingProxy } from '../../../fixtures/projection/failing-proxy.js';
 import { historyModel, recordsModel, rowsOf, untilState, useModelRig } from './model-rig.js';
 
-const METACTL = join(import.meta.dirname, '../../../../dist/src/cli/metactl/main.js');
+const METACTL = join(import.meta.dirname, '../../../../dist/libs/metactl/src/main.js');
 const GATHERED = 'gathered';
 
 @Entity()

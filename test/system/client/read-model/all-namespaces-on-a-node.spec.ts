@@ -1,6 +1,6 @@
 // An operator administers a read model over all namespaces on a real node, in both layouts. Each test
 // continues from the state that the previous one left.
-// @covers libs/client/src/read-model libs/state-machine/src/readers src/watch/readers src/admin/retention src/cli/metactl/retention
+// @covers libs/client/src/read-model libs/state-machine/src/readers src/watch/readers src/admin/retention libs/metactl/src/retention
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { expectMetactl, restoreOnlyNode } from '../../../fixtures/cluster/layout-change.js';

@@ -4,7 +4,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { generateCqrsClasses } from '../../../../src/cli/metactl/kinds/cqrs-classes.js';
+import { generateCqrsClasses } from '@metad/metactl/kinds/cqrs-classes.js';
 import {
   installTimeoutMs,
   npmInstall,

@@ -1,5 +1,5 @@
 // The progress of a read model's jobs, and the `job` subcommands of metactl, on a real node.
-// @covers libs/client/src/read-model src/cli/metactl/cluster src/watch/readers
+// @covers libs/client/src/read-model libs/metactl/src/cluster src/watch/readers
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';

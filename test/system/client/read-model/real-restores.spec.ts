@@ -1,6 +1,6 @@
 // Read models go through the restores of a real node, with no more rights than the generated service role.
 // Each test continues from the state that the previous one left.
-// @covers libs/client/src/read-model src/watch/readers src/backup/restore src/cli/metactl/cluster
+// @covers libs/client/src/read-model src/watch/readers libs/backup/src/restore libs/metactl/src/cluster
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { EventsHandler } from '@nestjs/cqrs';
 import { MetadClient } from '@metad/client';
 import { OwnershipClaimed, ResourceAssigned } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
-import { serviceRole } from '../../../../src/cli/setup/broker-roles.js';
+import { serviceRole } from '@metad/setup/broker-roles.js';
 import { NatsServer } from '../../../cluster/process/nats-server.js';
 import { connectTo, DEFAULT_NAMES } from '../../../fixtures/broker/test-broker.js';
 import {

@@ -1,5 +1,5 @@
 // An operator trims and erases while read models are registered. The tests share one node.
-// @covers src/admin/retention src/cli/metactl/retention
+// @covers src/admin/retention libs/metactl/src/retention
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';

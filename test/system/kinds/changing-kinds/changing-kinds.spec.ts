@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { withClientOptions } from '../../../../src/cli/metactl/kinds/typescript.js';
+import { withClientOptions } from '@metad/metactl/kinds/typescript.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceFor, patienceMs, pause } from '../../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../../fixtures/needs.js';

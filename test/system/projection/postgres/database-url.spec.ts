@@ -1,4 +1,4 @@
-// @covers src/config
+// @covers libs/settings/src
 import { execFileSync } from 'node:child_process';
 import { chmod, chown, copyFile, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,8 +1,8 @@
 import { accessSync, constants, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { FOLDER_MESSAGE } from '../../../../src/files/file-error.js';
-import { detectEncoding } from '../../../../src/files/text-decoding.js';
-import { FILE_BYTES_MAX, readFileBytes } from '../../../../src/files/text-file.js';
+import { FOLDER_MESSAGE } from '@metad/settings/files/file-error.js';
+import { detectEncoding } from '@metad/settings/files/text-decoding.js';
+import { FILE_BYTES_MAX, readFileBytes } from '@metad/settings/files/text-file.js';
 import { launcherDatabasePort } from '../database-port.js';
 import type { BrokerAndDatabase } from '../infrastructure.js';
 import { displayPath } from '../terminal.js';

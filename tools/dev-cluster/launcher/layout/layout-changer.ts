@@ -10,9 +10,9 @@ import {
 } from '@metad/contract';
 import type { NodeReport } from '@metad/contract/node-report';
 import { CLIENT_CLOCK_AHEAD_MS_MAX } from '@metad/state-machine';
-import { AdminApiBackupSource } from '../../../../src/backup/create/admin-api-backup-source.js';
-import { makeBackup } from '../../../../src/backup/create/make-backup.js';
-import { ProgressBar } from '../../../../src/cli/progress-bar.js';
+import { AdminApiBackupSource } from '@metad/backup/create/admin-api-backup-source.js';
+import { makeBackup } from '@metad/backup/create/make-backup.js';
+import { ProgressBar } from '@metad/terminal/progress-bar.js';
 import type { ClusterAdmin } from '../cluster-admin.js';
 import { displayPath } from '../terminal.js';
 import type { LayoutFolders } from './layout-folders.js';

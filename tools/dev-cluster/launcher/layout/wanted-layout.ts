@@ -1,5 +1,5 @@
 import { formatGatheredNamespaces, parseGatheredNamespaces, type Layout } from '@metad/contract';
-import { DEFAULT_PARTITIONS } from '../../../../src/config/configuration.js';
+import { DEFAULT_PARTITIONS } from '@metad/settings/configuration.js';
 import type { LaunchOptions } from '../launch-options.js';
 
 /** Returns the layout that `--change-layout` gives a cluster. What the user omits stays as it is. */

@@ -1,8 +1,8 @@
 import { existsSync, lstatSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, sep } from 'node:path';
 import { realFileSystem } from '@metad/raft';
-import { MANIFEST_FILE_NAME } from '../../../../src/backup/manifest.js';
-import { confirm } from '../../../../src/cli/confirm.js';
+import { MANIFEST_FILE_NAME } from '@metad/backup/manifest.js';
+import { confirm } from '@metad/terminal/confirm.js';
 import { stopLeftoverPostgres } from '../../postgres/postgres.js';
 import { usesOwnBroker, usesOwnDatabase } from '../infrastructure.js';
 import type { LaunchOptions } from '../launch-options.js';

@@ -1,0 +1,248 @@
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { formatGatheredNamespaces, parseGatheredNamespaces, type Layout } from '@metad/contract';
+import { BackupFault } from '../manifest.js';
+import { restoreDataDirectoryFromBackup, type RestoreOptions } from '../restore/restore.js';
+import { RestoreRefused } from '../restore/restore-time.js';
+import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
+import type { LogTime } from '@metad/foundation';
+import type { CompiledInKinds } from '@metad/kinds/custom';
+import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
+import { UnknownFlagError } from '@metad/settings/command-line.js';
+import {
+  readNonEmptyEnvVariable,
+  NEW_CLUSTER_PARTITIONS_MAX,
+} from '@metad/settings/configuration.js';
+import { systemClock } from '@metad/client';
+import { ProgressBar } from '@metad/terminal/progress-bar.js';
+import type { LayoutChange } from '../restore/layout/change-layout.js';
+import { readKeyFile } from '@metad/settings/field-key-file.js';
+import { readTargetNode } from './target-node.js';
+
+/** Options of `metad restore`, parsed from its arguments and environment. */
+type RestoreArgs = Pick<
+  RestoreOptions,
+  | 'backup'
+  | 'secret'
+  | 'moment'
+  | 'directory'
+  | 'owner'
+  | 'node'
+  | 'expected'
+  | 'cluster'
+  | 'keepsPartialTransactions'
+  | 'layoutChange'
+> & {
+  /** The value of `--partitions` without a flag for the history, which earlier releases ignored too. */
+  readonly ignoredPartitions?: string;
+  /** Null if the node is known to have no key file, and undefined if its settings may be incomplete. */
+  readonly fieldKeysFile: string | null | undefined;
+};
+
+/**
+ * Parses the arguments of `metad restore`: the backup and the flags of the restore, followed
+ * by node settings. Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws
+ * `UnknownFlagError` or `ConfigurationError`.
+ */
+export function parseRestoreArgs(args: readonly string[], process: NodeJS.ProcessEnv): RestoreArgs {
+  const flags = args.filter(
+    (arg) => !['--keep-partial-transactions', '--keep-history', '--drop-history'].includes(arg),
+  );
+  const keepsPartialTransactions = args.includes('--keep-partial-transactions');
+  const keepsHistory = args.includes('--keep-history');
+  const changesLayout = keepsHistory || args.includes('--drop-history');
+  const lossy = ['--drop-history', '--at', '--keep-partial-transactions'].find((flag) =>
+    args.includes(flag),
+  );
+  if (keepsHistory && lossy !== undefined)
+    throw new UnknownFlagError(
+      `--keep-history keeps every change of a paused cluster: omit ${lossy}`,
+    );
+  const named = flags[0]?.startsWith('--') === false ? flags.shift() : undefined;
+  const backup = named ?? process['METAD_BACKUP'] ?? '';
+  if (backup === '') {
+    throw new UnknownFlagError(
+      'no backup location was given: run metad restore <backup> --settings <file>, or set METAD_BACKUP',
+    );
+  }
+  const at = flags.indexOf('--at');
+  const time = at < 0 ? null : (flags.splice(at, 2)[1] ?? '');
+  const moment = time === null ? null : parseIsoTime(time);
+  if (time !== null && moment === null) {
+    throw new UnknownFlagError(
+      '--at requires a time with a time zone, such as 2026-12-22T12:00:00Z',
+    );
+  }
+  const settings = flags.map((flag) => flag.replace(/^--gather(?==|$)/, '--gathered-namespaces'));
+  const { node, members, dataDir, owner, environment, explicit, hasSettingsFile } = readTargetNode(
+    settings,
+    process,
+  );
+  const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } = explicit;
+  if (gathered !== undefined && !changesLayout) {
+    throw new UnknownFlagError(
+      '--gather needs --keep-history, or else --drop-history, which ends the history of all records, also in SQL',
+    );
+  }
+  return {
+    backup,
+    secret: process['METAD_BACKUP_SECRET'] ?? environment['METAD_BACKUP_SECRET'] ?? '',
+    moment: moment as LogTime | null,
+    directory: dataDir,
+    owner,
+    fieldKeysFile:
+      readNonEmptyEnvVariable(environment, 'METAD_FIELD_KEYS_FILE') ??
+      (hasSettingsFile ? null : undefined),
+    node,
+    expected: members.filter((member) => member !== node),
+    cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,
+    ...(keepsPartialTransactions && { keepsPartialTransactions }),
+    ...(changesLayout && {
+      layoutChange: {
+        ...parseLayoutChange(partitions, gathered),
+        ...(keepsHistory && { keepsHistory }),
+      },
+    }),
+    ...(!changesLayout && partitions !== undefined && { ignoredPartitions: partitions }),
+  };
+}
+
+function parseLayoutChange(partitions?: string, gathered?: string): LayoutChange {
+  const count = /^\d+$/.test(partitions ?? '') ? Number(partitions) : 0;
+  if (partitions !== undefined && (count < 1 || count > NEW_CLUSTER_PARTITIONS_MAX))
+    throw new UnknownFlagError(
+      `--partitions must be a number from 1 to ${NEW_CLUSTER_PARTITIONS_MAX}`,
+    );
+  try {
+    return {
+      ...(partitions !== undefined && { partitions: count }),
+      ...(gathered !== undefined && { gathered: parseGatheredNamespaces(gathered) ?? null }),
+    };
+  } catch (error) {
+    throw new UnknownFlagError(`--gather ${(error as SyntaxError).message}`);
+  }
+}
+
+function describeLayout(
+  { layoutChange, ignoredPartitions }: RestoreArgs,
+  layout: Layout,
+): string[] {
+  const { partitions, gathered } = layout;
+  if (layoutChange === undefined) {
+    if (ignoredPartitions === undefined || Number(ignoredPartitions) === partitions) return [];
+    return [
+      `the cluster keeps its ${partitions} partitions, because --partitions needs --drop-history or --keep-history`,
+    ];
+  }
+  return [
+    `the records are equal in the new layout: METAD_PARTITIONS=${partitions} METAD_GATHERED_NAMESPACES='${formatGatheredNamespaces(gathered)}'`,
+    `the history ${layoutChange.keepsHistory ? 'is kept, at new positions' : 'has ended'}: subscriptions get HistoryLost, and the event handlers of server modules skip what they had not handled`,
+  ];
+}
+
+/** Explains how long clients of the old cluster may still act on their locks and leases. */
+function describeLeaseWait({ layoutChange }: RestoreArgs, longestMs: number): string[] {
+  // A paused cluster grants no lease, and the restore gives each known one its full time again.
+  if (layoutChange?.keepsHistory)
+    return [
+      'if this cluster replaces the old one, keep that one paused, and stop all its nodes first; locks and leases then need no wait',
+    ];
+  return [
+    longestMs > 0
+      ? `wait ${Math.ceil(longestMs / 1_000)} s between stopping the old cluster and starting this one, or a lock or lease may have two holders; that is the longest time to live found`
+      : 'found no lock or lease to wait for',
+    'locks and leases acquired after the restore point are unknown and free at once: wait at least the longest time to live that your clients use, or stop those clients',
+  ];
+}
+
+function describeFieldKeys({ fieldKeysFile }: RestoreArgs, needed: readonly string[]): string[] {
+  if (needed.length === 0) return [];
+  const lines = [`every node needs these field keys: ${needed.join(', ')}`];
+  const problem = fieldKeysFile === undefined ? null : checkKeyFile(fieldKeysFile, needed);
+  if (problem === null) return lines;
+  return [
+    ...lines,
+    `warning: ${problem}; secret values stay unreadable until the nodes have their keys`,
+  ];
+}
+
+function checkKeyFile(file: string | null, needed: readonly string[]): string | null {
+  if (file === null) return 'the settings file does not set METAD_FIELD_KEYS_FILE';
+  try {
+    const present = readKeyFile(file).map(({ id }) => id);
+    const missing = needed.filter((id) => !present.includes(id));
+    return missing.length === 0 ? null : `the key file ${file} lacks ${missing.join(', ')}`;
+  } catch (error) {
+    return `the key file ${file} cannot be used: ${(error as Error).message}`;
+  }
+}
+
+function describeOwner(directory: string): string[] {
+  if (process.getuid?.() !== 0) return [];
+  const { uid } = statSync(join(directory, 'metad.stamp'));
+  return [
+    `the files belong to ${uid === 0 ? 'root' : `user ${uid}`}; if the node runs as another user, change their owner with chown -R`,
+  ];
+}
+
+/** Gives each phase its own progress line, whose rate counts from the start of that phase. */
+class PhaseProgress {
+  private current: { readonly title: string; readonly bar: ProgressBar } | null = null;
+
+  phase(title: string, unit: string): (done: number, total: number) => void {
+    return (done, total) => {
+      if (this.current?.title !== title) this.end();
+      this.current ??= { title, bar: new ProgressBar(title, unit) };
+      this.current.bar.update(done, total);
+    };
+  }
+
+  printLine(text: string): void {
+    this.end();
+    process.stderr.write(`${text}\n`);
+  }
+
+  end(): void {
+    this.current?.bar.end();
+    this.current = null;
+  }
+}
+
+/** Restores a backup and returns whether it succeeded, with the message to print. */
+export async function restoreBackup(
+  wanted: RestoreArgs,
+  program: CompiledInKinds,
+): Promise<{ readonly isDone: boolean; readonly text: string }> {
+  const progress = new PhaseProgress();
+  try {
+    const made = await restoreDataDirectoryFromBackup({
+      ...wanted,
+      program,
+      clock: systemClock,
+      onChecked: progress.phase('checked', 'bytes'),
+      onReplayed: progress.phase('restored', 'steps'),
+      onTranscribed: progress.phase('transcribed', 'steps'),
+      onWarning: (message) => progress.printLine(`warning: ${message}`),
+    });
+    const { directory, node, expected } = wanted;
+    const lines = [
+      `restored ${made.records} records of cluster ${made.cluster}, as of ${formatIsoTime(made.moment)}`,
+      ...made.notes,
+      ...describeLayout(wanted, made.layout),
+      ...describeFieldKeys(wanted, made.fieldKeys),
+      ...describeLeaseWait(wanted, made.longestLeaseMs),
+      ...describeOwner(directory),
+      `start ${node} with the data directory ${directory}; the restored cluster has incarnation id ${made.incarnation}`,
+    ];
+    if (expected.length > 0)
+      lines.push(`then start ${expected.join(', ')}, each with an empty data directory`);
+    return { isDone: true, text: lines.join('\n') };
+  } catch (error) {
+    const fault = toDirectoryError(error, wanted.directory);
+    const known = [BackupFault, RestoreRefused, DirectoryError, LockedError];
+    if (!known.some((type) => fault instanceof type)) throw fault;
+    return { isDone: false, text: `not restored: ${(fault as Error).message}` };
+  } finally {
+    progress.end();
+  }
+}

@@ -1,0 +1,36 @@
+import type { NodeReport } from '@metad/contract/node-report';
+import { latestReportedBackupTime } from '@metad/contract/status';
+import { formatDuration } from '@metad/foundation';
+
+export const formatTime = (time: number): string =>
+  new Date(time).toISOString().replace(/\.\d+/, '');
+
+/** Returns one warning for each certificate, however many nodes and connections need it. */
+export function findExpiringCertificates(reports: readonly NodeReport[]): string[] {
+  const all = reports.flatMap(({ node, facts }) =>
+    facts.expiringCertificates.map((certificate) => ({ node, ...certificate })),
+  );
+  const warnings = all.map(({ subject, expiresAt }) => {
+    const same = all.filter((one) => one.subject === subject && one.expiresAt === expiresAt);
+    const list = (field: 'use' | 'node'): string =>
+      [...new Set(same.map((one) => one[field]))].sort().join(', ');
+    const verb = same.some(({ hasExpired }) => hasExpired) ? 'expired' : 'expires';
+    return `the certificate "${subject}" (${list('use')}) on ${list('node')} ${verb} at ${formatTime(expiresAt)}`;
+  });
+  return [...new Set(warnings)];
+}
+
+/** Each node judges by its own clock and setting. A node that lacks the latest backup is ignored. */
+export function findOverdueBackup(reports: readonly NodeReport[]): string[] {
+  const until = latestReportedBackupTime(reports.map(({ facts }) => facts));
+  const limits = reports.flatMap(({ facts }) =>
+    facts.backedUpUntil === until ? (facts.exceededBackupMaxAgeMs ?? []) : [],
+  );
+  if (until === null || limits.length === 0) return [];
+  const limit = `METAD_BACKUP_MAX_AGE (${formatDuration(Math.min(...limits))})`;
+  return [
+    until === 0
+      ? `the cluster has had no backup since it was created or restored, although ${limit} requires one`
+      : `the latest backup ends at ${formatTime(until)}, which is longer ago than ${limit}`,
+  ];
+}

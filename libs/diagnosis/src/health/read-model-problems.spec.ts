@@ -1,0 +1,58 @@
+import { expect, it, jest } from '@jest/globals';
+import { nodeReportSchema } from '@metad/contract/node-report';
+import { sampleNodeReport } from '../testing/sample-report.js';
+import { findReadModelWarnings } from './read-model-problems.js';
+
+function reportOf(node, readModelProblems) {
+  const sample = sampleNodeReport(node);
+  return nodeReportSchema.parse({ ...sample, facts: { ...sample.facts, readModelProblems } });
+}
+
+const reports = [reportOf('n1', undefined), reportOf('n2', 3), reportOf('n3', 4)];
+const COUNT = /^7 read models have been failing, waiting, behind or missing for over a minute/;
+const model = {
+  namespace: 'prod',
+  name: 'bills',
+  version: 2,
+  lastError: null,
+  waitingReason: null,
+};
+const listing = (items) => ({ admin: async () => ({ items, left: 0, unavailablePartitions: [] }) });
+
+it('sends no request if the nodes are older or report no problem', async () => {
+  const admin = jest.fn();
+  expect(await findReadModelWarnings({ admin }, [reports[0], reportOf('n2', 0)])).toEqual([]);
+  expect(admin).not.toHaveBeenCalled();
+});
+
+it('describes each problem in one line, and names a failing record first', async () => {
+  const lastError = { message: 'too\nlong', record: { kind: 'cell', id: 'eu-1' } };
+  const items = [
+    { ...model, problem: null },
+    { ...model, problem: 'failing', lastError },
+    { ...model, problem: 'failing', lastError: { message: 'no database', record: null } },
+    { ...model, problem: 'waiting', waitingReason: 'the log is trimmed' },
+    { ...model, problem: 'behind', behindMs: 90_000 },
+    { ...model, problem: 'missing' },
+  ];
+  expect(await findReadModelWarnings(listing(items), reports)).toEqual([
+    'version 2 of read model bills in prod is failing: cell eu-1: too long',
+    'version 2 of read model bills in prod is failing: no database',
+    'version 2 of read model bills in prod is waiting: the log is trimmed',
+    'version 2 of read model bills in prod has been behind for 1 min 30 s',
+    'no version of read model bills in prod is running',
+  ]);
+});
+
+it('names five models, and then counts all', async () => {
+  const items = Array(7).fill({ ...model, problem: 'missing' });
+  const warnings = await findReadModelWarnings(listing(items), reports);
+  expect(warnings.slice(5)).toEqual([expect.stringMatching(COUNT)]);
+});
+
+it('gives only the count to a requester that may not see the names', async () => {
+  const dashboard = { isForReaders: true, ...listing([{ ...model, problem: 'missing' }]) };
+  const denied = { admin: () => Promise.reject(new Error('not permitted')) };
+  for (const requester of [dashboard, denied])
+    expect(await findReadModelWarnings(requester, reports)).toEqual([expect.stringMatching(COUNT)]);
+});

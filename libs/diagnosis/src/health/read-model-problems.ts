@@ -1,0 +1,59 @@
+import type { ReadModelSummary } from '@metad/contract';
+import type { NodeReport } from '@metad/contract/node-report';
+import { formatDuration } from '@metad/foundation';
+import type { AdminRequester } from './findings.js';
+
+/** Maximum number of models that get a warning of their own. */
+const namedMax = 5;
+
+/**
+ * Warns of the read models that have a problem. The nodes' reports only count them, because their
+ * names and errors are private. A requester that cannot list them still gets the count.
+ */
+export async function findReadModelWarnings(
+  requester: AdminRequester,
+  reports: readonly NodeReport[],
+): Promise<string[]> {
+  const reporter = reports.find(({ facts }) => facts.readModelProblems > 0);
+  if (reporter === undefined) return [];
+  const list = requester.isForReaders
+    ? null
+    : await requester.admin(reporter.node, 'read-model', 'list').catch(() => null);
+  const troubled = list?.items.filter(({ problem }) => problem !== null) ?? [];
+  const isComplete = list?.left === 0 && list.unavailablePartitions.length === 0;
+  const count = isComplete
+    ? troubled.length
+    : reports.reduce((sum, { facts }) => sum + facts.readModelProblems, 0);
+  const warnings = troubled.slice(0, namedMax).map(describeProblem);
+  if (count <= warnings.length) return warnings;
+  const subject = count === 1 ? '1 read model has' : `${count} read models have`;
+  const total = `${subject} been failing, waiting, behind or missing for over a minute, or failed a verification (see metactl read-model list -n _all)`;
+  return [...warnings, total];
+}
+
+function describeProblem(model: ReadModelSummary): string {
+  const { namespace, name, version, problem, behindMs } = model;
+  if (problem === 'missing') return `no version of read model ${name} in ${namespace} is running`;
+  const title = `version ${version} of read model ${name} in ${namespace}`;
+  if (problem === 'behind') return `${title} has been behind for ${formatDuration(behindMs)}`;
+  if (problem === 'differs') return `${title} has failed its verification; rebuild it`;
+  // A warning is one line.
+  return `${title} is ${problem}: ${describeModelError(model)}`.replaceAll('\n', ' ');
+}
+
+/** Returns what is wrong with a model. The record comes first, because a narrow table cuts off the end. */
+export function describeModelError({
+  lastError,
+  waitingReason,
+  differingRows,
+  outsideTables,
+}: Pick<ReadModelSummary, 'lastError' | 'waitingReason' | 'differingRows' | 'outsideTables'>):
+  | string
+  | null {
+  const difference = differingRows > 0 ? `rows that differ from a replay: ${differingRows}` : null;
+  const outside = outsideTables && `changes tables outside its schema: ${outsideTables.join(', ')}`;
+  if (lastError === null) return waitingReason ?? difference ?? outside ?? null;
+  const { record, namespace, message } = lastError;
+  const place = namespace === undefined ? '' : ` in ${namespace}`;
+  return record === null ? message : `${record.kind} ${record.id}${place}: ${message}`;
+}

@@ -1,0 +1,237 @@
+import {
+  ALL_NAMESPACES,
+  MetadError,
+  READ_MODEL_LIMITS,
+  type AdminReply,
+  type FieldError,
+  type ReadModelSelection,
+  type ReadModelSummary,
+} from '@metad/contract';
+import { describeModelError } from '@metad/diagnosis/health/read-model-problems.js';
+import { formatDuration } from '@metad/foundation';
+import { CheckFailedError, UsageError } from '@metad/terminal/errors.js';
+import {
+  NAMESPACE_FLAG,
+  NAMESPACE_OR_ALL_FLAG,
+  subcommandWithRequestTimeout,
+  type SubcommandAction,
+} from '../action.js';
+import { booleanFlag, integerFlag, stringFlag, type FlagValues } from '../flags.js';
+import { confirm } from '@metad/terminal/confirm.js';
+import {
+  fieldColumn,
+  fieldColumns,
+  markColumnToTruncateFirst,
+  type OutputTableColumn,
+} from '../output/table.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { describeSkippedRecords, followModelJob } from './follow-model-job.js';
+
+/** A request may include several surveys of the instances, each of which can wait for a silent one. */
+const requestTimeoutMs = 30_000;
+
+const modelColumn = (
+  title: string,
+  of: (model: ReadModelSummary) => unknown,
+): OutputTableColumn => ({
+  title,
+  of: (row) => of(row as unknown as ReadModelSummary),
+});
+
+const STATE_COLUMNS = [
+  fieldColumn('state'),
+  modelColumn('behind', ({ behindMs }) => (behindMs < 1_000 ? null : formatDuration(behindMs))),
+  markColumnToTruncateFirst(modelColumn('error', describeModelError)),
+];
+
+export const listReadModels = subcommandWithRequestTimeout(
+  { namespace: NAMESPACE_OR_ALL_FLAG },
+  async (session) => {
+    const { printer } = session;
+    const namespace = session.namespaceOrNull === null ? ALL_NAMESPACES : session.namespace;
+    const reply = await session.admin('_any', 'read-model', 'list', { namespace });
+    const { items, left, unavailablePartitions } = reply;
+    const versions = new Set(items.map((one) => `${one.namespace}/${one.name}/${one.version}`));
+    const columns = [
+      ...(namespace === ALL_NAMESPACES ? fieldColumns('namespace') : []),
+      { ...fieldColumn('name'), isWhole: true } as const,
+      fieldColumn('version'),
+      ...(items.some(({ over }) => over) ? fieldColumns('over') : []),
+      ...(versions.size < items.length ? [modelColumn('id', ({ id }) => id.slice(0, 8))] : []),
+      ...STATE_COLUMNS,
+    ];
+    printer.rows(
+      items.map((one) => ({ ...one })),
+      columns,
+    );
+    for (const { namespace: own, name, version, gap } of items) {
+      if (gap) printer.note(`Version ${version} of ${name} in ${own} was resumed. ${gap.message}`);
+    }
+    if (left > 0) printer.note(`Versions not listed: ${left}.`);
+    if (unavailablePartitions.length === 0) return;
+    throw new CheckFailedError(
+      `the list may be incomplete, because no leader answered for partition ${unavailablePartitions.join(', ')}`,
+    );
+  },
+);
+
+const SELECTION_FLAGS = {
+  namespace: NAMESPACE_FLAG,
+  modelVersion: integerFlag(
+    '<n>',
+    'the version of the model (default: the only one that runs)',
+    1,
+    READ_MODEL_LIMITS.versionMax,
+  ),
+  id: stringFlag('<id>', 'the id that list shows if several databases have the same version'),
+};
+const DETACH_FLAG = booleanFlag('print the job id and return without waiting');
+const YES_FLAG = booleanFlag('do not ask for confirmation');
+
+const selectionOf = (
+  { namespace }: MetactlSession,
+  { modelVersion, id }: FlagValues<typeof SELECTION_FLAGS>,
+  name: string,
+): ReadModelSelection => ({ namespace, name, version: modelVersion, id });
+
+const FLAG_OF_FIELD: Readonly<Record<string, string>> = { version: '--model-version', id: '--id' };
+
+/** Sends a request about one version. If that version is ambiguous, the error names the flag to add. */
+async function send<Verb extends string>(
+  session: MetactlSession,
+  verb: Verb,
+  request: object,
+): Promise<AdminReply<`read-model.${Verb}`>> {
+  try {
+    return await session.admin('_any', 'read-model', verb, request);
+  } catch (error) {
+    const faults = error instanceof MetadError ? error.details['faults'] : undefined;
+    const [fault] = (faults ?? []) as readonly FieldError[];
+    const flag = fault && FLAG_OF_FIELD[fault.field];
+    throw flag ? new UsageError(`${flag} ${fault.reason}`) : error;
+  }
+}
+
+const jobSubcommand = (type: 'rebuild' | 'verify'): SubcommandAction =>
+  subcommandWithRequestTimeout(
+    { ...SELECTION_FLAGS, detach: DETACH_FLAG },
+    async (session, flags, name) => {
+      const job = await send(session, type, selectionOf(session, flags, name));
+      if (flags.detach) session.printer.record({ ...job });
+      else await followModelJob(session, type, job);
+    },
+    requestTimeoutMs,
+  );
+export const rebuildReadModel = jobSubcommand('rebuild');
+export const verifyReadModel = jobSubcommand('verify');
+
+export const activateReadModel = subcommandWithRequestTimeout(
+  { ...SELECTION_FLAGS, yes: YES_FLAG, detach: DETACH_FLAG },
+  async (session, flags, name) => {
+    const selection = selectionOf(session, flags, name);
+    const { id, version, job, waitingReason } = await send(session, 'show', selection);
+    // Without a result, the instance refuses and names the remedy.
+    if (job?.isWaiting === true && !flags.yes) {
+      session.printer.note(
+        `Version ${version} of read model ${name} is waiting: ${waitingReason}.`,
+      );
+      await confirm('Apply the new tables? Rows that only the live tables have are lost for good.');
+    }
+    const jobId = job?.isWaiting === true || flags.yes ? job?.jobId : 'none';
+    const activated = await send(session, 'activate', {
+      ...selection,
+      version,
+      id,
+      jobId,
+    });
+    if (flags.detach) session.printer.record({ ...activated });
+    else await followModelJob(session, 'activate', activated);
+  },
+  requestTimeoutMs,
+);
+
+export const resumeReadModel = subcommandWithRequestTimeout(
+  { ...SELECTION_FLAGS, yes: YES_FLAG },
+  async (session, flags, name) => {
+    const { printer } = session;
+    const selection = selectionOf(session, flags, name);
+    const { id, version, position, gapIfResumed } = await send(session, 'show', selection);
+    const title = `version ${version} of read model ${name}`;
+    if (gapIfResumed) {
+      printer.note(gapIfResumed.message);
+      if (!flags.yes) await confirm(`Keep the rows of ${title}, and continue after that gap?`);
+    }
+    // Without a position, the instance refuses and names the cause.
+    const shown = gapIfResumed || flags.yes ? position : null;
+    const reply = await send(session, 'resume', { ...selection, version, id, position: shown });
+    if (printer.format !== 'table') return printer.value(reply);
+    printer.text(`Resumed ${title}.`);
+    // A retention policy may have widened the gap since it was shown.
+    if (reply.gap !== null && reply.gap.message !== gapIfResumed?.message)
+      printer.note(reply.gap.message);
+  },
+  requestTimeoutMs,
+);
+
+export const cancelReadModelJob = subcommandWithRequestTimeout(
+  SELECTION_FLAGS,
+  async (session, flags, name) => {
+    const { printer } = session;
+    const reply = await send(session, 'cancel', selectionOf(session, flags, name));
+    if (printer.format !== 'table') return printer.value(reply);
+    printer.text(`Cancelled the job of version ${reply.version} of read model ${name}.`);
+  },
+  requestTimeoutMs,
+);
+
+export const skipReadModelEntry = subcommandWithRequestTimeout(
+  SELECTION_FLAGS,
+  async (session, flags, name) => {
+    const { printer } = session;
+    const selection = selectionOf(session, flags, name);
+    const { version, id, lastError } = await send(session, 'show', selection);
+    // The request names the entry, so that the audit log does too.
+    const failure = lastError && { record: lastError.record, position: lastError.position };
+    const reply = await send(session, 'skip', {
+      ...selection,
+      version,
+      id,
+      ...(failure && { failure }),
+    });
+    if (printer.format !== 'table') return printer.value(reply);
+    const { skipped } = reply;
+    printer.record({
+      model: name,
+      version,
+      skipped: describeSkippedRecords(lastError ?? skipped),
+      position: skipped.position,
+    });
+    printer.note(
+      'The tables lack this change until the handler is corrected and the model is rebuilt.',
+    );
+  },
+  requestTimeoutMs,
+);
+
+export const dropReadModel = subcommandWithRequestTimeout(
+  {
+    ...SELECTION_FLAGS,
+    modelVersion: { ...SELECTION_FLAGS.modelVersion, about: 'the version to drop (required)' },
+    yes: YES_FLAG,
+  },
+  async (session, flags, name) => {
+    const { printer, namespace } = session;
+    if (flags.modelVersion === undefined) throw new UsageError('drop requires --model-version');
+    const title = `version ${flags.modelVersion} of read model ${name} in ${namespace}`;
+    if (!flags.yes) await confirm(`Permanently drop ${title}, with its tables?`);
+    const reply = await send(session, 'drop', selectionOf(session, flags, name));
+    if (printer.format !== 'table') return printer.value(reply);
+    if (reply.isSchemaDropped)
+      return printer.text(`Dropped ${title}, and its schema ${reply.schema}.`);
+    printer.text(`Removed the registration of ${title}.`);
+    printer.text(
+      `Its schema ${reply.schema} was not dropped, because no running instance of another version has found it.`,
+    );
+  },
+  requestTimeoutMs,
+);

@@ -1,0 +1,189 @@
+import type { KindOutcome } from '@metad/contract';
+import { CliRejectedError, EXIT_CODES, UsageError } from '@metad/terminal/errors.js';
+import { subcommandWithRequestTimeout } from '../action.js';
+import { booleanFlag, stringFlag, stringListFlag, type FlagValues } from '../flags.js';
+import { applyKind } from '../kinds/apply-kind.js';
+import { REVIEW_FLAGS } from '../kinds/kind-reviewer.js';
+import { kindDeclarationChangeTimeoutMs, printKindOutcomes } from '../kinds/apply.js';
+import type { Printer } from '../output/printer.js';
+import { formatTableCell } from '../output/table.js';
+import { HISTORY_FLAGS } from '../sending/send.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
+import { writeAtomically } from './atomic-write.js';
+import { changeToOutput, changeWarnings, deletionWarnings, formatChange } from './change-text.js';
+import { describeDocumentError, type DesiredRecord } from './desired-record.js';
+import { formatProblems, readDocuments, type Documents } from './documents.js';
+import { RecordWriter, type PlannedChange, type RecordChange } from './record-writer.js';
+import { formatRecordName } from './stored-record.js';
+
+export const FILE_FLAGS = {
+  file: {
+    ...stringListFlag('<paths...>', 'YAML or JSON files, folders of such files, or - for stdin'),
+    short: 'f',
+  },
+  recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
+  manifestKind: stringFlag(
+    '<kind>',
+    'kind of the Kubernetes manifests, if from-crd --kind named it',
+  ),
+};
+
+const INPUT_FLAGS = {
+  ...FILE_FLAGS,
+  file: { ...FILE_FLAGS.file, isRequired: true as const },
+  namespace: stringFlag(
+    '<name>',
+    'namespace of the records that name none (default: METAD_NAMESPACE)',
+    'n',
+  ),
+};
+
+const FLAGS = {
+  ...INPUT_FLAGS,
+  dryRun: booleanFlag('show the differences without changing anything'),
+  atomic: booleanFlag('write all records in one transaction, after the declarations'),
+  ignoreVersions: booleanFlag('write a record even if the version in its document is stale'),
+  ...REVIEW_FLAGS,
+  ...HISTORY_FLAGS,
+};
+
+/** `metactl apply -f config/` makes kinds and records equal to the documents in the files. */
+export const applyDocuments = subcommandWithRequestTimeout(
+  FLAGS,
+  async (session, values) => {
+    const { dryRun, atomic } = values;
+    const documents = readInput(values, session.printer);
+    const writer = await RecordWriter.open(session, values);
+    const plan = await new ApplyPlanner(session, writer, values).plan(documents);
+    const report = new ApplyReport(session.printer, dryRun === true);
+    try {
+      for (const record of plan.skipped) report.addSkipped(record);
+      if (dryRun === true) {
+        for (const { planned } of plan.kinds) report.addKind(planned);
+        for (const change of plan.records) report.addRecord(change);
+      } else await execute(session, writer, plan, report, atomic === true);
+    } finally {
+      report.end();
+    }
+  },
+  kindDeclarationChangeTimeoutMs,
+);
+
+/** `metactl diff -f config/` shows how the files differ from the cluster, whatever their versions. */
+export const diffDocuments = subcommandWithRequestTimeout(
+  INPUT_FLAGS,
+  async (session, values) => {
+    const documents = readInput(values, session.printer);
+    const writer = await RecordWriter.open(session, values as { timeout?: number });
+    const planner = new ApplyPlanner(session, writer, {
+      ...values,
+      ignoreVersions: true,
+      noRecordCheck: true,
+    });
+    const plan = await planner.plan(documents);
+    const kinds = plan.kinds.filter(({ planned }) => planned.outcome !== 'unchanged');
+    const records = plan.records.filter(({ outcome }) => outcome !== 'unchanged');
+    const report = new ApplyReport(session.printer, true);
+    for (const record of plan.skipped) report.addSkipped(record);
+    for (const { planned } of kinds) report.addKind(planned);
+    for (const change of plan.records) {
+      if (change.outcome !== 'unchanged') report.addRecord(change);
+      else for (const warning of deletionWarnings(change)) session.printer.note(warning);
+    }
+    report.end();
+    if (kinds.length + records.length > 0) process.exitCode = EXIT_CODES.degraded;
+  },
+  kindDeclarationChangeTimeoutMs,
+);
+
+/** Reads the documents that `--file` names. Throws `UsageError` if there are none. */
+export function readInput(
+  { file: paths = [], recursive }: FlagValues<typeof FILE_FLAGS>,
+  printer: Printer,
+): Documents {
+  const documents = readDocuments(paths, recursive);
+  for (const warning of documents.warnings) printer.note(warning);
+  if (documents.kinds.length + documents.records.length === 0) {
+    throw new UsageError(`no record or kind declaration was found in ${paths.join(', ')}`);
+  }
+  return documents;
+}
+
+/** Applies the declarations and then the requests, one at a time. Stops at the first failure. */
+async function execute(
+  session: MetactlSession,
+  writer: RecordWriter,
+  { kinds, requests, records }: ApplyPlan,
+  report: ApplyReport,
+  isAtomic: boolean,
+): Promise<void> {
+  let done = 0;
+  try {
+    for (const { source, planned } of kinds) {
+      // An unchanged declaration that checks records is still in the last step of its change.
+      const isSettled = planned.outcome === 'unchanged' && planned.checksRecords !== true;
+      report.addKind(isSettled ? planned : await applyKind(session, { source, planned }));
+      done += 1;
+    }
+    for (const request of requests) {
+      const [only, other] = request.steps;
+      const changes =
+        only && !other && !isAtomic
+          ? [await writeRecord(writer, only.write.change)]
+          : await writeAtomically(writer, request, {});
+      for (const change of changes) report.addRecord(change);
+      done += changes.length;
+    }
+  } catch (error) {
+    const total = kinds.length + records.length;
+    session.printer.note(`stopped after ${done} of ${total} documents; it is safe to apply again`);
+    throw error;
+  }
+}
+
+function writeRecord(writer: RecordWriter, planned: PlannedChange): Promise<RecordChange> {
+  const { desired } = planned;
+  return writer.write(desired, planned).catch((error: unknown) => {
+    const problems = describeDocumentError(error, desired.document, desired);
+    throw new CliRejectedError(formatProblems('a record was rejected', problems));
+  });
+}
+
+/** Prints each outcome at once as text, or all outcomes at the end as one JSON or YAML list. */
+class ApplyReport {
+  private readonly outcomes: object[] = [];
+
+  constructor(
+    private readonly printer: Printer,
+    private readonly isDryRun: boolean,
+  ) {}
+
+  addKind(outcome: KindOutcome): void {
+    if (this.printer.format !== 'table') this.outcomes.push(outcome);
+    else {
+      const labelled = { ...outcome, kind: `kind ${outcome.kind}` };
+      printKindOutcomes(this.printer, [labelled], this.isDryRun ? 'would be ' : '');
+    }
+  }
+
+  addRecord(change: RecordChange): void {
+    if (this.printer.format !== 'table') this.outcomes.push(changeToOutput(change, this.isDryRun));
+    else this.printer.text(formatChange(change, this.isDryRun));
+    for (const warning of changeWarnings(change)) this.printer.note(warning);
+  }
+
+  addSkipped(record: DesiredRecord): void {
+    const { kind, namespace, id } = record;
+    if (this.printer.format !== 'table') {
+      this.outcomes.push({ kind: kind.kind, namespace, id, outcome: 'skipped' });
+      return;
+    }
+    const name = formatTableCell(formatRecordName(record));
+    this.printer.text(`${name} skipped, because its document has deletingAt`);
+  }
+
+  end(): void {
+    if (this.printer.format !== 'table') this.printer.value(this.outcomes);
+  }
+}

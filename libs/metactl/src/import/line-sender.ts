@@ -1,0 +1,349 @@
+import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
+import { isObject } from '@metad/foundation';
+import {
+  findDeclaredCommand,
+  isOptionalField,
+  recordKeyOf,
+  type KindDeclaration,
+} from '@metad/kinds';
+import { withOmittedCommandsOnly } from '@metad/kinds/rules';
+import { rejectingTargetOf, type TargetReader } from '../planner/conditions.js';
+import {
+  convertedData,
+  droppedFieldsIn,
+  findDisagreement,
+  recomputedData,
+  recomputedFieldsOf,
+  withPartners,
+} from '../declarative/computed-data.js';
+import { pinnedValueWarning } from '../declarative/pinned-values.js';
+import { deriveCommandId } from '../sending/command-id.js';
+import {
+  isPermissionDeniedError,
+  type KindDeclarationResolver,
+} from '../session/kind-declaration-resolver.js';
+import type { BypassReport, Overwrite } from './bypass-report.js';
+import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
+import type { ImportRequest, ImportTarget } from './import-target.js';
+import { commandsToRecreateRecord, type RecordCommand } from './record-commands.js';
+
+type Outcome = CommandReply['outcome'];
+
+interface LineSenderOptions {
+  /**
+   * Label of the import, which is hashed into every command id. The server deduplicates commands by
+   * id, so importing the same file with a different label applies its lines again.
+   */
+  readonly label: string;
+  /** Hashed into the command ids of the lines that may hold a secret. */
+  readonly salt: string;
+  readonly dryRun: boolean;
+  /** True to send only ordinary commands, so that the server rejects a record that breaks a rule. */
+  readonly noBypass?: boolean | undefined;
+  readonly bypassReport?: BypassReport;
+  /** Reads the record that a `SetRecord` is about to replace. */
+  readonly readRecord?: TargetReader;
+  /** The actor and reason of every command. A line's own `meta` takes precedence. */
+  readonly meta?: CommandMeta;
+  readonly warn?: (text: string) => void;
+  /** Receives a warning for each computed value that a line keeps, although its inputs change. */
+  readonly onPinnedValue?: (warning: string) => void;
+}
+
+interface CommandOrigin {
+  /** The string from which the command id is derived. */
+  readonly seed: string;
+  /** The number of the line, as an editor shows it. */
+  readonly line: number;
+  /** Identifies the record that the command changes. */
+  readonly path: readonly string[];
+  readonly dryRun: boolean;
+  readonly isProbe: boolean;
+}
+
+interface RecordSteps extends Record<'creation' | 'writes' | 'claims', readonly RecordCommand[]> {
+  /** The record that `creation` writes, if it consists of a `SetRecord`. */
+  readonly overwrite: Overwrite;
+}
+
+/**
+ * Sends the commands of one line. Each command id is derived from the line, so a line that is sent
+ * twice (after a crash, or by a repeated import) takes effect once.
+ */
+export class LineSender {
+  /**
+   * The records for which an earlier import built another command from the same line, because it
+   * had other columns or another namespace. That line and all later lines for the record get ids
+   * that also depend on their content. Otherwise a later line could be dropped as a duplicate, and
+   * the record would keep the values of the line before it.
+   */
+  private readonly rewritten = new Set<string>();
+  private readonly warnings = new Set<string>();
+
+  constructor(
+    private readonly target: ImportTarget,
+    private readonly kinds: KindDeclarationResolver,
+    private readonly options: LineSenderOptions,
+  ) {}
+
+  /**
+   * Returns the line's outcome, or throws the error of the first command that fails. `path`
+   * identifies the line's record. The cluster remembers rejections, so the second attempt has its own
+   * command ids. A probe is a dry run of the second attempt.
+   */
+  send(
+    line: ImportLine,
+    content: ImportCommand | ImportRecord,
+    path: readonly string[],
+    attempt: 'first' | 'second' | 'probe',
+  ): Promise<Outcome> {
+    // Earlier releases derive ids from the same string. Changing it would apply lines twice when
+    // an import that they began is resumed.
+    const unsalted = `${this.options.label}\n${line.number}\n${line.text}`;
+    const seed = line.mayHoldSecret ? `${this.options.salt}\0${unsalted}` : unsalted;
+    const origin = {
+      seed: attempt === 'first' ? seed : `${seed}\0again`,
+      line: line.fileLine ?? line.number,
+      path,
+      dryRun: this.options.dryRun || attempt === 'probe',
+      isProbe: attempt === 'probe',
+    };
+    if (!('command' in content)) return this.sendRecord(origin, content);
+    if (line.isRow === true) return this.sendRow(origin, content);
+    return this.sendCommand(origin, content).then(({ outcome }) => outcome);
+  }
+
+  private async sendRow(origin: CommandOrigin, row: ImportCommand): Promise<Outcome> {
+    const kind = await this.kinds.ofCommand(row.command);
+    if (kind === null || findDeclaredCommand(kind, row.command) !== undefined)
+      return (await this.sendCommand(origin, row)).outcome;
+    const disagreement = findDisagreement(kind, row.data);
+    if (disagreement !== null) throw disagreement;
+    try {
+      return await this.sendValues(origin, row, kind, row.data);
+    } catch (error) {
+      // The server rejects a put that omits an optional field and leaves its partner unchanged.
+      const data = withPartners(kind, row.data);
+      if (!isComputedFieldError(error) || data === null) throw error;
+      const seed = `${origin.seed}\0partners`;
+      return this.sendValues({ ...origin, seed }, { ...row, data }, kind, row.data);
+    }
+  }
+
+  /**
+   * Sends a write, and repeats it if the server has computed a field to which the line gives a value.
+   * See `putsToReach`.
+   */
+  private async sendValues(
+    origin: CommandOrigin,
+    write: ImportCommand,
+    kind: KindDeclaration,
+    given: ImportCommand['data'],
+  ): Promise<Outcome> {
+    const { outcome, version, record } = await this.sendCommand(origin, write);
+    if (outcome === 'noop' || recomputedFieldsOf(kind, given, record?.data).length === 0)
+      return outcome;
+    if (origin.dryRun) {
+      if (record && !origin.isProbe) this.warnOfPinnedValues(write, kind, given, record.data);
+      return outcome;
+    }
+    const seed = `${origin.seed}\0${outcome}`;
+    // An earlier import may have ended between the two writes, or the record may have changed since.
+    const guarded = outcome === 'duplicate' ? { ...write, expect: { version } } : write;
+    try {
+      const repeated = await this.sendCommand({ ...origin, seed }, guarded);
+      if (repeated.outcome !== 'applied') return outcome;
+      // A brief reply and a duplicate lack the record.
+      this.warnOfPinnedValues(write, kind, given, record?.data ?? recomputedData(kind, given));
+      return 'applied';
+    } catch (error) {
+      if (hasCode(error, 'VERSION_CONFLICT')) return outcome;
+      throw error;
+    }
+  }
+
+  /** `computed` is the record's data with the values that follow from the new inputs. */
+  private warnOfPinnedValues(
+    { namespace }: ImportCommand,
+    kind: KindDeclaration,
+    given: ImportCommand['data'],
+    computed: ImportCommand['data'],
+  ): void {
+    const record = { kind, namespace, id: recordKeyOf(kind, given) };
+    for (const field of recomputedFieldsOf(kind, given, computed))
+      this.options.onPinnedValue?.(pinnedValueWarning(record, field));
+  }
+
+  private async sendRecord(origin: CommandOrigin, record: ImportRecord): Promise<Outcome> {
+    const kind = await this.kinds.find(record.kind);
+    if (kind === null) {
+      const message = `there is no kind ${record.kind}; create it with metactl kind apply`;
+      throw new MetadError('UNKNOWN_KIND', message);
+    }
+    for (const name of droppedFieldsIn(kind, record.data)) {
+      const warning = `warning: ${name} has been dropped from the kind ${kind.kind}, so its values are not imported`;
+      if (!this.warnings.has(warning)) this.options.warn?.(warning);
+      this.warnings.add(warning);
+    }
+    const disagreement = findDisagreement(kind, record.data);
+    if (disagreement !== null) throw disagreement;
+    const data = convertedData(kind, record.data);
+    const { transitions, writes, claims } = commandsToRecreateRecord(kind, { ...record, data });
+    if (writes.length === 0) {
+      throw new MetadError('INVALID_ARGUMENT', `no command of ${kind.kind} creates this record`);
+    }
+    if (record.owner !== undefined && claims.length === 0) {
+      throw new MetadError(
+        'INVALID_ARGUMENT',
+        `the record has an owner, but ${kind.kind} has none`,
+      );
+    }
+    const id = recordKeyOf(kind, data);
+    const { namespace } = record;
+    const overwrite = { kind, namespace, id, data, rejection: null };
+    const omitted = Object.entries(kind.fields).filter(
+      ([name, { commandsOnly }]) => commandsOnly === true && data[name] === undefined,
+    );
+    const { noBypass = false, readRecord } = this.options;
+    try {
+      // A line that omits a required field can only update a record, which needs no `SetRecord`.
+      const canCreate = omitted.every(([, field]) => isOptionalField(field));
+      const creation = transitions ?? (noBypass || !canCreate ? [] : [setRecordOf(overwrite, 0)]);
+      return await this.sendSteps(origin, record, { creation, writes, claims, overwrite });
+    } catch (error) {
+      if (noBypass || rejectingTargetOf(error) === undefined) throw error;
+      // The record may be older than the state of its target. The server checks the conditions last, so
+      // the other rules allow this write at the version that it has seen.
+      const rejection = error as MetadError;
+      const version = Number(rejection.details['version'] ?? 0);
+      // Unlike a put, `SetRecord` does not keep an omitted field with `commandsOnly`.
+      const keepsFields = version > 0 && omitted.length > 0;
+      const stored = keepsFields ? await readRecord?.({ kind: kind.kind, namespace, id }) : null;
+      const kept = withOmittedCommandsOnly(kind, stored?.data ?? null, data);
+      const bypass = { ...overwrite, data: kept, rejection };
+      const seed = `${origin.seed}\0condition`;
+      return this.sendSteps({ ...origin, seed }, record, {
+        creation: [setRecordOf(bypass, version)],
+        writes,
+        claims,
+        overwrite: bypass,
+      });
+    }
+  }
+
+  private async sendSteps(
+    origin: CommandOrigin,
+    record: ImportRecord,
+    { creation, writes, claims, overwrite }: RecordSteps,
+  ): Promise<Outcome> {
+    const { namespace } = record;
+    const steps = [...creation, ...writes, ...claims];
+    const outcomes = new Set<Outcome>();
+    let exists = false;
+    for (const [index, step] of steps.entries()) {
+      if (exists && index < creation.length) continue;
+      const isOverwrite = step.command === 'SetRecord';
+      try {
+        const command = { namespace, ...step };
+        const own = { ...origin, seed: `${index}\n${origin.seed}` };
+        if (isOverwrite) outcomes.add(await this.sendOverwrite(own, command, overwrite));
+        else if (step !== writes.at(-1))
+          outcomes.add((await this.sendCommand(own, command)).outcome);
+        else outcomes.add(await this.sendValues(own, command, overwrite.kind, record.data));
+      } catch (error) {
+        // A record that already exists is only updated, under the kind's usual rules.
+        exists = index < creation.length && hasCode(error, 'PRECONDITION_FAILED');
+        if (exists) continue;
+        throw error;
+      }
+      if (!origin.dryRun) continue;
+      // A dry run stores nothing, so it cannot send commands that depend on an earlier one.
+      if (index < creation.length && !isOverwrite && outcomes.has('applied')) {
+        const states = [...creation, ...writes].map(({ data }) => data);
+        const rejection = await this.options.bypassReport?.checkMoves(overwrite, states);
+        if (rejection) throw rejection;
+      }
+      break;
+    }
+    if (outcomes.has('applied')) return 'applied';
+    return outcomes.has('duplicate') ? 'duplicate' : 'noop';
+  }
+
+  /** Sends a `SetRecord`, and reports the rules that it bypasses if it changes the record. */
+  private async sendOverwrite(
+    origin: CommandOrigin,
+    command: ImportCommand,
+    overwrite: Overwrite,
+  ): Promise<Outcome> {
+    const report = origin.isProbe ? undefined : this.options.bypassReport;
+    const rules = (await report?.findRules(overwrite)) ?? [];
+    try {
+      const { outcome } = await this.sendCommand(origin, command, true);
+      if (outcome === 'applied') report?.add(origin.line, overwrite, rules);
+      return outcome;
+    } catch (error) {
+      throw isPermissionDeniedError(error) ? overwriteNotPermitted(overwrite) : error;
+    }
+  }
+
+  private async sendCommand(
+    { seed, path, dryRun }: CommandOrigin,
+    content: ImportCommand,
+    isOverwrite = false,
+  ): Promise<CommandReply> {
+    if (this.rewritten.size === 0 || !this.rewritten.has(path.join('\0'))) {
+      try {
+        return await this.sendRequest(seed, content, isOverwrite, dryRun);
+      } catch (error) {
+        if (!hasCode(error, 'COMMAND_ID_REUSED')) throw error;
+        this.rewritten.add(path.join('\0'));
+      }
+    }
+    const { namespace, command, data, expect } = content;
+    const text = JSON.stringify([namespace, command, data, expect]);
+    return this.sendRequest(`${seed}\n${text}`, content, isOverwrite, dryRun);
+  }
+
+  private async sendRequest(
+    seed: string,
+    { namespace, command, data, expect, meta: own }: ImportCommand,
+    isOverwrite: boolean,
+    dryRun: boolean,
+  ): Promise<CommandReply> {
+    // A malformed `meta` is sent as it is, so that the server rejects the line.
+    const meta = isObject(own) ? { ...this.options.meta, ...own } : (own ?? this.options.meta);
+    const request: ImportRequest = {
+      commandId: deriveCommandId(seed),
+      data,
+      ...(expect !== undefined && { expect }),
+      ...(meta !== undefined && { meta }),
+      ...(dryRun && { dryRun: true }),
+    };
+    const reply = await (isOverwrite
+      ? this.target.setRecord(namespace, request)
+      : this.target.command(namespace, command, request));
+    if (dryRun || reply.outcome !== 'duplicate' || reply.resent !== true) return reply;
+    // The command is a duplicate of this import's own attempt, whose reply was lost.
+    const isNoop = reply.brief !== true && reply.events.length === 0;
+    return { ...reply, outcome: isNoop ? 'noop' : 'applied' };
+  }
+}
+
+/** Returns the command that replaces the given version of a record, or creates it if that is 0. */
+const setRecordOf = ({ kind, id, data }: Overwrite, version: number): RecordCommand => ({
+  command: 'SetRecord',
+  data: { kind: kind.kind, id, data },
+  expect: version > 0 ? { version } : { absent: true },
+});
+
+const hasCode = (error: unknown, code: MetadError['code']): boolean =>
+  error instanceof MetadError && error.code === code;
+
+const isComputedFieldError = (error: unknown): boolean =>
+  error instanceof MetadError && error.details['rule'] === 'computed-field';
+
+const overwriteNotPermitted = ({ rejection }: Overwrite): MetadError =>
+  new MetadError(
+    'RULE_VIOLATED',
+    `${rejection?.message ?? 'ordinary commands cannot give a new record these enum values'}; importing the record requires permission for the admin operation record.set`,
+  );

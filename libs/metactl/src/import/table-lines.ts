@@ -1,0 +1,158 @@
+/** Turns the rows of a CSV file or a worksheet into the lines of an import. */
+import {
+  commandDataJsonSchema,
+  findRecordCreationCommand,
+  recordDataFieldNames,
+  secretFieldNames,
+  type KindDeclaration,
+} from '@metad/kinds';
+import { COLUMN_ALIASES, isPlaceholderCell } from './csv-columns.js';
+import { UsageError } from '@metad/terminal/errors.js';
+import { csvCellsToCommandData, removeFormulaGuard, withCsvFields } from '../input/csv-cells.js';
+import type { CsvMapping, ImportCommand, ImportLine, ImportRecord } from './import-line.js';
+import { ColumnMatcher, isBlank, type Table, type TableRow } from './column-matcher.js';
+
+export function columnMatcherFor(
+  { command, columns }: CsvMapping,
+  kind: KindDeclaration | null,
+): ColumnMatcher {
+  const aliases = COLUMN_ALIASES.get(kind?.kind ?? '');
+  const hasSecrets = kind !== null && secretFieldNames(kind).length > 0;
+  return new ColumnMatcher({ columns, fields: fieldsOf(command, kind), aliases, hasSecrets });
+}
+
+/** Returns the fields of a command's data, or null if the kind does not declare them. */
+function fieldsOf(command: string, kind: KindDeclaration | null): readonly string[] | null {
+  const verb = kind?.commands[command];
+  if (kind === null) return null;
+  // The kind that describes the inputs of a declared command has no commands of its own.
+  if (Object.keys(kind.commands).length === 0) return [...kind.key, ...Object.keys(kind.fields)];
+  if (verb === undefined) return null;
+  if (verb === 'put' || verb === 'merge' || ['CreateShardMap', 'PutRoute'].includes(command))
+    return [...recordDataFieldNames(withCsvFields(kind)), ...(kind.dropped ?? [])];
+  if (verb === 'rule') return null;
+  return Object.keys(commandDataJsonSchema(kind, verb)['properties'] as object);
+}
+
+export async function* tableLines(
+  table: Table,
+  matcher: ColumnMatcher,
+  mapping: CsvMapping,
+  kind: KindDeclaration | null,
+  note: (text: string) => void,
+): AsyncGenerator<ImportLine> {
+  const converter = new RowConverter(table, matcher, mapping, kind);
+  // Rows without data are numbered too, as in earlier releases, because command ids depend on it.
+  let number = 0;
+  let last: TableRow | undefined;
+  for await (const row of table.rows) {
+    number += 1;
+    const line = { number, fileLine: row.line, text: row.text, command: null, fault: null };
+    if (row.fault !== undefined) {
+      yield { ...line, fault: row.fault, ...(row.isTooLarge === true && { code: 'TOO_LARGE' }) };
+    } else if (isBlank(row.cells) || repeatsHeader(row, table.header)) {
+      yield line;
+    } else {
+      last = row;
+      yield { ...line, isRow: true, ...converter.tryConvert(row) };
+    }
+  }
+  // A record may really have such a name, so the row is not dropped.
+  if (last !== undefined && /^\s*((grand )?totals?|sum):?\s*$/i.test(last.cells[0] ?? ''))
+    note(`warning: line ${last.line} looks like a row of totals, but is treated as a record`);
+}
+
+/** Concatenated files repeat their header, possibly after a byte order mark. */
+const repeatsHeader = ({ cells, text }: TableRow, header: TableRow): boolean =>
+  cells.length > 1 && text.replace(/^\uFEFF/, '') === header.text;
+
+class RowConverter {
+  private readonly columns: readonly (readonly [field: string, index: number])[];
+  private readonly exportColumns: ReadonlyMap<string, number>;
+  private readonly unnamedColumns: readonly number[];
+  private firstNamespace: string | undefined;
+
+  constructor(
+    private readonly table: Table,
+    matcher: ColumnMatcher,
+    private readonly mapping: CsvMapping,
+    private readonly kind: KindDeclaration | null,
+  ) {
+    this.columns = [...matcher.match(table.header)];
+    const names = table.header.cells;
+    this.exportColumns = matcher.exportColumns(names);
+    this.unnamedColumns = matcher.usesAllColumns
+      ? names.flatMap((name, index) => (name.trim() === '' ? [index] : []))
+      : [];
+  }
+
+  tryConvert(row: TableRow): { command: ImportCommand | ImportRecord } | { fault: string } {
+    try {
+      this.check(row);
+      return { command: this.convert(row) };
+    } catch (error) {
+      if (error instanceof UsageError) return { fault: error.message };
+      throw error;
+    }
+  }
+
+  private check({ cells, cellFaults }: TableRow): void {
+    const names = this.table.header.cells;
+    // Only unnamed columns at the end of the header may be missing from a row.
+    if (cells.length > names.length || !isBlank(names.slice(cells.length)))
+      throw new UsageError(
+        `the row has ${cells.length} fields, but the header has ${names.length}`,
+      );
+    const unnamed = this.unnamedColumns.find((index) => (cells[index] ?? '').trim() !== '');
+    if (unnamed !== undefined)
+      throw new UsageError(`column ${unnamed + 1} has a value, but no name in the header`);
+    for (const [field, index] of this.columns) {
+      const fault = cellFaults?.get(index);
+      if (fault !== undefined) throw new UsageError(`${field}: the cell ${fault}`);
+    }
+    const namespace = this.exportCell(cells, 'namespace');
+    if (namespace !== undefined && namespace !== (this.firstNamespace ??= namespace))
+      throw new UsageError(
+        `the row is from the namespace ${namespace}, but earlier rows are from ${this.firstNamespace}; import one namespace at a time`,
+      );
+  }
+
+  private convert({ cells }: TableRow): ImportCommand | ImportRecord {
+    const { kind } = this;
+    const { namespace, command, constants } = this.mapping;
+    const data = csvCellsToCommandData(
+      kind,
+      this.columns.map(([field, index]) => {
+        const cell = cells[index] ?? '';
+        const isEmpty =
+          this.exportColumns.size > 0 && isPlaceholderCell(this.table.header.cells, index, cell);
+        return [field, isEmpty ? '' : cell];
+      }),
+      structuredClone(constants),
+      { mayGroupWithPoints: this.table.separator === ';' },
+    );
+    const owner = this.exportCell(cells, 'owner');
+    // A row of an export is a whole record, which may have an owner or be past its initial state.
+    const isExport = this.exportColumns.size > 0;
+    if (isExport && kind !== null && findRecordCreationCommand(kind) === command) {
+      const record = { namespace, kind: kind.kind, data };
+      return owner === undefined ? record : { ...record, owner, ...this.ownershipTimes(cells) };
+    }
+    if (owner === undefined) return { namespace, command, data };
+    throw new UsageError(`the row has an owner, which ${command} cannot set`);
+  }
+
+  private ownershipTimes(cells: readonly string[]): { ownedUntil?: string; updatedAt?: string } {
+    const ownedUntil = this.exportCell(cells, 'ownedUntil');
+    if (ownedUntil === undefined) return {};
+    const updatedAt = this.exportCell(cells, 'updatedAt') ?? '';
+    if (Number.isNaN(Date.parse(ownedUntil) - Date.parse(updatedAt)))
+      throw new UsageError('ownedUntil and updatedAt must both be times');
+    return { ownedUntil, updatedAt };
+  }
+
+  private exportCell(cells: readonly string[], name: string): string | undefined {
+    const cell = cells[this.exportColumns.get(name) ?? -1] ?? '';
+    return cell === '' ? undefined : removeFormulaGuard(cell);
+  }
+}

@@ -1,0 +1,77 @@
+import { describe, expect, it } from '@jest/globals';
+import { nodeReportSchema } from '@metad/contract/node-report';
+import { readConfiguration } from '@metad/settings/configuration.js';
+import { backupAgeMs } from '../../src/admin/health/backup-age.js';
+import {
+  findExpiringCertificates,
+  findOverdueBackup,
+} from '@metad/diagnosis/health/expiry-problems.js';
+
+const factsSchema = nodeReportSchema.shape.facts.pick({
+  backedUpUntil: true,
+  exceededBackupMaxAgeMs: true,
+  expiringCertificates: true,
+});
+
+/** Empty facts stand for a node of release 0.8. */
+const reportsOf = (...all: object[]) =>
+  all.map((facts, at) => ({ node: `n${at + 1}`, facts: factsSchema.parse(facts) })) as never;
+
+describe('an expiring certificate', () => {
+  it('is reported once, with its uses and nodes', () => {
+    const root = { subject: 'CN=root', expiresAt: 86_400_000, hasExpired: false };
+    const own = { use: 'https', subject: 'CN=n3', expiresAt: 0, hasExpired: true };
+    const reports = reportsOf(
+      {
+        expiringCertificates: [
+          { ...root, use: 'https' },
+          { ...root, use: 'broker' },
+        ],
+      },
+      {},
+      { expiringCertificates: [own, { ...root, use: 'broker' }] },
+    );
+    expect(findExpiringCertificates(reports)).toEqual([
+      'the certificate "CN=root" (broker, https) on n1, n3 expires at 1970-01-02T00:00:00Z',
+      'the certificate "CN=n3" (https) on n3 expired at 1970-01-01T00:00:00Z',
+    ]);
+  });
+});
+
+describe('an overdue backup', () => {
+  const overdue = (until: number) => ({ backedUpUntil: until, exceededBackupMaxAgeMs: 7_200_000 });
+
+  it('is reported once, also if some nodes lack the setting', () => {
+    expect(
+      findOverdueBackup(reportsOf({ backedUpUntil: 1_000 }, overdue(1_000), overdue(1_000))),
+    ).toEqual([
+      'the latest backup ends at 1970-01-01T00:00:01Z, which is longer ago than METAD_BACKUP_MAX_AGE (2 h 0 min)',
+    ]);
+  });
+
+  it('is not reported without the setting, or because one node is behind', () => {
+    expect(findOverdueBackup(reportsOf({ backedUpUntil: 0 }, {}))).toEqual([]);
+    expect(findOverdueBackup(reportsOf(overdue(0), { backedUpUntil: 1_000 }))).toEqual([]);
+  });
+
+  it('has an infinite age if there is none, and no age if the cluster cannot record it', () => {
+    expect([1_000, 9_000, 0, null].map((until) => backupAgeMs(until, 5_000))).toEqual([
+      4_000,
+      0,
+      Infinity,
+      Number.NaN,
+    ]);
+  });
+
+  it('is defined by a duration of at least two minutes', () => {
+    const read = (text: string) =>
+      readConfiguration({
+        METAD_NODE: 'n1',
+        NATS_URL: 'nats://broker:4222',
+        METAD_BACKUP_MAX_AGE: text,
+      }).backupMaxAgeMs;
+    expect(['26h', '2m', ''].map(read)).toEqual([93_600_000, 120_000, null]);
+    for (const text of ['26', '1m', 'daily'])
+      expect(() => read(text)).toThrow('METAD_BACKUP_MAX_AGE: must be a duration');
+  });
+});
