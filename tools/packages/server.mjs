@@ -1,14 +1,13 @@
 /**
  * The package `@metad/server`: the root package without `metactl`, made from the current build.
- * Its files, exports and dependencies are derived from the root package.json.
+ * Its files and exports are derived from the root package.json, and its dependencies from its imports.
  */
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { emitDeclarations, libraryExports } from './declarations.mjs';
+import { deriveDependencies } from './imported-packages.mjs';
 import { about, writePackageFiles, repository } from './package.mjs';
 
-/** The dependencies and files that only `metactl` needs. */
-const METACTL_DEPENDENCIES = ['commander', 'string-width'];
 const METACTL_FILES = ['src/cli/bin/metactl.mjs', 'dist/libs/metactl'];
 
 /** Writes the package into `target`. `npm pack` applies the exclusions in `files`. */
@@ -21,10 +20,6 @@ export function buildServerPackage(target) {
   }
   cpSync(join(repository, 'deploy/systemd'), join(target, 'systemd'), { recursive: true });
   emitDeclarations(target);
-
-  const dependencies = Object.entries(about.dependencies).filter(
-    ([name]) => !METACTL_DEPENDENCIES.includes(name),
-  );
   writePackageFiles(target, {
     name: '@metad/server',
     description: about.description,
@@ -32,7 +27,7 @@ export function buildServerPackage(target) {
     bin: { metad: about.bin.metad },
     files: ['systemd', ...files],
     exports: libraryExports,
-    dependencies: Object.fromEntries(dependencies),
+    dependencies: deriveDependencies(target),
     texts: {
       'README.md': readFileSync(join(repository, 'docs/guides/typescript-rules.md'), 'utf8'),
     },

@@ -83,7 +83,24 @@ describe('the packages @metad/server and metactl', () => {
       'libs/eventsourcing/src/testing',
       'src/testing',
     ]);
-    expect(paths.filter((path) => /^src\/cli\/(metactl|mirror|undo)$/.test(path))).toEqual([]);
+    expect(paths).toContain('libs/backup');
+    expect(paths).not.toContain('libs/metactl');
+  });
+
+  it('install no package that only metactl imports', () => {
+    const dependenciesOf = (root) =>
+      Object.keys(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).dependencies);
+    const ofServer = dependenciesOf(join(modules, '@metad/server'));
+    const others = dependenciesOf(repository).filter((name) => !ofServer.includes(name));
+    expect(others).toEqual([
+      'commander',
+      'csv-parse',
+      'diff',
+      'fflate',
+      'read-excel-file',
+      'string-width',
+    ]);
+    expect(others.filter((name) => existsSync(join(modules, name)))).toEqual([]);
   });
 
   it('write the scripts of a set-up', () => {

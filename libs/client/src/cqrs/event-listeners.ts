@@ -1,4 +1,3 @@
-import 'reflect-metadata';
 import { SetMetadata } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, type ModuleRef } from '@nestjs/core';
 import { CqrsModule, EventBus, EventsHandler, Saga } from '@nestjs/cqrs';

@@ -1,4 +1,3 @@
-import 'reflect-metadata';
 import type { ElectionOptions } from '../../coordination/election.js';
 import type { ShardWorkerOptions } from '../../coordination/shard-worker.js';
 import { extendOptions, omitOption } from '../../copy.js';

@@ -1,4 +1,3 @@
-import 'reflect-metadata';
 import type { MetadClient } from '../../metad-client.js';
 import type {
   KindReference,
