@@ -16,7 +16,6 @@ const SHARED_RULES =
 
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [
-  ['compat'],
   ['node', 'application', 'audit', 'dashboard'],
   ['http', 'bucket'],
   ['watch'],
@@ -56,7 +55,7 @@ const layerRules = (root, layers) =>
       from: { path: `^${root}/${folder}/`, pathNot: SPEC },
       to: {
         path: [
-          `^${root}/[^/]+\\.ts$`,
+          '^src/[^/]+\\.ts$',
           ...layers
             .slice(0, depth + 1)
             .flat()
