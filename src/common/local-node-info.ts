@@ -16,7 +16,7 @@ export class LocalNodeInfo {
   readonly startedAt = new Date().toISOString();
   readonly pid = process.pid;
   state: NodeLifecycleState = 'starting';
-  /** The reason why a starting node cannot join or found a cluster yet. */
+  /** The reason why a starting node cannot join, found or serve a cluster yet. */
   waitingReason: string | undefined;
   /** Base URL of the HTTP API. It is empty until the node listens. */
   http = '';

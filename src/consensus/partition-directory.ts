@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError, PartitionMap } from '@metad/contract';
+import { LOWEST_SERVED_LEVEL, MetadError, PartitionMap } from '@metad/contract';
 import { asNodeName, type NodeName, type PartitionId } from '@metad/foundation';
 import type { SystemState } from '@metad/state-machine';
 
@@ -11,7 +11,11 @@ export type ClusterState = Omit<SystemState, 'kinds'>;
 
 /**
  * Maps record keys to partitions and holds the cluster state. Both are unknown until this node has
- * applied the system partition's bootstrap entry.
+ * applied the system partition up to a feature level at which it serves.
+ *
+ * Every request is routed by the map, and every entry of a user partition takes its level from the
+ * state. No request is therefore decided at a lower level, neither before the raise by `LevelFloor`
+ * nor while a starting node replays the levels of the past.
  */
 @Injectable()
 export class PartitionDirectory {
@@ -23,6 +27,7 @@ export class PartitionDirectory {
    * Stores the new cluster state and notifies the listeners. Called whenever partition 0 changes.
    */
   update(state: ClusterState): void {
+    if (state.featureLevel < LOWEST_SERVED_LEVEL) return;
     if (state.incarnation !== this.state?.incarnation) this.current = null;
     this.state = state;
     this.current ??= PartitionMap.fromLayout(state.began);
@@ -39,12 +44,12 @@ export class PartitionDirectory {
   }
 
   cluster(): ClusterState {
-    if (!this.state) throw starting();
+    if (!this.state) throw clusterStartingError();
     return this.state;
   }
 
   map(): PartitionMap {
-    if (!this.current) throw starting();
+    if (!this.current) throw clusterStartingError();
     return this.current;
   }
 
@@ -65,7 +70,7 @@ export class PartitionDirectory {
   }
 }
 
-const starting = (): MetadError =>
+export const clusterStartingError = (): MetadError =>
   new MetadError(
     'NO_LEADER',
     'the cluster is starting: its partition map is not known yet; retry',

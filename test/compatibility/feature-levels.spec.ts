@@ -57,12 +57,13 @@ const GOLDEN_FILE_OF = {
   restoreBounds: 'restore-bounds',
   declaredCommands: 'declared-commands',
   changeOrigins: 'change-origins',
+  raisesDuringPause: 'raise-during-pause',
 };
 
 const featuresUpTo = (last: number) =>
   Object.entries(LEVEL_OF).filter(([, level]) => level <= last);
 
-it.each([5, 6, 7, 8, 9])(
+it.each([5, 6, 7, 8, 9, 10])(
   'neither moves a feature of level %i nor adds one to it',
   async (level) => {
     const features = Object.fromEntries(featuresUpTo(level));

@@ -6,7 +6,7 @@ import { MetadError } from '@metad/contract';
  * digests and peer messages in the format of the active level, even if it supports a higher one.
  *
  * - Partition 0 stores the active level. The level is raised once all members support the next one,
- *   and is never lowered.
+ *   and is never lowered. A level below `LOWEST_SERVED_LEVEL` is raised before a node serves.
  * - Every entry carries the level at which it was proposed. A partition decides by the highest
  *   level among its entries so far, so an old log replays under its original rules.
  * - A release that changes a rule or a format adds a level here and in `LEVEL_OF`, keeps the old
@@ -30,6 +30,7 @@ export const FEATURE_LEVELS: FeatureLevels = [
   'named readers, conditions on references, paused writes, changes of the layout that keep the history, verifications of backups that outlast a restart, checks that bind changes of secrets, and remembered replies without the values of dropped fields',
   'watches that name several kinds, start at the base or report erasures, and registered read models',
   'declared commands, the origins of changes, ordered commands across partitions, long series of ordered commands with their own ids, remembered first defaults, erasures that concern only read models, read models over all namespaces, failures of backups that outlast a restart, and restores that record what read models need to continue',
+  'the upgrade of a cluster whose writes are paused',
 ];
 
 /** Creates the error for a request that uses a feature above the cluster's active level. */

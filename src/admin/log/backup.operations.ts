@@ -152,7 +152,7 @@ export class BackupOperations {
 
   @PeerOperation('backup.mark-here', markBody)
   async markHere({ partition: id, unconfirmed }: z.infer<typeof markBody>): Promise<object> {
-    const { raft, directory } = this;
+    const { raft } = this;
     const time = Math.floor(this.clock.now());
     const snapshot = raft.snapshots.latest(id);
     const retention = this.machines.has(id) ? this.retentionOf(id) : {};
@@ -160,7 +160,9 @@ export class BackupOperations {
       ? raft.node.status(id)?.lastIndex
       : await this.consensus.linearize(id, confirmMs);
     if (index === undefined) throw noLocalReplicaError(id);
-    const replicas = directory.known ? placedHolders(directory.cluster(), id) : null;
+    // A recovery also reads a cluster whose feature level is too low for the directory.
+    const state = this.machines.system.state();
+    const replicas = state && placedHolders(state, id);
     const location = replicas && { node: raft.node.self, replicas };
     return { index, time, snapshot, ...retention, ...location };
   }

@@ -8,7 +8,9 @@ import {
   type Entry,
   type StateMachine,
 } from '@metad/raft';
+import { SystemStateMachine, type FeatureLevels, type SystemState } from '@metad/state-machine';
 import type { RaftNodeResources } from '../raft-node-resources.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 
 interface ReplayTarget extends Pick<StateMachine, 'apply' | 'appliedIndex' | 'restore'> {
   afterEntry?(entry: Entry): Promise<void> | undefined;
@@ -43,4 +45,14 @@ export async function replayRetainedLog<Target extends ReplayTarget>(
     }
   }
   return null;
+}
+
+/** Returns the cluster state at the end of this node's log, before Raft has started. */
+export async function replayRetainedSystemState(
+  raft: Pick<RaftNodeResources, 'log' | 'snapshots' | 'archive'>,
+  levels: FeatureLevels,
+): Promise<SystemState | null> {
+  if (!raft.log.partitions().includes(SYSTEM_PARTITION)) return null;
+  const create = (): SystemStateMachine => new SystemStateMachine(() => undefined, levels);
+  return (await replayRetainedLog(raft, SYSTEM_PARTITION, create))?.state() ?? null;
 }

@@ -6,11 +6,7 @@ import { parseJson, type PartitionId } from '@metad/foundation';
 import { findPermanentOptionChange } from '@metad/kinds/custom';
 import { ActiveKinds, referenceTargetErrors } from '@metad/kinds/rules';
 import { readWholeFile, realFileSystem, writeFileAtomically } from '@metad/raft';
-import {
-  SystemStateMachine,
-  type BusinessRulesFingerprint,
-  type SystemState,
-} from '@metad/state-machine';
+import type { BusinessRulesFingerprint, SystemState } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
@@ -21,7 +17,7 @@ import { RaftNodeResources } from '../raft-node-resources.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { DecisionComparison } from './decision-comparison.js';
 import { decisionDigest, DecisionJournal } from './decision-journal.js';
-import { replayRetainedLog } from './replay-retained-log.js';
+import { replayRetainedLog, replayRetainedSystemState } from './replay-retained-log.js';
 
 /**
  * Names the rules that last applied this data directory's log. Partition 0 cannot say that, because
@@ -155,11 +151,7 @@ export class RulesChangeGuard {
     return state ? (state.rules?.agreed ?? {}) : null;
   }
 
-  private async readSystemState(): Promise<SystemState | null> {
-    const { raft, machines } = this;
-    if (!raft.log.partitions().includes(SYSTEM_PARTITION)) return null;
-    const create = (): SystemStateMachine =>
-      new SystemStateMachine(() => undefined, machines.levels);
-    return (await replayRetainedLog(raft, SYSTEM_PARTITION, create))?.state() ?? null;
+  private readSystemState(): Promise<SystemState | null> {
+    return replayRetainedSystemState(this.raft, this.machines.levels);
   }
 }

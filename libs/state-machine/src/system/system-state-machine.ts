@@ -4,7 +4,7 @@ import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/ra
 import { decodeStateMachineEntry, type StateDigestEntryPayload } from '../command-codec.js';
 import { DigestCheckedStateMachine } from '../digest-checked-state-machine.js';
 import { FEATURE_LEVELS, assertFeatureLevelSupported, UnreadableEntry } from '../feature-level.js';
-import { findPauseRefusal } from '../pause/cluster-pause.js';
+import { findPauseRefusal, isRaiseDuringPause } from '../pause/cluster-pause.js';
 import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemCommandResult, SystemState } from './system-state.js';
 
@@ -61,7 +61,7 @@ export class SystemStateMachine extends DigestCheckedStateMachine implements Sta
       this.index = entry.index;
       return undefined;
     }
-    const { type, time, body } = decodeStateMachineEntry(entry.data, true, this.levels);
+    const { type, level, time, body } = decodeStateMachineEntry(entry.data, true, this.levels);
     if (type !== 'system' && type !== 'digest')
       throw new UnreadableEntry(`a ${type} entry in partition 0`);
     this.index = entry.index;
@@ -70,7 +70,7 @@ export class SystemStateMachine extends DigestCheckedStateMachine implements Sta
       this.compare(parseJson(body) as StateDigestEntryPayload, this.digest());
       return undefined;
     }
-    return this.decide(parseJson(body) as SystemCommand);
+    return this.decide(parseJson(body) as SystemCommand, level);
   }
 
   capture(): StateSnapshot {
@@ -98,9 +98,11 @@ export class SystemStateMachine extends DigestCheckedStateMachine implements Sta
     this.become(image.state);
   }
 
-  private decide(command: SystemCommand): SystemCommandResult {
-    const { state, refusal } =
-      findPauseRefusal(this.current, command) ?? decideSystemCommand(this.current, command);
+  private decide(command: SystemCommand, entryLevel: number): SystemCommandResult {
+    const pauseRefusal = isRaiseDuringPause(command, entryLevel)
+      ? null
+      : findPauseRefusal(this.current, command);
+    const { state, refusal } = pauseRefusal ?? decideSystemCommand(this.current, command);
     if (refusal !== null) return refusal;
     const changed = !hasSameJsonContent(state, this.current);
     if (changed) this.become(state);
