@@ -112,9 +112,11 @@ export class CommandDispatcher {
 
 /**
  * Adds a command's warnings to the JSON object of its reply. Warnings depend only on the request,
- * so they are not stored with the result, and a duplicate gets them too.
+ * so they are not stored with the result, and a duplicate gets them too. They concern partition keys,
+ * which play no part in a gathered namespace.
  */
-function withWarnings(json: string, { checked: { warnings } }: RoutedCommand): PreEncodedJsonReply {
+function withWarnings(json: string, { checked, isGathered }: RoutedCommand): PreEncodedJsonReply {
+  const warnings = isGathered ? undefined : checked.warnings;
   return new PreEncodedJsonReply(withField(json, 'warnings', warnings));
 }
 

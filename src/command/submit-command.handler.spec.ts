@@ -38,10 +38,11 @@ interface NodeOptions {
   /** The leader's reply. If it is set, the node under test is a follower. */
   readonly forward?: () => Uint8Array | MetadError;
   readonly quota?: object;
+  readonly isGathered?: boolean;
 }
 
 /** Returns a handler with test doubles for consensus, and a record of its calls. */
-function node({ learn, propose = () => applied, forward, quota }: NodeOptions = {}) {
+function node({ learn, propose = () => applied, forward, quota, isGathered = false }: NodeOptions = {}) {
   const clock = new ManualClock();
   const proposed: string[] = [];
   const reads: unknown[] = [];
@@ -77,7 +78,7 @@ function node({ learn, propose = () => applied, forward, quota }: NodeOptions = 
   const keys = new FieldKeyStore({ fieldKeysFile: null }, null, null);
   const router = new CommandRouter(known, {
     partitionOf: () => 1,
-    isGathered: () => false,
+    isGathered: () => isGathered,
     cluster: () => ({ featureLevel: 3 }),
   } as never);
   const consensus = { serves: () => forward === undefined };
@@ -193,6 +194,12 @@ describe('the reply to a batch', () => {
       ],
     });
     expect(await send(['prod', 'Batch'], batch('a', 'a'))).not.toHaveProperty('warnings');
+  });
+
+  it('has no warning in a gathered namespace, whose keys always share a partition', async () => {
+    const reply = await node({ isGathered: true }).send(['prod', 'Batch'], batch('a', 'b'));
+    expect(reply).toMatchObject({ outcome: 'applied' });
+    expect(reply).not.toHaveProperty('warnings');
   });
 });
 

@@ -224,8 +224,16 @@ describe('a batch over two tenants that share a partition', () => {
     await single.close();
   });
 
-  it('is rejected with strictBatches', async () => {
-    const single = new MemoryMetad({ partitions: 1, strictBatches: true, gathered: 'none' });
+  it('succeeds without a warning by default, because every namespace is gathered', async () => {
+    const gathered = new MemoryMetad();
+    const reply = await (await gathered.client('prod')).batch(commands);
+    expect(reply).toMatchObject({ outcome: 'applied' });
+    expect(reply).not.toHaveProperty('warnings');
+    await gathered.close();
+  });
+
+  it.each(['none', '*'])('is rejected with strictBatches (gathered: %s)', async (gathered) => {
+    const single = new MemoryMetad({ partitions: 1, strictBatches: true, gathered });
     const client = await single.client('prod');
     await expect(client.batch(commands)).rejects.toMatchObject({ code: 'CROSS_PARTITION' });
     expect(await client.find('GetTenant', { tenantId: 'a' })).toBeNull();

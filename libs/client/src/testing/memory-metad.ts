@@ -39,7 +39,7 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
    */
   readonly kinds?: readonly (K | UnparsedKind)[];
   /**
-   * Number of partitions. Default 8, as in a real cluster. A batch of
+   * Number of partitions. Default 8, as in a real cluster. In a spread namespace, a batch of
    * commands is rejected if its records are in different partitions.
    */
   readonly partitions?: number;
@@ -50,7 +50,8 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
   readonly gathered?: string;
   /**
    * If true, a batch whose records have different partition keys is rejected with CROSS_PARTITION,
-   * even if the keys happen to share a partition. Default false, as in a real cluster.
+   * even if they are in one partition. A batch that passes thus works in every layout. Default false,
+   * as in a real cluster.
    */
   readonly strictBatches?: boolean;
   /** The default of the option `strict` for the clients that `client()` creates. */

@@ -71,8 +71,8 @@ export async function decideCommand(
   const checked = validateCommand(registry, namespace, command, request, ({ key, prefix }) =>
     partitions.map.partitionOf(key, prefix, namespace),
   );
-  const { warnings } = checked;
-  const spansKeys = warnings?.find(({ code }) => code === 'BATCH_SPANS_PARTITION_KEYS');
+  const warnings = partitions.map.isGathered(namespace) ? undefined : checked.warnings;
+  const spansKeys = checked.warnings?.find(({ code }) => code === 'BATCH_SPANS_PARTITION_KEYS');
   if (strictBatches && spansKeys) throw new MetadError('CROSS_PARTITION', spansKeys.message);
   const partition = asPartitionId(checked.partition);
   const scope = { incarnation: partitions.incarnation, partition };
