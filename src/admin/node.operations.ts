@@ -24,6 +24,7 @@ const helloBody = z.looseObject({
   node: name,
   identity: z.string().regex(/^[0-9a-f]{24}$/),
   hasLog: z.boolean(),
+  gathered: z.string().optional(),
   incarnation: z.string().max(64).nullable().default(null),
   former: z.array(z.string()).max(64).default([]),
 });
@@ -58,7 +59,7 @@ export class NodeOperations {
   @ReadOnlyAdminOperation('node.hello', helloBody)
   hello(peer: z.infer<typeof helloBody>): JoinHandshake {
     this.membership.recordHello(peer);
-    return this.handshake.hello();
+    return this.handshake.answer(peer);
   }
 
   @ReadOnlyAdminOperation('node.describe', EMPTY_BODY_SCHEMA)

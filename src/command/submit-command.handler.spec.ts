@@ -42,7 +42,13 @@ interface NodeOptions {
 }
 
 /** Returns a handler with test doubles for consensus, and a record of its calls. */
-function node({ learn, propose = () => applied, forward, quota, isGathered = false }: NodeOptions = {}) {
+function node({
+  learn,
+  propose = () => applied,
+  forward,
+  quota,
+  isGathered = false,
+}: NodeOptions = {}) {
   const clock = new ManualClock();
   const proposed: string[] = [];
   const reads: unknown[] = [];

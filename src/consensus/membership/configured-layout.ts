@@ -18,6 +18,24 @@ export function configuredLayout({ partitions, gatheredNamespaces }: LayoutSetti
   return { partitions, ...(gathered && { gathered }) };
 }
 
+/** What a node's handshake says about the layout of a new cluster. */
+export interface Founder {
+  readonly node: string;
+  /** The gathered namespaces in their canonical text. Release 0.10 does not report them. */
+  readonly gathered?: string | undefined;
+}
+
+/**
+ * Returns why this node must not found a cluster with `peer`, if there is a reason. The first leader
+ * of partition 0 chooses the layout, so founders that disagree would leave it to chance.
+ */
+export function findLayoutObstacle(own: Founder, peer: Founder): string | undefined {
+  if (peer.gathered === own.gathered) return undefined;
+  return peer.gathered === undefined
+    ? `${peer.node} runs an earlier release than ${own.node}, and may choose another layout. Start all initial members with the same release`
+    : `METAD_GATHERED_NAMESPACES is '${own.gathered}' on ${own.node} but '${peer.gathered}' on ${peer.node}. Give all initial members the same value`;
+}
+
 /** Warns once of the settings that disagree with the stored layout, which takes precedence. */
 @Injectable()
 export class LayoutWarner implements OnModuleInit {

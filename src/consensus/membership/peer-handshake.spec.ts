@@ -49,7 +49,7 @@ describe('the handshake of a restored node', () => {
   });
 
   it('does not adopt the members of a newer incarnation', async () => {
-    const reply = { disks: { n2: 'b' }, asOf: 1, ...restoredAt(3) };
+    const reply = { disks: { n2: 'b' }, asOf: 1, gathered: '*', ...restoredAt(3) };
     const { handshake, recorded } = handshakeOf(5, reply);
     expect(await handshake.greet(asNodeName('n2'))).toBe(reply);
     expect(recorded).toEqual([]);

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
-import type { NatsSubjectBuilders } from '@metad/contract';
+import { formatGatheredNamespaces, type NatsSubjectBuilders } from '@metad/contract';
 import { asNodeName, type NodeName } from '@metad/foundation';
 import {
   NotAdmitted,
@@ -21,6 +21,7 @@ import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcas
 import { RaftNodeResources } from '../raft-node-resources.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
+import { configuredLayout, findLayoutObstacle, type Founder } from './configured-layout.js';
 import { FoundingGuard } from './founding-guard.js';
 import { ANY_NODE, PeerAdminClient } from './peer-admin-client.js';
 
@@ -38,8 +39,8 @@ const announcementSchema = z.object({
 /** Says that a node belongs to a restored incarnation of the cluster. */
 export type IncarnationAnnouncement = z.infer<typeof announcementSchema>;
 
-/** A handshake with the settings that replica placement needs. Older releases omit them. */
-export interface NodeHandshake extends JoinHandshake {
+/** A handshake with the settings that the layout and replica placement need. */
+export interface NodeHandshake extends JoinHandshake, Founder {
   readonly zone?: string;
   readonly tables?: Configuration['tables'];
   /** True if the node's cluster has a replication factor. */
@@ -53,6 +54,9 @@ export const ownTablesError = (node: string): NotAdmitted =>
       `lack the partitions that ${node} does not hold. Start ${node} with METAD_TABLES=shared ` +
       '(replicas-need-shared-tables)',
   );
+
+const withObstacle = (handshake: NodeHandshake, obstacle: string | undefined): NodeHandshake =>
+  obstacle === undefined ? handshake : { ...handshake, foundingObstacle: obstacle };
 
 /** Returns the name of any node of the cluster that is ready, or null if none answers. */
 export async function findServingNode(
@@ -114,6 +118,7 @@ export class PeerHandshake {
       cluster,
       members,
       partitions,
+      gathered: formatGatheredNamespaces(configuredLayout(this.configuration).gathered),
       ...(replicas !== 'all' && { replicas }),
       ...(zone !== null && { zone }),
       tables,
@@ -125,6 +130,12 @@ export class PeerHandshake {
       began: machines.system.state()?.began ?? (disks ? { disks, partitions } : null),
       foundingObstacle: this.foundingGuard.obstacle,
     };
+  }
+
+  /** Returns the reply to a peer's handshake. A founder of release 0.10 heeds only the obstacle in it. */
+  answer(peer: Founder): NodeHandshake {
+    const own = this.hello();
+    return withObstacle(own, findLayoutObstacle(own, peer));
   }
 
   private reportedMembers(): ReportedMembership & Pick<JoinHandshake, 'restored'> {
@@ -176,7 +187,7 @@ export class PeerHandshake {
     // report the newer incarnation as its own.
     const isOfNewer = own.hasLog && supersedes(reply, own.restored ?? own);
     if (reply.disks !== null && !isOfNewer) this.machines.recordMembers(reply);
-    return reply;
+    return withObstacle(reply, findLayoutObstacle(own, reply));
   }
 
   /**
