@@ -4,8 +4,9 @@ replicas: 3
 initialMembers: 3
 # Number of partitions of a new cluster.
 partitions: 30
-# Namespaces that a new cluster keeps in one partition each (METAD_GATHERED_NAMESPACES), such as
-# ['*'] or ['*', '-events']. Only a restore changes this later.
+# Namespaces that a new cluster keeps in one partition each (METAD_GATHERED_NAMESPACES). The
+# empty list leaves it to the nodes, which gather all. ['*', '-events'] spreads one namespace by key,
+# and ['none'] spreads all. An existing cluster keeps its layout, which only a restore changes.
 gatheredNamespaces: []
 # Number of nodes that hold each partition of a new cluster: all, 3 or 5. The values 3 and 5 need
 # shared tables or none. Change the factor of a running cluster with `metactl cluster replicas`.

@@ -16,7 +16,7 @@ let memory: MemoryMetad;
 let app: TestingModule;
 
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds, gathered: '*', now: new Date('2027-01-31T22:00Z') });
+  memory = new MemoryMetad({ kinds, now: new Date('2027-01-31T22:00Z') });
   app = await Test.createTestingModule({
     imports: [
       MetadataClientModule.forRoot({ namespace: 'fleet', ...memory.wire }),
