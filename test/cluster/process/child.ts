@@ -4,6 +4,7 @@ import { closeSync, openSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessUserIds } from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
+import { rejectUnknownOptions } from './unknown-options.js';
 
 /**
  * Options for a child process of the benchmark or the cluster test. Each child is stopped by its
@@ -50,6 +51,7 @@ export class Child {
   }
 
   static start(options: ChildOptions): Child {
+    rejectUnknownOptions(options, ['command', 'args', 'logFile', 'env', 'cwd', 'user']);
     const log = openSync(options.logFile, 'a');
     const { uid, gid } = options.user ?? {};
     const user = uid === undefined ? [] : [`--reuid=${uid}`, `--regid=${gid}`, '--clear-groups'];

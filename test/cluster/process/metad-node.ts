@@ -5,6 +5,7 @@ import {
   NODE_PROCESS_V8_FLAGS,
 } from '../../../tools/dev-cluster/launcher/node-process.js';
 import { Child, eventually } from './child.js';
+import { rejectUnknownOptions } from './unknown-options.js';
 
 /**
  * The layout of the nodes in tests and benchmarks, unless their settings name another. Releases before
@@ -34,6 +35,22 @@ export interface MetadNodeOptions {
   readonly nodeFlags?: readonly string[];
 }
 
+const OPTION_NAMES = [
+  'name',
+  'members',
+  'directory',
+  'dataDirectory',
+  'natsUrl',
+  'databaseUrl',
+  'partitions',
+  'httpPort',
+  'environment',
+  'binary',
+  'program',
+  'v8Flags',
+  'nodeFlags',
+] as const;
+
 /** A real metad node process (`metad serve`), configured through environment variables. */
 export class MetadNode {
   private child: Child | null = null;
@@ -42,6 +59,7 @@ export class MetadNode {
   private expectedToEnd = false;
 
   constructor(readonly options: MetadNodeOptions) {
+    rejectUnknownOptions(options, OPTION_NAMES);
     mkdirSync(options.directory, { recursive: true });
   }
 

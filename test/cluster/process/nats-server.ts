@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findNatsServer } from '../../../tools/dev-cluster/index.js';
 import { Child, listening } from './child.js';
+import { rejectUnknownOptions } from './unknown-options.js';
 
 export interface NatsServerOptions {
   readonly name: string;
@@ -27,6 +28,17 @@ export interface NatsServerOptions {
   };
 }
 
+const OPTION_NAMES = [
+  'name',
+  'directory',
+  'host',
+  'clientPort',
+  'jetstream',
+  'settings',
+  'flags',
+  'cluster',
+] as const;
+
 /** One real nats-server on loopback. */
 export class NatsServer {
   private restarting: Promise<void> = Promise.resolve();
@@ -37,6 +49,7 @@ export class NatsServer {
   ) {}
 
   static async start(options: NatsServerOptions): Promise<NatsServer> {
+    rejectUnknownOptions(options, OPTION_NAMES);
     mkdirSync(options.directory, { recursive: true });
     const config = join(options.directory, `${options.name}.conf`);
     writeFileSync(config, configuration(options));

@@ -9,6 +9,7 @@ import {
   unprivilegedUser,
 } from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
 import { Child, eventually, listening } from './child.js';
+import { rejectUnknownOptions } from './unknown-options.js';
 
 const startMsMax = 60_000;
 
@@ -35,6 +36,7 @@ export class PostgresServer {
   ) {}
 
   static async start(options: PostgresOptions): Promise<PostgresServer> {
+    rejectUnknownOptions(options, ['directory', 'port', 'settings']);
     const bin = await findPostgres();
     if (!existsSync(options.directory)) await initialise(bin, options.directory);
     const server = new PostgresServer(options, bin, launch(bin, options));

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createFolderOnce, creationMsMax } from './create-folder-once.js';
 import { packageRoot } from './metad-node.js';
+import { rejectUnknownOptions } from './unknown-options.js';
 
 export interface Release {
   /** The name in the manual, such as `0.2`. */
@@ -78,6 +79,7 @@ export function missingHistory(commit: string, repository = packageRoot()): stri
  * `node_modules`.
  */
 export async function buildRelease(commit: string, options: BuildOptions = {}): Promise<Build> {
+  rejectUnknownOptions(options, ['repository', 'cache']);
   const { repository = packageRoot(), cache = defaultCache() } = options;
   const root = await createFolderOnce(join(cache, commit), (staging) =>
     build(repository, commit, staging),

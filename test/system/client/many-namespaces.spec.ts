@@ -7,11 +7,11 @@ import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  const environment = {
+  const env = {
     METAD_GATHERED_NAMESPACES: '*',
     METAD_INBOX_PREFIX: '_INBOX.{namespace}',
   };
-  cluster = await TestCluster.start({ environment });
+  cluster = await TestCluster.start({ env });
 });
 afterAll(() => cluster.close());
 

@@ -1,5 +1,6 @@
 import { afterAll } from '@jest/globals';
 import { chromium, type Browser, type BrowserContext, type Page } from 'playwright-core';
+import { rejectUnknownOptions } from '../../cluster/process/unknown-options.js';
 import { patienceMs } from '../../fixtures/eventually.js';
 import { missingProgram } from '../../fixtures/needs.js';
 import { tokens } from './tokens.js';
@@ -39,7 +40,11 @@ export class WatchedPage {
     readonly faults: string[],
   ) {}
 
-  static async open(base: string, { scheme, size, token }: PageOptions = {}): Promise<WatchedPage> {
+  static async open(
+    base: string,
+    { scheme, size, token, ...unknown }: PageOptions = {},
+  ): Promise<WatchedPage> {
+    rejectUnknownOptions(unknown);
     browser ??= chromium.launch({ executablePath, args: flags, timeout: patienceMs });
     const context = await (
       await browser

@@ -18,6 +18,7 @@ import {
 import { MetadataClientModule } from '@metad/client/nest';
 import { getReadModelToken, MetadataReadModelModule, ReadModel } from '@metad/client/read-model';
 import { MemoryMetad } from '@metad/client/testing';
+import { rejectUnknownOptions } from '../../../cluster/process/unknown-options.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { execute, openTestDatabase } from '../../../fixtures/test-database.js';
 
@@ -30,7 +31,13 @@ export class Assignment {
 }
 
 /** Returns a new class of a `history` model. `hooks.before` runs before each event, and may throw. */
-export function historyModel({ version = 1, hasOnBase = true, hooks = {} as any } = {}) {
+export function historyModel({
+  version = 1,
+  hasOnBase = true,
+  hooks = {} as any,
+  ...unknown
+} = {}) {
+  rejectUnknownOptions(unknown);
   @ReadModel({ name: 'moves', version, entities: [Assignment], needs: 'history' })
   @EventsHandler(ResourceAssigned)
   class Moves {
@@ -94,8 +101,10 @@ export function useModelRig(memoryOptions = {}) {
         namespace = 'prod',
         typeOrm = {},
         connection = rig.memory.wire as object,
+        ...unknown
       } = {},
     ) {
+      rejectUnknownOptions(unknown);
       @Module({
         imports: [
           // Nest 10 has no `forRoot`.

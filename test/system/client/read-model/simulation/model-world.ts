@@ -4,6 +4,7 @@ import { Client } from 'pg';
 import type { ReadModelReport, ReadModelStatus } from '@metad/client/read-model';
 import { defineModel } from '../../../../../libs/client/src/read-model/model-definition.js';
 import { ReadModelInstance } from '../../../../../libs/client/src/read-model/read-model-instance.js';
+import { rejectUnknownOptions } from '../../../../cluster/process/unknown-options.js';
 import { patienceMs, pause } from '../../../../fixtures/eventually.js';
 import { openTestDatabase } from '../../../../fixtures/test-database.js';
 import { CheckingReader } from './checking-reader.js';
@@ -63,6 +64,7 @@ export class ModelWorld extends DiskCluster {
     private readonly options: WorldOptions,
   ) {
     super(options.layout);
+    rejectUnknownOptions(options, ['needs', 'layout', 'capMs']);
     this.needs = options.needs ?? 'history';
     this.reader = new CheckingReader(connection, this.needs, this.oracle, (violation) => {
       this.violation ??= violation;
