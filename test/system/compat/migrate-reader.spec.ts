@@ -86,7 +86,7 @@ function expectSameState(state: PartitionState, machine): void {
 }
 
 /** Returns the event types and the rejecting rules that occurred. */
-async function compareReplays(options): Promise<string[]> {
+async function compareReplays({ snapshotEvery, ...options }): Promise<string[]> {
   let applied;
   const sink = (entry) => void (applied = entry);
   const machine = new release.PartitionMachine({ partition: 1, registry: release.KINDS, sink });
@@ -115,7 +115,7 @@ async function compareReplays(options): Promise<string[]> {
       if (!outcome.accepted) seen.add(outcome.rejection.rule);
       if (duplicate) seen.add(outcome.brief ? 'brief duplicate' : 'full duplicate');
     }
-    if (entry.index % options.snapshotEvery !== 0) continue;
+    if (entry.index % snapshotEvery !== 0) continue;
     expectSameState(state, machine);
     state = restorePartitionState(await takeSnapshot(machine, entry));
     expectSameState(state, machine);

@@ -99,13 +99,10 @@ describe('node traffic over NATS', () => {
     expect(ask(text)).toEqual([text]);
   });
 
-  it("limits new entries to the broker's current limit until all peers can join fragments", async () => {
-    let peersJoin = false;
-    const { broker, a } = await pair({ peersJoinFragments: () => peersJoin });
+  it("does not limit new entries to the broker's current limit", async () => {
+    const { broker, a } = await pair();
     const usual = a.frameBytesMax;
     broker.info.max_payload = 4_096;
-    expect(a.frameBytesMax).toBeLessThan(4_096);
-    peersJoin = true;
     expect(a.frameBytesMax).toBe(usual);
   });
 
