@@ -13,7 +13,7 @@ const read = (...path: string[]) => readFileSync(join(repository, ...path), 'utf
 
 const folder = new GuideFolder();
 
-beforeAll(() => folder.start('--gather', '--broker', 'embedded', '--database', 'pglite'));
+beforeAll(() => folder.start('--broker', 'embedded', '--database', 'pglite'));
 afterAll(() => folder.close());
 
 it('takes at most 2,500 words for the README and the tutorial together', () => {
@@ -32,6 +32,15 @@ it('shows the declarations that the README applies, and the code that the tutori
 
 it('every command of the README prints what is shown, on the embedded broker and PGlite', () =>
   expectGuideOutput('README.md', folder.shell(), folder.http));
+
+it("suggests the README's commands", async () => {
+  const [, suggested] = await folder.launcher.says(
+    /Try, in another.*\n([^]*) +node .* cluster status/,
+  );
+  const commands = suggested.replaceAll(' -n prod', '').match(/(?<=metactl\.mjs ).*/g);
+  expect(commands).toHaveLength(5);
+  for (const command of commands) expect(read('README.md')).toContain(`$ metactl ${command}\n`);
+});
 
 it('drains on SIGTERM and leaves nothing running', async () => {
   expect(await folder.launcher.stop()).toBe(0);

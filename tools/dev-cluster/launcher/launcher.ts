@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { PartitionMap, type Layout } from '@metad/contract';
 import { NEW_CLUSTER_PARTITIONS_MAX } from '@metad/settings/configuration.js';
 import { maskedUrl } from '@metad/settings/masked-url.js';
 import { brokerAddressFromEnv } from '@metad/terminal/broker-address.js';
@@ -18,6 +19,7 @@ import { waitForAllLeaders } from './leaders.js';
 import { waitForListQueries } from './lists.js';
 import { RemovedClusters } from './reset/removed-clusters.js';
 import { rejectUnfinishedReset, resetDataFolder } from './reset/reset.js';
+import { suggestMetactlArguments } from './suggestions.js';
 import { displayPath, executableCommand, type Terminal } from './terminal.js';
 
 /**
@@ -116,8 +118,8 @@ export class Launcher {
     const admin = await (members === null
       ? this.startNodes(nodeNames(options.nodes), infrastructure, isNew ? options.partitions : null)
       : this.startInWantedLayout(members, infrastructure));
-    // An application's guard may deny this request, which only the hint needs.
-    const layout = isNew ? null : await admin.readLayout().catch(() => null);
+    // An application's guard may deny this request, which only the hints need.
+    const layout = await admin.readLayout().catch(() => null);
     await this.requester?.close();
     const hint = layout && findLayoutHint(layout, options, env);
     if (hint !== null) this.terminal.notice(hint);
@@ -129,7 +131,7 @@ export class Launcher {
     this.application = this.startApplication?.(infrastructure, options.dataDir);
     const application = await this.application;
     signal.throwIfAborted();
-    this.announce(this.partitions, infrastructure, application);
+    this.announce(layout, infrastructure, application);
   }
 
   /** Drains and stops everything that was started. Idempotent. */
@@ -263,7 +265,7 @@ export class Launcher {
   }
 
   private announce(
-    partitions: number,
+    layout: Layout | null,
     { natsUrl, databaseUrl }: BrokerAndDatabase,
     application?: RunningApplication,
   ): void {
@@ -272,26 +274,24 @@ export class Launcher {
     const shownUrl = maskedUrl(natsUrl);
     this.terminal.result(
       `metad ready  http=${addresses.join(',')}  nats=${shownUrl}  ` +
-        `nodes=${nodes.join(',')}  partitions=${partitions}`,
+        `nodes=${nodes.join(',')}  partitions=${this.partitions}`,
     );
     const [first = 'n1'] = nodes;
     const isDefault = natsUrl === 'nats://127.0.0.1:4222';
-    const ofTables = [
-      `  ${metactl} list resources -n prod`,
-      `  ${metactl} projection rebuild resource --node ${nodes.at(-1) ?? first}`,
-    ];
     const { fieldKeysFile } = this.cluster;
     const urlFile = displayPath(this.options.envFile ?? this.cluster.envFile(first));
-    const assign = '--set tenantId=acme resourceId=db-1 node=node-a';
-    const suggestions = application?.suggestions ?? [
-      `${metactl} cmd AssignResource -n prod ${assign}`,
-    ];
+    const features = {
+      hasTables: databaseUrl !== '',
+      gathersProd: layout !== null && PartitionMap.fromLayout(layout).isGathered('prod'),
+    };
+    const suggestions =
+      application?.suggestions ??
+      suggestMetactlArguments(features).map((line) => `${metactl} ${line}`);
     this.terminal.result(
       [
         '',
         `Try, in another terminal${isDefault ? '' : ` (after: export NATS_URL=${shownUrl})`}:`,
         ...suggestions.map((line) => `  ${line}`),
-        ...(databaseUrl === '' ? [] : ofTables),
         `  ${metactl} cluster status`,
         `  kill -9 $(cat ${displayPath(this.cluster.pidFile(first))})   # try a failover; the node is restarted`,
         `Dashboard: ${addresses[0] ?? ''}/   Logs: ${displayPath(this.options.dataDir)}/<node>.log`,
