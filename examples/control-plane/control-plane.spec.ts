@@ -7,6 +7,7 @@ import { startOwnBroker } from '../../test/fixtures/broker/test-broker.js';
 import { Shell } from '../../test/fixtures/cli/console-session.js';
 import { expectGuideOutput } from '../../test/fixtures/cli/typed-guide.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
+import { DEFAULT_LAYOUT } from '../../test/fixtures/cluster/test-node.js';
 import { eventually } from '../../test/fixtures/eventually.js';
 import { repository, runIn } from '../../test/fixtures/packages.js';
 import { testPort } from '../../test/fixtures/ports.js';
@@ -52,7 +53,7 @@ describe('the control plane', () => {
     cluster = await TestCluster.start({
       broker: await startOwnBroker(),
       database: true,
-      env: { METAD_GATHERED_NAMESPACES: '*' },
+      env: DEFAULT_LAYOUT,
     });
     folder = join(cluster.folder, 'control-plane');
     mkdirSync(folder);

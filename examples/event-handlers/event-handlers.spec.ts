@@ -14,7 +14,7 @@ import { NatsServer } from '../../test/cluster/process/nats-server.js';
 import { DEFAULT_NAMES } from '../../test/fixtures/broker/test-broker.js';
 import { answerMs, retryUntilFinalReply } from '../../test/fixtures/cluster/replies.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
-import type { TestNode } from '../../test/fixtures/cluster/test-node.js';
+import { DEFAULT_LAYOUT, type TestNode } from '../../test/fixtures/cluster/test-node.js';
 import { eventually } from '../../test/fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../test/fixtures/needs.js';
 import { OwnPostgres } from '../../test/fixtures/own-postgres.js';
@@ -78,6 +78,7 @@ describeWith(missingNatsServer() ?? (await missingPostgres()), 'the modules of t
       broker: { url: brokers[0]!.url, ...DEFAULT_NAMES, close: async () => undefined },
       program: join(folder, 'dist/main.js'),
       env: {
+        ...DEFAULT_LAYOUT,
         DATABASE_URL: Object.assign(new URL(database.url), login).href,
         MOVES_FILE: join(folder, 'moves.log'),
         ASSIGNMENTS_DIR: join(folder, 'assignments'),

@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { Msg } from '@nats-io/transport-node';
 import { buildGoProgram, missingGo } from '../../test/cluster/process/go-build.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
+import { DEFAULT_LAYOUT } from '../../test/fixtures/cluster/test-node.js';
 import { eventually, patienceMs } from '../../test/fixtures/eventually.js';
 import { describeWith } from '../../test/fixtures/needs.js';
 import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
@@ -98,7 +99,7 @@ function assign(ids: string[], node: string, tier = 'gold'): Promise<void> {
 
 describeWith(missingGo(), 'the Go router', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start({ nodes: 3, partitions: 4 });
+    cluster = await TestCluster.start({ nodes: 3, partitions: 4, env: DEFAULT_LAYOUT });
     await buildGoProgram(import.meta.dirname, join(cluster.folder, 'go-router'));
     for (let tenant = 0; tenant < 6; tenant += 1) {
       const ids = SEEDED.filter((id) => id.startsWith(`seed-${tenant}/`));

@@ -10,6 +10,7 @@ import { Shell } from '../../test/fixtures/cli/console-session.js';
 import { applyGuideDiffs } from '../../test/fixtures/cli/guide-diffs.js';
 import { expectGuideOutput } from '../../test/fixtures/cli/typed-guide.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
+import { DEFAULT_LAYOUT } from '../../test/fixtures/cluster/test-node.js';
 import { eventually, patienceMs } from '../../test/fixtures/eventually.js';
 import { repository } from '../../test/fixtures/packages.js';
 import { AppModule } from './src/app.module.js';
@@ -238,7 +239,7 @@ function testRules(connect: (namespace: string) => Promise<MetadClient>) {
 }
 
 describe('in MemoryMetad', () => {
-  const memory = new MemoryMetad({ kinds });
+  const memory = new MemoryMetad({ kinds, gathered: 'none' });
   afterAll(() => memory.close());
   describe('the application', () => testRules((namespace) => memory.client(namespace)));
 });
@@ -253,7 +254,7 @@ describe('on real nodes', () => {
     });
 
   beforeAll(async () => {
-    cluster = await TestCluster.start({ database: true, partitions: 4 });
+    cluster = await TestCluster.start({ database: true, partitions: 4, env: DEFAULT_LAYOUT });
     expect(await cluster.metactl(['apply', '-f', join(example, 'kinds')])).toMatchObject({
       code: 0,
       err: '',

@@ -8,6 +8,7 @@ import { copyExample } from '../../test/fixtures/example-copy.js';
 import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
 import { startOwnBroker } from '../../test/fixtures/broker/test-broker.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
+import { DEFAULT_LAYOUT } from '../../test/fixtures/cluster/test-node.js';
 
 const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
 
@@ -17,7 +18,7 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   copyExample(import.meta.dirname, folder);
-  cluster = await TestCluster.start({ broker: await startOwnBroker() });
+  cluster = await TestCluster.start({ broker: await startOwnBroker(), env: DEFAULT_LAYOUT });
 });
 
 afterAll(async () => {

@@ -11,7 +11,7 @@ import { normalizeOutput, parseGuideCommands } from '../../test/fixtures/cli/con
 import { retryMetactl } from '../../test/fixtures/cli/metactl-retries.js';
 import { runMetactl } from '../../test/fixtures/cli/metactl.js';
 import { generateFieldKey } from '../../test/fixtures/cluster/field-keys.js';
-import { TestNode } from '../../test/fixtures/cluster/test-node.js';
+import { DEFAULT_LAYOUT, TestNode } from '../../test/fixtures/cluster/test-node.js';
 import { eventually, patienceMs, pause } from '../../test/fixtures/eventually.js';
 import { copyExample } from '../../test/fixtures/example-copy.js';
 import { HeldLink } from '../../test/fixtures/held-link.js';
@@ -129,7 +129,7 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
     nodes[name] = new TestNode(folder, {
       METAD_NODE: name,
       METAD_MEMBERS: 'n1,n2,n3',
-      METAD_GATHERED_NAMESPACES: '*',
+      ...DEFAULT_LAYOUT,
       METAD_NODE_SECRET: 'a secret of this test',
       METAD_FIELD_KEYS_FILE: join(folder, 'field.keys'),
       METAD_DATA_DIR: join(folder, name),

@@ -61,6 +61,28 @@ it('guards the founding in a new folder, and in an adopted one only on request',
   expect(guardOf('setup')).toBe('on');
 });
 
+// Releases 0.9 and 0.10 wrote the setting, so an operator got a spread cluster by editing the files.
+it.each([
+  ['', undefined],
+  ['METAD_GATHERED_NAMESPACES=none\n', 'none'],
+])('keeps a folder spread whose layout was replaced with %j', (line, setting) => {
+  const path = 'setup/nodes/n1/metad/n1.env';
+  unpack(FOLDER_OF_0_9);
+  folder.replace(path, /^METAD_GATHERED_NAMESPACES=.*\n/m, line);
+  folder.run('adopt');
+  folder.run('update --backup-max-age 30h');
+  expect(folder.readSettings(path).METAD_BACKUP_MAX_AGE).toBe('30h');
+  expect(folder.readSettings(path).METAD_GATHERED_NAMESPACES).toBe(setting);
+});
+
+it('keeps the values of a spread cluster', () => {
+  const path = 'setup/kubernetes/values.yaml';
+  unpack(FOLDERS.kubernetes);
+  folder.replace(path, /^gatheredNamespaces:.*\n(?: *- .*\n)*/m, '');
+  folder.run('adopt');
+  expect(parse(folder.read(path)).gatheredNamespaces ?? []).toEqual([]);
+});
+
 it('adopts the values and Secrets of release 0.8', () => {
   unpack(FOLDERS.kubernetes);
   const values = () => parse(folder.read('setup/kubernetes/values.yaml'));

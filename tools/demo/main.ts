@@ -13,7 +13,7 @@ for (const name of Object.keys(process.env)) {
 }
 
 await runLauncher(
-  ['--gather', '--data', 'examples/control-plane/data', ...process.argv.slice(2)],
+  ['--data', 'examples/control-plane/data', ...process.argv.slice(2)],
   async (cluster, dataDir) => {
     await generateRecords(cluster.natsUrl);
     const port = await nextFreePort(3000);

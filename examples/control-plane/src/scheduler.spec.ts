@@ -46,7 +46,7 @@ async function expectPlaced(machines) {
 }
 
 beforeEach(async () => {
-  [memory, vms, interruption] = [new MemoryMetad({ kinds }), {}, null];
+  [memory, vms, interruption] = [new MemoryMetad({ kinds, gathered: 'none' }), {}, null];
   app = await Test.createTestingModule({
     imports: [
       MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire }),

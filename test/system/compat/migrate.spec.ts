@@ -17,6 +17,7 @@ import { storeFirstReleaseData, type FirstReleaseData } from '../../fixtures/fir
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
 import { LayoutChange } from '../../fixtures/cluster/layout-change.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import { DEFAULT_LAYOUT } from '../../fixtures/cluster/test-node.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
 const MAIN = join(import.meta.dirname, '../../../dist/src/main.js');
@@ -33,7 +34,7 @@ beforeAll(async () => {
   [whole, trimmed, cluster, database] = await Promise.all([
     storeFirstReleaseData(),
     storeFirstReleaseData({ archive: 'off' }),
-    TestCluster.open({ nodes: members }),
+    TestCluster.open({ nodes: members, env: DEFAULT_LAYOUT }),
     openTestDatabase(),
   ]);
   original = whole.directories.map(stateOf);
@@ -119,6 +120,7 @@ describe('metad migrate', () => {
     for (const name of members) cluster.launch(name, { env: settings });
     await cluster.ready(...members);
     await historyHas(changes);
+    expect((await cluster.admin('_any', 'cluster.map')).map).not.toHaveProperty('gathered');
 
     await expectFirstResultsOnRetry(whole);
     const claim = whole.commands.find(

@@ -41,7 +41,9 @@ describe('a spread cluster', () => {
     await cluster.ready(...names);
     expect(await readGathered()).toBeUndefined();
     for (const tenantId of TENANTS)
-      expect(await cluster.client.find('GetTenant', { tenantId })).toMatchObject({ id: tenantId });
+      expect(await cluster.client.find('GetTenant', { tenantId })).toMatchObject({
+        item: { id: tenantId },
+      });
     expect(cluster.logs()).not.toMatch(/METAD_GATHERED_NAMESPACES|no new cluster/);
   }
 

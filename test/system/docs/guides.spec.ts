@@ -36,7 +36,7 @@ beforeAll(async () => {
   runIn(folder.path, 'tar', ['-xzf', await tarballOf('metactl'), '-C', 'bin']);
   folder.putOnPath('metactl', join(folder.path, 'bin/package/metactl.mjs'));
 }, installTimeoutMs);
-beforeAll(() => folder.start('--gather'));
+beforeAll(() => folder.start());
 afterAll(() => folder.close());
 
 // The tutorial kills the first node, and continues when the launcher has restarted it.

@@ -15,6 +15,7 @@ import { retryMetactl } from '../../fixtures/cli/metactl-retries.js';
 import { runMetactl, startMetactl } from '../../fixtures/cli/metactl.js';
 import { generateFieldKey } from '../../fixtures/cluster/field-keys.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import { DEFAULT_LAYOUT } from '../../fixtures/cluster/test-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
@@ -201,6 +202,7 @@ describeWith(missingNatsServer() ?? missingS3Server(), 'the operating guides', (
         broker: { ...broker, ...DEFAULT_NAMES },
         login: broker.login,
         env: {
+          ...DEFAULT_LAYOUT,
           ...FREQUENT_SNAPSHOTS,
           ...broker.envOf('node'),
           METAD_INBOX_PREFIX: '_INBOX.{namespace}',

@@ -24,7 +24,7 @@ beforeAll(async () => {
     cpSync(join(repository, 'examples/cells', name), join(project, name));
   await unpackClient(project);
 }, installTimeoutMs);
-beforeAll(() => folder.start('--gather', '--nodes', '1'));
+beforeAll(() => folder.start('--nodes', '1'));
 afterAll(() => folder.close());
 
 async function runSection(section: string): Promise<void> {

@@ -17,7 +17,7 @@ const SHOWN_IDS = ['9f2c41d7', '5b0e83aa'];
 const folder = new GuideFolder();
 const actualIds: string[] = [];
 
-beforeAll(() => folder.start('--gather'));
+beforeAll(() => folder.start());
 afterAll(() => folder.close());
 
 function toShownId(id: string): string {
