@@ -4,7 +4,9 @@
  * that the worker and its child processes use meanwhile.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import FastEnvironment from './fast-environment.mjs';
+import { fromJest } from './modules.cjs';
+
+const { TestEnvironment } = fromJest('jest-environment-node');
 
 const statFile = '/proc/self/stat';
 const ticksPerSecond = 100;
@@ -25,7 +27,7 @@ function cpuSeconds() {
   return (user + system) / 1e6 + childSeconds();
 }
 
-export default class CpuTimeEnvironment extends FastEnvironment {
+export default class CpuTimeEnvironment extends TestEnvironment {
   #secondsAtStart = cpuSeconds();
   #suite;
 
