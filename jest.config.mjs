@@ -59,6 +59,7 @@ export default {
     '<rootDir>/test/jest/equal-bytes.cjs',
     ...(usesInstalled ? ['<rootDir>/test/jest/load-nest.mjs'] : []),
   ],
+  reporters: ['default', '<rootDir>/test/jest/worker-exit-reporter.mjs'],
   testSequencer: '<rootDir>/test/jest/sequencer.mjs',
   testResultsProcessor: '<rootDir>/test/jest/plain-results.cjs',
   coverageProvider: 'v8',

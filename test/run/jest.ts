@@ -17,7 +17,13 @@ export interface JestRun {
   readonly folder: string;
 }
 
-/** Runs Jest once and returns its results, with an error if Jest itself failed. */
+interface JestResults {
+  readonly testResults?: readonly SuiteResult[];
+  /** The messages of `test/jest/worker-exit-reporter.mjs`. */
+  readonly workerExits?: readonly string[];
+}
+
+/** Runs Jest once and returns its results, with an error if Jest itself or a worker failed. */
 export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' | 'error'>> {
   const resultsFile = join(run.folder, 'results.json');
   const cpuFile = join(run.folder, 'cpu-seconds.ndjson');
@@ -38,23 +44,23 @@ export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' |
   });
   const [code, signal] = (await once(child, 'close')) as [number | null, NodeJS.Signals | null];
   const ended = signal === null ? `Jest exited with code ${code}` : `Jest was killed by ${signal}`;
-  const results = readResults(resultsFile);
-  if (results === null) return { suites: [], error: `${ended} and wrote no results` };
+  const { testResults, workerExits = [] } = readResults(resultsFile);
+  if (testResults === undefined) return { suites: [], error: `${ended} and wrote no results` };
   const cpuSeconds = readCpuSeconds(cpuFile);
-  const suites = results.map((suite) => ({
+  const suites = testResults.map((suite) => ({
     ...suite,
     cpuSeconds: cpuSeconds.get(suite.name) ?? 0,
   }));
+  if (workerExits.length > 0) return { suites, error: workerExits.join('; ') };
   const isExplained = code === 0 || suites.some(({ status }) => status === 'failed');
   return { suites, error: isExplained ? null : `${ended}, but reported no failed suite` };
 }
 
-function readResults(file: string): readonly SuiteResult[] | null {
+function readResults(file: string): JestResults {
   try {
-    const results = JSON.parse(readFileSync(file, 'utf8')) as { testResults?: SuiteResult[] };
-    return results.testResults ?? null;
+    return JSON.parse(readFileSync(file, 'utf8')) as JestResults;
   } catch {
-    return null;
+    return {};
   }
 }
 
