@@ -55,10 +55,7 @@ export default {
     '^@metad/(\\w+)/(.+)\\.js$': '<rootDir>/libs/$1/src/$2.ts',
   },
   resolver: '<rootDir>/test/jest/resolver.cjs',
-  setupFilesAfterEnv: [
-    '<rootDir>/test/jest/equal-bytes.cjs',
-    ...(usesInstalled ? ['<rootDir>/test/jest/load-nest.mjs'] : []),
-  ],
+  setupFilesAfterEnv: usesInstalled ? ['<rootDir>/test/jest/load-nest.mjs'] : [],
   reporters: ['default', '<rootDir>/test/jest/worker-exit-reporter.mjs'],
   testSequencer: '<rootDir>/test/jest/sequencer.mjs',
   testResultsProcessor: '<rootDir>/test/jest/plain-results.cjs',
