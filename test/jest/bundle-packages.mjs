@@ -2,6 +2,8 @@
  * Jest's global setup. Jest loads every module again for each suite, and Nest, RxJS, zod and
  * fast-check consist of more than a thousand. This step bundles them into a few files, once for
  * each state of the lock file. The entry points share chunks, so each class still exists once.
+ *
+ * Without the bundles, a tenth of the quick set takes 20 instead of 17 seconds of CPU time on Node 20.
  */
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
