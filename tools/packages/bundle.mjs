@@ -1,7 +1,7 @@
 /**
  * Last step of the build: replaces `main.js` of the server and of metactl with scripts that start
  * their bundles. Applications import `dist/src/index.js`, which is not bundled, because they must
- * share one copy of NestJS with metad.
+ * share one copy of NestJS with metad. The step also writes the folder of `source-types.mjs`.
  *
  * `bundle.mjs <program> <folder>` bundles a test's own server into `<folder>/main.js` instead. That
  * program must not use `await` at its top level.
@@ -10,6 +10,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundleProgram } from './bundle-program.mjs';
 import { repository } from './package.mjs';
+import { writeSourceTypes } from './source-types.mjs';
 
 const built = join(repository, 'dist/src');
 const [program, folder = built] = process.argv.slice(2);
@@ -39,6 +40,7 @@ export async function warmUp() {
 const [shebang] = readFileSync(join(repository, 'src/cli/bin/metad.mjs'), 'utf8').split('\n');
 const v8Flags = shebang.split(' ').filter((word) => word.startsWith('--'));
 
+if (!program) writeSourceTypes();
 await Promise.all([
   bundleProgram({ entry: SERVER, folder, v8Flags }),
   !program && bundleProgram({ entry: METACTL, folder: join(repository, 'dist/libs/metactl/src') }),

@@ -79,7 +79,7 @@ async function readStream(url: string): Promise<{ text: string; ended: Promise<v
   seen.ended = (async () => {
     try {
       const decoder = new TextDecoder();
-      for await (const chunk of response.body ?? []) seen.text += decoder.decode(chunk as Buffer);
+      for await (const chunk of response.body ?? []) seen.text += decoder.decode(chunk);
     } catch {
       seen.text += '(cut off)';
     }

@@ -38,7 +38,7 @@ let service: ProcessUnderTest;
 /** Returns the bytes that the broker has accepted for the service, whether it has written them or not. */
 async function readBytesToService(): Promise<number> {
   const response = await fetch(`http://127.0.0.1:${monitorPort}/connz`);
-  const { connections } = (await response.json()) as any;
+  const { connections } = await response.json();
   return connections.find(({ name }) => name === 'many-caches').out_bytes;
 }
 
