@@ -1,20 +1,39 @@
 import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
 import { CommandModule } from '../command/command.module.js';
+import { CommonModule } from '../common/common.module.js';
+import { ConsensusModule } from '../consensus/consensus.module.js';
+import { EntriesModule } from '../consensus/entries/entries.module.js';
+import { InternalWritesModule } from '../consensus/internal-writes/internal-writes.module.js';
+import { KindChangesModule } from '../consensus/kind-changes/kind-changes.module.js';
+import { KindsModule } from '../consensus/kinds/kinds.module.js';
+import { LogModule } from '../consensus/log/log.module.js';
+import { MembershipModule } from '../consensus/membership/membership.module.js';
+import { PlacementModule } from '../consensus/placement/placement.module.js';
+import { ProposersModule } from '../consensus/proposers/proposers.module.js';
+import { QuotasModule } from '../consensus/quotas/quotas.module.js';
+import { RaftModule } from '../consensus/raft/raft.module.js';
+import { RetentionModule } from '../consensus/retention/retention.module.js';
+import { RulesModule } from '../consensus/rules/rules.module.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
+import { TransactionsModule } from '../consensus/transactions/transactions.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { AdminRequestHandler } from './admin-request-handler.js';
+import { FieldKeysModule } from '../secrets/field-keys.module.js';
+import { NatsModule } from '../transport/nats/nats.module.js';
 import { AdminOperationExplorer } from './admin-operation-explorer.js';
+import { AdminRequestHandler } from './admin-request-handler.js';
+import { AdminRouter } from './admin-router.js';
 import { AdminController } from './admin.controller.js';
 import { ClusterRecords } from './cluster-records.js';
 import { ClusterOperations } from './cluster.operations.js';
+import { FindingsModule } from './health/findings.module.js';
 import { KindAdministration } from './kind-administration.js';
 import { KindOperations } from './kind.operations.js';
 import { LogLevelOperations } from './log-level.operations.js';
-import { FindingsModule } from './health/findings.module.js';
 import { BackupVerificationOperations } from './log/backup-verification.operations.js';
 import { BackupOperations } from './log/backup.operations.js';
-import { HistoryReplicaRouter } from './log/history-replica-router.js';
 import { EntryStreamOperations } from './log/entry-stream.operations.js';
+import { HistoryReplicaRouter } from './log/history-replica-router.js';
 import { HistoryOperations } from './log/history.operations.js';
 import { LogOperations } from './log/log.operations.js';
 import { MemberAdministration } from './members/member-administration.js';
@@ -38,8 +57,8 @@ import { VerificationMetricsProvider } from './projections/verification-metrics.
 import { QuotaOperations } from './quota.operations.js';
 import { RecordOperations } from './record.operations.js';
 import { ReplicaOperations } from './replica.operations.js';
-import { ErasureTargetSearch } from './retention/erasure-target-search.js';
 import { ChildHistorySearch } from './retention/child-history-search.js';
+import { ErasureTargetSearch } from './retention/erasure-target-search.js';
 import { ErasureService } from './retention/erasure.service.js';
 import { HistoryInspector } from './retention/history-inspector.js';
 import { HistoryRowCounter } from './retention/history-row-counter.js';
@@ -47,18 +66,41 @@ import { HistoryTrimService } from './retention/history-trim.service.js';
 import { RetentionEntrySender } from './retention/retention-entry-sender.js';
 import { RetentionStatusService } from './retention/retention-status.service.js';
 import { RetentionOperations } from './retention/retention.operations.js';
+import { FieldKeyAdministration } from './secrets/field-key-administration.js';
+import { SecretOperations } from './secrets/secret.operations.js';
 import { SetupRevisionTracker } from './setup-revision-tracker.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
 import { TransactionOperations } from './transaction.operations.js';
-import { FieldKeysModule } from '../secrets/field-keys.module.js';
-import { FieldKeyAdministration } from './secrets/field-key-administration.js';
-import { SecretOperations } from './secrets/secret.operations.js';
 
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
 @Module({
-  imports: [FindingsModule, DiscoveryModule, CommandModule, FieldKeysModule, ProjectionModule],
+  imports: [
+    ClusterStateModule,
+    CommandModule,
+    CommonModule,
+    ConsensusModule,
+    DiscoveryModule,
+    EntriesModule,
+    FieldKeysModule,
+    FindingsModule,
+    InternalWritesModule,
+    KindChangesModule,
+    KindsModule,
+    LogModule,
+    MembershipModule,
+    NatsModule,
+    PlacementModule,
+    ProjectionModule,
+    ProposersModule,
+    QuotasModule,
+    RaftModule,
+    RetentionModule,
+    RulesModule,
+    TransactionsModule,
+  ],
   controllers: [AdminController],
   providers: [
+    AdminRouter,
     AdminRequestHandler,
     AdminOperationExplorer,
     KindAdministration,
@@ -108,6 +150,6 @@ import { SecretOperations } from './secrets/secret.operations.js';
     ErasureService,
     ErasureTargetSearch,
   ],
-  exports: [AdminRequestHandler, PlacementStatusService, SystemLeaderRouter],
+  exports: [AdminRequestHandler, AdminRouter, SystemLeaderRouter],
 })
 export class AdminModule {}

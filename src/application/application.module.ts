@@ -1,7 +1,11 @@
 import { Module, type DynamicModule, type Provider, type Type } from '@nestjs/common';
 import { APP_GUARD, APP_INTERCEPTOR, Reflector } from '@nestjs/core';
+import { CommonModule } from '../common/common.module.js';
 import type { ApplicationNestComponents } from '../common/extensions.js';
+import { EntriesModule } from '../consensus/entries/entries.module.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
+import { RaftModule } from '../consensus/raft/raft.module.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { restrictGuardToCommands, restrictInterceptorToCommands } from './command-enhancers.js';
@@ -9,7 +13,17 @@ import { EventDelivery } from './event-delivery.js';
 import { LostEventStore } from './lost-event-store.js';
 
 /** Loads the modules, guards and interceptors that an application passes to `serve()`. */
-@Module({ imports: [EventBusModule, ProjectionModule], providers: [EventDelivery, LostEventStore] })
+@Module({
+  imports: [
+    ClusterStateModule,
+    CommonModule,
+    EntriesModule,
+    EventBusModule,
+    ProjectionModule,
+    RaftModule,
+  ],
+  providers: [EventDelivery, LostEventStore],
+})
 export class ApplicationModule {
   static forRoot({ imports, guards, interceptors }: ApplicationNestComponents): DynamicModule {
     const providers: Provider[] = [

@@ -1,20 +1,24 @@
 import { join } from 'node:path';
-import { Global, Module } from '@nestjs/common';
+import { Module } from '@nestjs/common';
+import { PgDatabase } from '@metad/projection';
+import type { Configuration } from '@metad/settings/configuration.js';
+import { AdminModule } from '../admin/admin.module.js';
+import { CommandModule } from '../command/command.module.js';
+import { CommonModule } from '../common/common.module.js';
+import type { Logger } from '../common/logger.js';
+import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
+import { QueryModule } from '../query/query.module.js';
+import { NatsModule } from '../transport/nats/nats.module.js';
 import { AuditFeed } from './audit-feed.js';
 import { AuditHeadFile } from './audit-head-file.js';
 import { AuditLog } from './audit-log.js';
-import { FileAuditStore } from './file-audit-store.js';
-import { AUDIT_STORE, type AuditStore } from './audit-store.js';
-import { PgDatabase } from '@metad/projection';
-import type { Configuration } from '@metad/settings/configuration.js';
-import type { Logger } from '../common/logger.js';
-import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import { CommandModule } from '../command/command.module.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { QueryModule } from '../query/query.module.js';
-import { RecordWriteSummarizer } from './record-write-summarizer.js';
 import { AuditRecorder } from './audit-recorder.js';
+import { AUDIT_STORE, type AuditStore } from './audit-store.js';
 import { AuditOperations } from './audit.operations.js';
+import { FileAuditStore } from './file-audit-store.js';
+import { RecordWriteSummarizer } from './record-write-summarizer.js';
 import { SqlAuditStore } from './sql-audit-store.js';
 
 const statementTimeoutMs = 10_000;
@@ -26,9 +30,8 @@ const filesMax = 4;
  * table, or in files on a node without a database. Storage is limited in size, and rows form hash
  * chains so that tampering can be detected.
  */
-@Global()
 @Module({
-  imports: [CommandModule, QueryModule],
+  imports: [AdminModule, ClusterStateModule, CommandModule, CommonModule, NatsModule, QueryModule],
   providers: [
     {
       provide: AUDIT_STORE,
@@ -41,7 +44,6 @@ const filesMax = 4;
     AuditRecorder,
     RecordWriteSummarizer,
   ],
-  exports: [AuditLog],
 })
 export class AuditModule {}
 

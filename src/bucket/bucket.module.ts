@@ -1,6 +1,11 @@
 import { Module } from '@nestjs/common';
 import { AdminModule } from '../admin/admin.module.js';
 import { FindingsModule } from '../admin/health/findings.module.js';
+import { CommonModule } from '../common/common.module.js';
+import { ConsensusModule } from '../consensus/consensus.module.js';
+import { MembershipModule } from '../consensus/membership/membership.module.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
+import { LimitsModule } from '../limits/limits.module.js';
 import { WatchModule } from '../watch/index.js';
 import { BucketAdministration } from './bucket-administration.js';
 import { BucketConnector } from './bucket-connector.js';
@@ -16,7 +21,16 @@ import { BucketOperations } from './bucket.operations.js';
  * connection and does not load the JetStream library.
  */
 @Module({
-  imports: [AdminModule, FindingsModule, WatchModule],
+  imports: [
+    AdminModule,
+    ClusterStateModule,
+    CommonModule,
+    ConsensusModule,
+    FindingsModule,
+    LimitsModule,
+    MembershipModule,
+    WatchModule,
+  ],
   providers: [
     BucketAdministration,
     BucketConnector,

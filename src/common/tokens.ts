@@ -1,4 +1,4 @@
-// Injection tokens for values that have no class of their own. `CoreModule` provides all of them.
+// Injection tokens for values that have no class of their own.
 
 /** Injection token for this node's `Configuration`. */
 export const NODE_CONFIGURATION_TOKEN = Symbol('Configuration');

@@ -2,16 +2,25 @@ import { Module } from '@nestjs/common';
 import { DiskUsageModule } from '../admin/disk-usage/disk-usage.module.js';
 import { FindingsModule } from '../admin/health/findings.module.js';
 import { CommandModule } from '../command/command.module.js';
+import { CommonModule } from '../common/common.module.js';
+import { EntriesModule } from '../consensus/entries/entries.module.js';
+import { LogModule } from '../consensus/log/log.module.js';
+import { MembershipModule } from '../consensus/membership/membership.module.js';
+import { RaftModule } from '../consensus/raft/raft.module.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
+import { TransactionsModule } from '../consensus/transactions/transactions.module.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { HttpModule } from '../http/http.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
+import { NatsModule } from '../transport/nats/nats.module.js';
+import { TransportModule } from '../transport/transport.module.js';
 import { WatchModule } from '../watch/watch.module.js';
 import { ClusterStatusCollector } from './cluster/cluster-status-collector.js';
 import { NodeReportOperations } from './node/node-report.operations.js';
 import { NodeReporter } from './node/node-reporter.js';
 import { WaitMonitor } from './node/wait-monitor.js';
-import { PageController } from './serving/page.controller.js';
 import { DashboardStreamController } from './serving/dashboard-stream.controller.js';
+import { PageController } from './serving/page.controller.js';
 
 /**
  * The web dashboard. It serves the page, polls all nodes for their status while a viewer is
@@ -23,12 +32,21 @@ import { DashboardStreamController } from './serving/dashboard-stream.controller
  */
 @Module({
   imports: [
+    ClusterStateModule,
     CommandModule,
+    CommonModule,
     DiskUsageModule,
+    EntriesModule,
     EventBusModule,
     FindingsModule,
     HttpModule,
+    LogModule,
+    MembershipModule,
+    NatsModule,
     ProjectionModule,
+    RaftModule,
+    TransactionsModule,
+    TransportModule,
     WatchModule,
   ],
   controllers: [DashboardStreamController, PageController],

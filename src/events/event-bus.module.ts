@@ -1,6 +1,7 @@
 import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
 import { CqrsModule } from '@nestjs/cqrs';
+import { CommonModule } from '../common/common.module.js';
 import { ApplicationHandlers } from './application-handlers.js';
 import { EventIds } from './event-ids.js';
 import { LostEventCounter } from './lost-event-counter.js';
@@ -11,7 +12,7 @@ export const NODE_CQRS_MODULE = CqrsModule.forRoot({ eventIdProvider: new EventI
 
 /** Provides Nest's command, query and event buses, with ordered delivery of committed events. */
 @Module({
-  imports: [NODE_CQRS_MODULE, DiscoveryModule],
+  imports: [NODE_CQRS_MODULE, CommonModule, DiscoveryModule],
   providers: [OrderedEventPublisher, ApplicationHandlers, LostEventCounter],
   exports: [CqrsModule, ApplicationHandlers, LostEventCounter],
 })

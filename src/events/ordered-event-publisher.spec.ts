@@ -1,7 +1,7 @@
 // @covers node_modules/@nestjs/common node_modules/@nestjs/core node_modules/@nestjs/cqrs
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { Global, Inject, Injectable, Module, Scope, type Provider } from '@nestjs/common';
+import { Inject, Injectable, Scope, type Provider } from '@nestjs/common';
 import { EventBus, EventsHandler, ofType, Saga, UnhandledExceptionBus } from '@nestjs/cqrs';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { ManualClock } from '@metad/client/testing';
@@ -9,7 +9,9 @@ import { CommittedEvent } from '@metad/eventsourcing';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { Projection, ProjectionEventDelivery } from '@metad/projection';
 import { ignoreElements, tap, type Observable } from 'rxjs';
-import { CLOCK, LOGGER } from '../common/tokens.js';
+import { CLOCK } from '../common/tokens.js';
+import { LoggingModule } from '../node/global/logging.module.js';
+import { SettingsModule } from '../node/global/settings.module.js';
 import * as server from '../index.js';
 import { ApplicationHandlers, eventHandlerTimeoutMs } from './application-handlers.js';
 import { createApplicationEvent, KindEvent } from './declared-events.js';
@@ -37,19 +39,12 @@ async function start(...providers: Provider[]) {
   const clock = new ManualClock();
   const logged: unknown[] = [];
   const logger = { error: (fields: unknown) => logged.push(fields) };
-
-  @Global()
-  @Module({
-    providers: [
-      { provide: CLOCK, useValue: clock },
-      { provide: LOGGER, useValue: logger },
-    ],
-    exports: [CLOCK, LOGGER],
-  })
-  class CoreModule {}
-
-  const imports = [CoreModule, EventBusModule];
-  module = await Test.createTestingModule({ imports, providers }).compile();
+  const settings = { configuration: { node: 'n1' }, version: '0' };
+  const imports = [LoggingModule.forRoot(logger), SettingsModule.forRoot(settings), EventBusModule];
+  module = await Test.createTestingModule({ imports, providers })
+    .overrideProvider(CLOCK)
+    .useValue(clock)
+    .compile();
   await module.init();
   return { bus: module.get(EventBus), clock, logged };
 }

@@ -1,15 +1,17 @@
 import { Module, type MiddlewareConsumer, type NestModule } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
+import type { Configuration } from '@metad/settings/configuration.js';
 import { AdminModule } from '../admin/admin.module.js';
 import { OpenIdProvider } from '../auth/oidc/open-id-provider.js';
+import { CommonModule } from '../common/common.module.js';
 import type { Logger } from '../common/logger.js';
 import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
-import type { Configuration } from '@metad/settings/configuration.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
 import { WatchModule } from '../watch/index.js';
-import { RawBodyMiddleware } from './raw-body.middleware.js';
 import { ApiController } from './api.controller.js';
 import { ErrorFilter } from './error.filter.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
+import { RawBodyMiddleware } from './raw-body.middleware.js';
 import { WatchStreamController } from './watch-stream.controller.js';
 
 /**
@@ -32,7 +34,7 @@ function createOpenIdProvider({ http }: Configuration, logger: Logger): OpenIdPr
  * controllers.
  */
 @Module({
-  imports: [AdminModule, WatchModule],
+  imports: [AdminModule, ClusterStateModule, CommonModule, WatchModule],
   controllers: [ApiController, WatchStreamController, OpenApiController],
   providers: [
     { provide: APP_FILTER, useClass: ErrorFilter },

@@ -1,6 +1,16 @@
 import { Module } from '@nestjs/common';
 import { CommandModule } from '../command/command.module.js';
+import { CommonModule } from '../common/common.module.js';
+import { ConsensusModule } from '../consensus/consensus.module.js';
+import { EntriesModule } from '../consensus/entries/entries.module.js';
+import { KindsModule } from '../consensus/kinds/kinds.module.js';
+import { PlacementModule } from '../consensus/placement/placement.module.js';
+import { QuotasModule } from '../consensus/quotas/quotas.module.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
+import { TransactionsModule } from '../consensus/transactions/transactions.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
+import { FieldKeysModule } from '../secrets/field-keys.module.js';
+import { NatsModule } from '../transport/nats/nats.module.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { ListForPeerHandler } from './list-for-peer.handler.js';
 import { ListForwarder } from './list-forwarder.js';
@@ -11,15 +21,27 @@ import { LookUpForPeerHandler } from './look-up-for-peer.handler.js';
 import { CONSISTENCY_WAIT_MS, QueryService } from './query-service.js';
 import { QueryController } from './query.controller.js';
 import { RemoteReplicaReader } from './remote-replica-reader.js';
-import { RunQueryHandler } from './run-query.handler.js';
 import { RevealHandler } from './reveal.handler.js';
-import { FieldKeysModule } from '../secrets/field-keys.module.js';
+import { RunQueryHandler } from './run-query.handler.js';
 
 const consistencyWaitMs = 5_000;
 
 /** The read side: answers look-ups from the state machines, and lists from PostgreSQL. */
 @Module({
-  imports: [ProjectionModule, CommandModule, FieldKeysModule],
+  imports: [
+    ClusterStateModule,
+    CommandModule,
+    CommonModule,
+    ConsensusModule,
+    EntriesModule,
+    FieldKeysModule,
+    KindsModule,
+    NatsModule,
+    PlacementModule,
+    ProjectionModule,
+    QuotasModule,
+    TransactionsModule,
+  ],
   controllers: [QueryController],
   providers: [
     RunQueryHandler,

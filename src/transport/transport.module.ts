@@ -1,11 +1,13 @@
-import { Global, Module } from '@nestjs/common';
+import { Module } from '@nestjs/common';
+import { LimitsModule } from '../limits/limits.module.js';
 import { NatsServerStrategy } from './nats/nats-server.strategy.js';
+import { NatsModule } from './nats/nats.module.js';
 import { LinkMonitor } from './nats/queue-group/link-monitor.js';
 
 /** Receives requests over NATS and passes them to the `@MessagePattern` controllers. */
-@Global()
 @Module({
+  imports: [LimitsModule, NatsModule],
   providers: [NatsServerStrategy, LinkMonitor],
-  exports: [NatsServerStrategy, LinkMonitor],
+  exports: [LinkMonitor, NatsServerStrategy],
 })
 export class TransportModule {}

@@ -1,19 +1,23 @@
 import { Module } from '@nestjs/common';
 import { NamedReaders, RegisteredModels } from '@metad/state-machine';
 import { CommandModule } from '../command/command.module.js';
-import { ReadEventsHandler } from './read-events.handler.js';
-import { EventFeed } from './channel/event-feed.js';
+import { CommonModule } from '../common/common.module.js';
+import { ConsensusModule } from '../consensus/consensus.module.js';
+import { EntriesModule } from '../consensus/entries/entries.module.js';
+import { KindsModule } from '../consensus/kinds/kinds.module.js';
+import { PlacementModule } from '../consensus/placement/placement.module.js';
+import { ProposersModule } from '../consensus/proposers/proposers.module.js';
+import { QuotasModule } from '../consensus/quotas/quotas.module.js';
+import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
+import { TransactionsModule } from '../consensus/transactions/transactions.module.js';
+import { NatsModule } from '../transport/nats/nats.module.js';
 import { EventConsumersLifecycle } from './channel/event-consumers-lifecycle.js';
+import { EventFeed } from './channel/event-feed.js';
 import { WatchHub } from './channel/watch-hub.js';
 import { InboxDelivery } from './inbox-delivery.js';
 import { KindChangeOperations } from './kind-change.operations.js';
 import { LocalRecordReader } from './local-record-reader.js';
-import { WatchSessions } from './session/watch-sessions.js';
-import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
-import { SnapshotBarrier } from './snapshot-barrier.js';
-import { WatchMessageEncoder } from './watch-message-encoder.js';
-import { WatchController } from './watch.controller.js';
-import { WatchService } from './watch.service.js';
+import { ReadEventsHandler } from './read-events.handler.js';
 import { ModelInquiries } from './readers/model-inquiries.js';
 import { NodeReaderPorts } from './readers/node-reader-ports.js';
 import { ReadModelMetricsProvider } from './readers/read-model-metrics.provider.js';
@@ -22,6 +26,12 @@ import { ReaderMetricsProvider } from './readers/reader-metrics.provider.js';
 import { ReaderSweeper } from './readers/reader-sweeper.js';
 import { ReaderOperations } from './readers/reader.operations.js';
 import { RefusalDelayer } from './refusal-delayer.js';
+import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
+import { WatchSessions } from './session/watch-sessions.js';
+import { SnapshotBarrier } from './snapshot-barrier.js';
+import { WatchMessageEncoder } from './watch-message-encoder.js';
+import { WatchController } from './watch.controller.js';
+import { WatchService } from './watch.service.js';
 
 /**
  * Provides watches, named readers, the administration of read models, the event feed and the `Catchup` query.
@@ -34,7 +44,19 @@ import { RefusalDelayer } from './refusal-delayer.js';
  * - The watches of one client connection share a window, so a frozen client cannot fill the broker.
  */
 @Module({
-  imports: [CommandModule],
+  imports: [
+    ClusterStateModule,
+    CommandModule,
+    CommonModule,
+    ConsensusModule,
+    EntriesModule,
+    KindsModule,
+    NatsModule,
+    PlacementModule,
+    ProposersModule,
+    QuotasModule,
+    TransactionsModule,
+  ],
   controllers: [WatchController],
   providers: [
     RefusalDelayer,

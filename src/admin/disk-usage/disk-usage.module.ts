@@ -1,5 +1,7 @@
 import { Module, type OnModuleInit } from '@nestjs/common';
-import { ConsensusModule } from '../../consensus/consensus.module.js';
+import { CommonModule } from '../../common/common.module.js';
+import { RaftModule } from '../../consensus/raft/raft.module.js';
+import { ClusterStateModule } from '../../consensus/state/cluster-state.module.js';
 import { ProjectionModule } from '../../projection/projection.module.js';
 import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 import { DiskUsageMonitor } from './disk-usage-monitor.js';
@@ -8,7 +10,7 @@ import { RetentionMonitor } from './retention-monitor.js';
 
 /** Observes disk use and retention, for the metrics and the dashboard. */
 @Module({
-  imports: [ConsensusModule, ProjectionModule],
+  imports: [ClusterStateModule, CommonModule, ProjectionModule, RaftModule],
   providers: [DiskUsageMonitor, RetentionMonitor],
   exports: [DiskUsageMonitor, RetentionMonitor],
 })
