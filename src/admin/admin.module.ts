@@ -47,7 +47,6 @@ import { PlacementStatusService } from './placement/placement-status.service.js'
 import { PlacementOperations } from './placement/placement.operations.js';
 import { QuorumCheckService } from './placement/quorum-check.service.js';
 import { ReplicationFactorService } from './placement/replication-factor.service.js';
-import { DeadLetterOperations } from './projections/dead-letter.operations.js';
 import { JobOperations } from './projections/job.operations.js';
 import { PendingTableOperations } from './projections/pending-table.operations.js';
 import { ProjectionOperations } from './projections/projection.operations.js';
@@ -134,7 +133,6 @@ import { TransactionOperations } from './transaction.operations.js';
     TableAccessOperations,
     JobOperations,
     VerificationMetricsProvider,
-    DeadLetterOperations,
     KindOperations,
     RecordOperations,
     FieldKeyAdministration,

@@ -32,8 +32,7 @@ const TOP_LEVEL_FIELD = /^((data|expect|meta|commands|\d+)\.)*\w+(?=$|[.[])/;
  * PostgreSQL rejected, one on which a read model fails, or one that prevents the change of a kind.
  */
 const mayQuoteRecord = (noun: string, { code }: MetadError): boolean =>
-  ['record', 'dead-letter', 'read-model'].includes(noun) ||
-  (noun === 'kind' && code === 'RULE_VIOLATED');
+  ['record', 'read-model'].includes(noun) || (noun === 'kind' && code === 'RULE_VIOLATED');
 
 export function adminOperationToAuditEvent({
   noun,

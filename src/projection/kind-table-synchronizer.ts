@@ -51,8 +51,8 @@ export interface KindTableSynchronizerDependencies extends Pick<
  * - A new kind gets a table that is filled from the existing records and then made live.
  * - A changed kind keeps its old table until a table with the new shape replaces it.
  * - A change that computes fields gets that table while the change is still pending.
- * - A removed kind's table is no longer updated. Then its view, tables, jobs and dead letters are
- *   dropped, and so are the views that users built on that view.
+ * - A removed kind's table is no longer updated. Then its view, tables and jobs are dropped, and
+ *   so are the views that users built on that view.
  *
  * The same steps run at startup, so one kind never prevents the other tables from opening. If the
  * database is unreachable, every step is retried until it succeeds.

@@ -1,5 +1,5 @@
 import type { PartitionId, PeriodicTask } from '@metad/foundation';
-import type { DeadLetterManager, ProjectionProcessor, RemoteLagMonitor } from '@metad/projection';
+import type { ProjectionProcessor, RemoteLagMonitor } from '@metad/projection';
 import type { HistoryRetention } from './history/history-retention.js';
 import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
 import type { KindTableSynchronizer } from './kind-table-synchronizer.js';
@@ -34,7 +34,6 @@ export class ProjectionRuntime {
   private constructor(
     readonly processor: ProjectionProcessor,
     readonly jobs: ProjectionJobRunner,
-    readonly letters: DeadLetterManager,
     readonly kinds: KindTableSynchronizer,
     readonly remoteLag: RemoteLagMonitor,
     private readonly monitors: TableMonitors,
@@ -104,11 +103,9 @@ export class ProjectionRuntime {
     const supervisor = factory.createSupervisor();
     const processor = factory.createProcessor(versions, supervisor);
     const jobs = factory.createJobRunner(processor);
-    const letters = factory.createDeadLetterManager(processor);
     // This is the last step that can reject, so no other component is left running if it does.
     await jobs.start();
     processor.start();
-    letters.start();
     membership.start();
 
     const kinds = factory.createKindTableSynchronizer(processor, jobs, supervisor);
@@ -120,7 +117,7 @@ export class ProjectionRuntime {
     retention.start();
 
     const monitors = { supervisor, freshness, membership, retention };
-    return new ProjectionRuntime(processor, jobs, letters, kinds, remoteLag, monitors, loss);
+    return new ProjectionRuntime(processor, jobs, kinds, remoteLag, monitors, loss);
   }
 
   /**
@@ -130,7 +127,7 @@ export class ProjectionRuntime {
   async stop(): Promise<void> {
     // All components must stop concurrently. The others may be waiting for an exclusive task, which
     // a processor that cannot load its checkpoints rejects only when it stops.
-    const { jobs, processor, kinds, letters } = this;
+    const { jobs, processor, kinds } = this;
     const { supervisor, freshness, membership } = this.monitors;
     const components: { stop(): Promise<void> }[] = [
       supervisor,
@@ -139,7 +136,6 @@ export class ProjectionRuntime {
       jobs,
       processor,
       kinds,
-      letters,
     ];
     components.push(this.monitors.retention);
     await Promise.all(components.map((component) => component.stop()));

@@ -5,7 +5,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Work with history': ['history', 'as-of', 'undo', 'retention', 'erase', 'secret', 'audit'],
   'Move data': ['import', 'export', 'mirror', 'bucket'],
   'Operate the cluster': ['cluster', 'check', 'node', 'member', 'partition', 'quota', 'bench'],
-  'Maintain the SQL tables': ['projection', 'read-model', 'job', 'dead-letter', 'schema'],
+  'Maintain the SQL tables': ['projection', 'read-model', 'job', 'schema'],
   'Back up and recover': ['backup', 'recover', 'log'],
 };
 

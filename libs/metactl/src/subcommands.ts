@@ -509,16 +509,6 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     ],
   ],
   [
-    'dead-letter',
-    'manage events that a projection failed to apply',
-    [
-      ['list', 'list the dead letters: records whose events a projection failed to apply'],
-      ['show <id>', 'show the error and the pending events of a dead letter'],
-      ['retry <id>', 'apply the events of a dead letter again'],
-      ['skip <id>', 'permanently discard the events of a dead letter'],
-    ],
-  ],
-  [
     'audit',
     'read and verify the audit log',
     [

@@ -157,7 +157,7 @@ export class SimulatedTables {
     const versions = PROJECTIONS.map((name) => {
       const handler = { handle: () => undefined };
       const events = new Set<string>();
-      return new ProjectionVersion({ name, tables: [], onFailure: 'halt', events, handler }, 1);
+      return new ProjectionVersion({ name, tables: [], events, handler }, 1);
     });
     const ports = {
       source,

@@ -102,8 +102,7 @@ const left = (): Promise<object[]> =>
   node.sql(`SELECT relname FROM pg_class WHERE relname ~ '^gpu_pool' AND relkind IN ('r', 'v')
     UNION ALL SELECT projection FROM projection_version WHERE projection = 'gpu_pool'
     UNION ALL SELECT projection FROM projection_checkpoint WHERE projection = 'gpu_pool'
-    UNION ALL SELECT projection FROM projection_job WHERE projection = 'gpu_pool'
-    UNION ALL SELECT projection FROM projection_dead_letter WHERE projection = 'gpu_pool'`);
+    UNION ALL SELECT projection FROM projection_job WHERE projection = 'gpu_pool'`);
 
 describe('a kind that is applied', () => {
   it('gets its table without disturbing the tables that are in use', async () => {

@@ -124,28 +124,6 @@ describe('an erase entry', () => {
     await node.proven();
   });
 
-  it('deletes dead letters, and the row that their record left behind', async () => {
-    const definitions = allDefinitions().map((definition) => {
-      if (definition.name !== 'resource') return definition;
-      const { handler } = definition;
-      const handle = (event, rows): void => {
-        if (event.after?.value.node === 'poison') throw new Error('poison');
-        handler.handle(event, rows);
-      };
-      const rowsOf = handler.rowsOf?.bind(handler);
-      return { ...definition, onFailure: 'park', handler: { handle, rowsOf } };
-    });
-    begin({ definitions });
-    await write(marked());
-    await write(marked('poison'), deletion);
-    expect(await holders()).toEqual(['history_v1', 'projection_dead_letter', 'resource_v1']);
-    await obstaclesAre(erase(), []);
-    expect(await holders()).toEqual([]);
-    await write(marked('created again'));
-    expect(await node.sql('SELECT node FROM resource')).toEqual([{ node: 'created again' }]);
-    await node.proven();
-  });
-
   it('reaches replaced tables, retained rows and job results', async () => {
     begin();
     await write(marked(), placed('acme', 'cell'));

@@ -153,23 +153,6 @@ describe('a row that PostgreSQL rejects', () => {
     await declare(null);
     expect(await node.sql(`SELECT to_regclass('gpu_pool') AS view`)).toEqual([{ view: null }]);
   });
-
-  it('becomes a dead letter that can be skipped, if the projection parks failures', async () => {
-    await begin(allDefinitions().map((definition) => ({ ...definition, onFailure: 'park' })));
-    await forbidPoison();
-    appendBadResource();
-    await node.settled();
-    const { letters } = node.projections;
-    const waiting = await letters.list(10);
-    expect(waiting).toMatchObject([{ projection: 'resource', recordKey: 'acme/bad' }]);
-    expect(await letters.skip(waiting[0]!, 'me')).toBe(true);
-    node.log.append(one, assigned('acme', 'bad', 'n2'));
-    node.catchUp();
-    await eventually('the corrected row', async () => {
-      return (await node.sql(`SELECT FROM resource WHERE resource_id = 'bad'`)).length === 1;
-    });
-    await node.proven();
-  });
 });
 
 describe('a write that fails for all projections', () => {

@@ -187,7 +187,6 @@ describe('kinds that have records', () => {
       `SELECT DISTINCT (to_jsonb(j) || to_jsonb(m)) ?| '{free_cpu,generation,finalizers}' AS managed FROM job j, machine m`,
       [{ managed: false }],
     );
-    expect(await metactl('dead-letter', 'list')).toEqual([]);
   });
 });
 

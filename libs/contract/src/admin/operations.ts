@@ -117,7 +117,6 @@ interface EraseRequest {
 type PauseReply = Named & { readonly changed: boolean };
 type MemberOperation = Operation<{ readonly node: string }>;
 type MemberRemoval = Operation<{ readonly node: string; readonly acceptHistoryLoss?: boolean }>;
-type DeadLetterDecision = Operation<{ readonly id: number; readonly actor?: string }>;
 
 /** The request and reply of each administrative operation that `MetadClient.admin` can call. */
 export interface AdminOperations {
@@ -134,10 +133,6 @@ export interface AdminOperations {
   'job.pause': Operation<JobId, JobReply>;
   'job.resume': Operation<JobId, JobReply>;
   'job.cancel': Operation<JobId, JobReply>;
-  'dead-letter.list': Operation<{ readonly state?: 'waiting' | 'retried' | 'skipped' }>;
-  'dead-letter.show': Operation<{ readonly id: number }>;
-  'dead-letter.retry': DeadLetterDecision;
-  'dead-letter.skip': DeadLetterDecision;
   'schema.show': Operation<NoArguments>;
   'schema.print': Operation<{ readonly role?: string }>;
   'schema.adopt': Operation<NoArguments>;

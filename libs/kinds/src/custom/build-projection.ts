@@ -70,7 +70,6 @@ export function buildCustomProjection(written: ValidatedProjection): ProjectionD
   return {
     name,
     tables: [table],
-    onFailure: 'halt',
     events: null,
     applied: { since: null, generation: 0 },
     handler: {

@@ -40,12 +40,6 @@ interface NodeAnswer {
   readonly error: string | null;
 }
 
-/**
- * Admin API resources that are stored in PostgreSQL. Nodes that write to the same database schema
- * share them, so metactl asks only one node per schema.
- */
-const OF_SCHEMA: ReadonlySet<string> = new Set(['job', 'dead-letter']);
-
 const DECLARATION_HINT = `a service cannot read the declarations of custom kinds, but it can read their records with metactl query Get<Kind> --where <key field>=<value>; otherwise ${LOGIN_HINT}`;
 
 /** Default timeout of one request, in milliseconds. */
@@ -289,7 +283,7 @@ export class MetactlSession {
 
   /**
    * Returns the name of one node for each database schema in use. Nodes that write to the same
-   * schema share their jobs and dead letters, so asking one of them is enough.
+   * schema share their jobs, so asking one of them is enough.
    */
   async writers(): Promise<string[]> {
     const answers = await this.each(undefined, 'schema', 'show');
@@ -307,7 +301,7 @@ export class MetactlSession {
     verb: string,
     body: object = {},
   ): Promise<NodeAnswer[]> {
-    const all = (): Promise<string[]> => (OF_SCHEMA.has(noun) ? this.writers() : this.nodes());
+    const all = (): Promise<string[]> => (noun === 'job' ? this.writers() : this.nodes());
     return this.among(node === undefined ? await all() : [node], noun, verb, body);
   }
 

@@ -91,7 +91,7 @@ export async function lockCheckpoints(
 /**
  * Advances the checkpoints of a write batch by compare-and-set. A stored checkpoint must still have
  * the expected log index, term, cluster incarnation id and row digest (checksum). The digest is
- * compared because retrying a dead letter changes the rows without changing the log index.
+ * compared because erasing or trimming history changes the rows without changing the log index.
  *
  * Call this function first in the transaction. If two nodes write at once, the slower node then
  * waits here and detects the conflict before it writes any rows.

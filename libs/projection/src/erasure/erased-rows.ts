@@ -1,10 +1,12 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ProjectionLogEntrySource } from '../processor/entry-source.js';
-import { recordKey } from '../processor/projection-version.js';
 import type { Row } from '../table/table-shape.js';
 
 /** Maximum number of log entries requested in one read. */
 const entriesMax = 1_000;
+
+const recordKey = (record: Record<'kind' | 'namespace' | 'key', string>): string =>
+  `${record.kind}\u0000${record.namespace}\u0000${record.key}`;
 
 /**
  * Reads a partition's log from `after` up to `end`, and returns a function that tells whether an

@@ -44,16 +44,6 @@ export interface TableRows {
   readonly rows: readonly Row[];
 }
 
-/** What happens to a projection when its handler throws. A change is never skipped silently. */
-export type FailurePolicy =
-  /** The projection stops before the failing entry. Other projections continue. */
-  | 'halt'
-  /**
-   * The change that the handler failed on, and all later changes of the same record, are stored in
-   * order as dead letters for an operator to retry or skip. Other records are still projected.
-   */
-  | 'park';
-
 /**
  * Records when a projection's record kind was created and when it last changed. Both values are
  * revision numbers ("generations") of the cluster's set of record kinds. Only projections whose
@@ -73,11 +63,13 @@ interface DeclarationGenerations {
   readonly generation: number;
 }
 
-/** A projection's name, tables, failure policy and handler. */
+/**
+ * A projection's name, tables and handler. If the handler throws, the projection stops before the
+ * failing entry, and the other projections continue.
+ */
 export interface ProjectionDefinition {
   readonly name: string;
   readonly tables: readonly ProjectionTableDefinition[];
-  readonly onFailure: FailurePolicy;
   /**
    * Names of the event classes that the projection handles. Null means every event except lease
    * renewals (`LEASE_PROLONGED_EVENT_TYPE`).

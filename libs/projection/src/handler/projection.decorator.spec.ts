@@ -35,7 +35,7 @@ describe('@Projection', () => {
 
   it('subscribes to the events that @EventsHandler lists', () => {
     const definition = getProjectionDefinition(new DoorProjection());
-    expect(definition).toMatchObject({ name: 'door', onFailure: 'halt' });
+    expect(definition).toMatchObject({ name: 'door' });
     expect(definition?.events).toEqual(new Set(['Opened', 'Closed']));
     expect(getProjectionDefinition(new EveryEventProjection())?.events).toBeNull();
   });

@@ -3,19 +3,13 @@ import { EventsHandler } from '@nestjs/cqrs';
 import { CommittedEvent, type EventClass } from '@metad/eventsourcing';
 import { readHandledEvents } from '@metad/foundation';
 import type { ProjectionTableDefinition } from '../table/table-shape.js';
-import type {
-  FailurePolicy,
-  ProjectionDefinition,
-  ProjectionHandler,
-} from './projection-handler.js';
+import type { ProjectionDefinition, ProjectionHandler } from './projection-handler.js';
 
 const PROJECTION_METADATA = 'metad:projection';
 
 interface ProjectionOptions {
   readonly name: string;
   readonly tables: readonly ProjectionTableDefinition[];
-  /** The default is `halt`. */
-  readonly onFailure?: FailurePolicy;
 }
 
 type HandlerClass = abstract new (...args: never[]) => ProjectionHandler;
@@ -43,7 +37,7 @@ export function getProjectionDefinition(instance: object): ProjectionDefinition 
   if (options === undefined) return null;
   const classes = handledEventsOf(type);
   if (classes.length === 0) throw new TypeError(`the projection ${type.name} needs @EventsHandler`);
-  const { name, tables, onFailure = 'halt' } = options;
+  const { name, tables } = options;
   const events = classes.includes(CommittedEvent) ? null : new Set(classes.map((one) => one.name));
-  return { name, tables, onFailure, events, handler: instance as ProjectionHandler };
+  return { name, tables, events, handler: instance as ProjectionHandler };
 }

@@ -1,4 +1,4 @@
-import type { ProjectionBatch, DeadLetter } from './projection-batch.js';
+import type { ProjectionBatch } from './projection-batch.js';
 import { FencedError, type CheckpointUpdate } from '../checkpoint/checkpoint.js';
 import { lockCheckpoints, compareAndSetCheckpoints } from '../checkpoint/checkpoint-store.js';
 import { runErasureStep } from '../erasure/erasure-step.js';
@@ -92,8 +92,8 @@ export interface BatchWriterDependencies {
 
 /**
  * Writes a batch in one transaction. First updates the checkpoints by compare-and-set. Then writes
- * each table's deletions and upserts, stores the dead letters, runs the batch's step of an erasure,
- * and runs the callback `also`.
+ * each table's deletions and upserts, runs the batch's step of an erasure, and runs the callback
+ * `also`.
  *
  * Rejects with `FencedError` if another node has taken over one of the partitions, or has already
  * advanced one of the checkpoints. Nothing is written then, because the rest of the batch might show
@@ -114,18 +114,8 @@ export async function writeBatch(
       if (isShared) await lockCheckpoints(session, moves);
       await compareAndSetCheckpoints(session, incarnation, moves, isShared);
       for (const buffer of batch.tables()) await writeRows(session, buffer);
-      for (const letter of batch.deadLetters()) await insertLetter(session, letter);
       if (batch.erasure) {
-        afterCommit = await runErasureStep(
-          {
-            session,
-            incarnation,
-            createBatch: () => batch.createEmpty(),
-            writeRows: (buffer) => writeRows(session, buffer),
-            tableError,
-          },
-          batch.erasure,
-        );
+        afterCommit = await runErasureStep({ session, incarnation, tableError }, batch.erasure);
       }
       await also?.(session);
     },
@@ -181,44 +171,4 @@ export async function wasBatchCommitted(
     ],
   });
   return Number(rows[0]?.reached) === moves.length;
-}
-
-/**
- * Stores a record change as a dead letter. A change may be a dead letter only because the same
- * record already has earlier ones. If another node has since retried or skipped those, this
- * function rejects with `FencedError`, and the change must be passed to the projection's handler
- * instead.
- */
-async function insertLetter(session: SqlSession, letter: DeadLetter): Promise<void> {
-  const { cursor, entry, change, reason, follows } = letter;
-  const { projection, version } = cursor;
-  const { partition, index } = entry;
-  // The other changes of the entry are left out, because erasing their records would not find them.
-  const about = { ...entry, changes: undefined, prolonged: [] };
-  const { count } = await session.run({
-    text: `INSERT INTO projection_dead_letter (projection, version, partition, index, kind,
-        namespace, record_key, entry, change, reason)
-      SELECT $1::text, $2::integer, $3::integer, $4::bigint, $5::text, $6::text, $7::text,
-        $8::jsonb, $9::jsonb, $10::text
-      WHERE NOT $11 OR EXISTS (SELECT FROM projection_dead_letter
-        WHERE state = 'waiting' AND projection = $1 AND version = $2 AND kind = $5
-          AND namespace = $6 AND record_key = $7)`,
-    values: [
-      projection,
-      version,
-      partition,
-      index,
-      change.kind,
-      change.namespace,
-      change.key,
-      JSON.stringify(about),
-      JSON.stringify(change),
-      reason,
-      follows,
-    ],
-  });
-  if (count === 0)
-    throw new FencedError(
-      `the dead letters of record ${change.key} have already been retried or skipped`,
-    );
 }

@@ -8,7 +8,7 @@ import {
   type ProjectionLogEntrySource,
   type ProjectionLogReader,
 } from './entry-source.js';
-import { recordKey, type ProjectionVersion } from './projection-version.js';
+import type { ProjectionVersion } from './projection-version.js';
 
 /** Thrown when a projection's handler fails on a change. The batch must be discarded. */
 export class HandlerFailure extends Error {
@@ -25,16 +25,11 @@ export class HandlerFailure extends Error {
     super(`projection ${version.name} failed on ${change.type} of ${change.key}: ${reason}`);
   }
 
-  /**
-   * Isolates a handler failure, so that the other projections can continue. With the failure policy
-   * `park`, the record's changes become dead letters. Otherwise the failing projection is stopped.
-   */
+  /** Stops the failing projection, so that the other projections can continue. */
   holdBack(ports: { onTrouble?(reason: string, error: unknown): void }): void {
     const { version, partition, entry, change, message } = this;
     ports.onTrouble?.(message, this);
-    if (version.definition.onFailure === 'park') {
-      version.parked.set(recordKey(change), { reason: message, hasLetter: false });
-    } else if (this.cause instanceof MissingColumnError) {
+    if (this.cause instanceof MissingColumnError) {
       version.fault = { kind: 'outdated', reason: message };
     } else {
       const record = recordOfSource({ version, partition, change, entry });
@@ -118,7 +113,7 @@ export async function readPartitionIntoBatch(
     const { changes, prolonged } = entry;
     for (const change of prolonged.length === 0 ? changes : [...changes, ...prolonged]) {
       for (const [version, cursor] of interested(change.type)) {
-        if (cursor.index < entry.index) applyOrParkChange(entry, change, version, cursor, batch);
+        if (cursor.index < entry.index) applyChange(entry, change, version, cursor, batch);
       }
     }
     last = entry;
@@ -204,20 +199,13 @@ function subscribersByEventType(
   };
 }
 
-function applyOrParkChange(
+function applyChange(
   entry: AppliedEntry,
   change: RecordChange,
   version: ProjectionVersion,
   cursor: ProjectionCursor,
   batch: ProjectionBatch,
 ): void {
-  const parked = version.parked.size === 0 ? undefined : version.parked.get(recordKey(change));
-  if (parked) {
-    const { reason, hasLetter: follows } = parked;
-    batch.park({ cursor, entry, change, reason, follows });
-    parked.hasLetter = true;
-    return;
-  }
   try {
     const lacking = version.successor?.columnFor(change.after) ?? null;
     if (lacking !== null) throw new MissingColumnError(lacking);

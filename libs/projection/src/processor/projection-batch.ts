@@ -21,25 +21,6 @@ import {
   type ProjectionTableDefinition,
 } from '../table/table-shape.js';
 
-/**
- * A record change that is stored for an operator to retry or skip, because the projection's handler
- * failed on it or on an earlier change of the record.
- */
-export interface DeadLetter {
-  /**
-   * The cursor (log position) of the projection and partition in which the dead letter occurred.
-   */
-  readonly cursor: ProjectionCursor;
-  readonly entry: AppliedEntry;
-  readonly change: RecordChange;
-  readonly reason: string;
-  /**
-   * True if the handler did not fail on this change. The change is a dead letter only because an
-   * earlier change of the same record is one.
-   */
-  readonly follows: boolean;
-}
-
 /** A change from the log, or a record from a snapshot, whose rows were added to a batch. */
 export type RowSource = { readonly version: ProjectionVersion; readonly partition: PartitionId } & (
   | { readonly change: RecordChange; readonly entry: AppliedEntry }
@@ -57,14 +38,13 @@ export class RecordLoadFailure extends Error {}
 
 /**
  * Collects everything that one PostgreSQL transaction will write: rows of many projections and
- * partitions, dead letters, and checkpoint updates. Adding changes advances the in-memory log
+ * partitions, and checkpoint updates. Adding changes advances the in-memory log
  * positions (cursors). If a batch is discarded, the caller must therefore reload the cursors from
  * the database.
  */
 export class ProjectionBatch {
   private readonly starts = new Map<ProjectionCursor, Checkpoint>();
   private readonly buffers = new Map<VersionedTable, RowBuffer>();
-  private readonly letters: DeadLetter[] = [];
   private readonly sink = new BatchSink(this);
   /** Number of changes in the batch, over all projections. It limits the batch's size. */
   changes = 0;
@@ -180,14 +160,6 @@ export class ProjectionBatch {
     }
   }
 
-  /** Deletes the rows that a projection has produced for one state of a record. */
-  unload(version: ProjectionVersion, cursor: ProjectionCursor, record: StoredRecord): void {
-    const sink = this.sink.of(version, cursor);
-    for (const { table, rows } of version.definition.handler.rowsOf?.(record) ?? []) {
-      sink.replace(table, rows, []);
-    }
-  }
-
   /** Ends the batch with a step of an erasure. */
   endWith(erasure: ErasureStep): void {
     for (const [, cursor] of erasure.cursors) this.touch(cursor);
@@ -204,11 +176,6 @@ export class ProjectionBatch {
     this.touch(cursor);
     this.changes += 1;
     this.sink.of(version, cursor).append(table, row);
-  }
-
-  park(letter: DeadLetter): void {
-    this.changes += 1;
-    this.letters.push(letter);
   }
 
   bufferOf(table: VersionedTable): RowBuffer {
@@ -242,10 +209,6 @@ export class ProjectionBatch {
 
   tables(): readonly RowBuffer[] {
     return [...this.buffers.values()].filter((buffer) => !buffer.isEmpty);
-  }
-
-  deadLetters(): readonly DeadLetter[] {
-    return this.letters;
   }
 }
 

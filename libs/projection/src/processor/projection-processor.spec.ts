@@ -132,7 +132,6 @@ class Database implements SqlDatabase {
 const definition: ProjectionDefinition = {
   name: 'thing',
   tables: [],
-  onFailure: 'halt',
   events: new Set(),
   handler: { handle: () => undefined },
 };

@@ -12,7 +12,6 @@ import {
   REPLACED,
 } from '../checkpoint/checkpoint-store.js';
 import { copyWholeMarks } from '../cut/whole-marks.js';
-import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import { backOffMs, writeBatchWithRetry, describeFailure, isStatementTimeout } from './delivery.js';
 import { HandlerFailure } from './feed.js';
 import type { LagMeter } from './lag-meter.js';
@@ -145,10 +144,7 @@ export class ProjectionProcessor {
     return this.isOutage ? this.reason : null;
   }
 
-  /**
-   * Creates an empty write batch that uses this processor's event bus. Rebuilds and dead-letter
-   * retries call this method.
-   */
+  /** Creates an empty write batch for a rebuild. It uses this processor's event bus. */
   createBatch(): ProjectionBatch {
     return new ProjectionBatch(this.ports.eventBus);
   }
@@ -332,7 +328,6 @@ export class ProjectionProcessor {
     await this.shared.loading();
     await this.confirm();
     const incarnations = await loadProjectionCursors(database, this.live, partitions, incarnation);
-    await loadDeadLetterBlockedRecords(database, this.live);
     for (const [version, found] of incarnations) await this.ports.inspect?.(version, found);
     for (const version of this.live) {
       // A database that has lost commits may have the narrow views again.

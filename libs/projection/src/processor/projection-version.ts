@@ -1,4 +1,4 @@
-import { LEASE_PROLONGED_EVENT_TYPE, type RecordChange } from '@metad/eventsourcing';
+import { LEASE_PROLONGED_EVENT_TYPE } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
@@ -29,7 +29,7 @@ export interface FailedRecord {
 /** The reason why a projection version has stopped receiving events. */
 export interface ProjectionStopReason {
   readonly kind:
-    /** The projection's handler threw, and its failure policy is `halt`. */
+    /** The projection's handler threw. */
     | 'handler'
     /** PostgreSQL rejects the projection's rows, for example because of a constraint. */
     | 'rejected'
@@ -74,27 +74,12 @@ export interface ProjectionStopReason {
 }
 
 /**
- * A record on which the projection's handler has failed, with the reason. All further changes of
- * the record are stored as dead letters.
- */
-interface Parked {
-  readonly reason: string;
-  /** True once the change that made the handler fail has been added to a batch as a dead letter. */
-  hasLetter: boolean;
-}
-
-/**
  * One version of a projection's tables; every rebuild creates a new version. Holds the tables, the
  * log position in each partition, and any fault that has stopped updates.
  */
 export class ProjectionVersion {
   readonly tables: readonly VersionedTable[];
   readonly cursors = new Map<PartitionId, ProjectionCursor>();
-  /**
-   * The records whose changes are being stored as dead letters, keyed by `recordKey`. Always empty
-   * unless the projection's failure policy is `park`.
-   */
-  readonly parked = new Map<string, Parked>();
   /** The reason why these tables are no longer updated, or null while they are being updated. */
   fault: ProjectionStopReason | null = null;
   /**
@@ -154,9 +139,6 @@ export class ProjectionVersion {
     return events === null ? type !== LEASE_PROLONGED_EVENT_TYPE : events.has(type);
   }
 }
-
-export const recordKey = (change: Pick<RecordChange, 'kind' | 'namespace' | 'key'>): string =>
-  `${change.kind}\u0000${change.namespace}\u0000${change.key}`;
 
 /** Limits a bookkeeping table to some versions. The parameters $1 and $2 are `versionKeyValues`. */
 export const JOIN_VERSION_KEYS =

@@ -9,7 +9,7 @@ import {
 } from '../postgres/sql-database.js';
 import { recordOfSource, type RowSource } from './projection-batch.js';
 import { writeRows, type RowBatchReadyToWrite } from './batch-writer.js';
-import { recordKey, type FailedRecord, type ProjectionVersion } from './projection-version.js';
+import type { FailedRecord, ProjectionVersion } from './projection-version.js';
 
 /**
  * Finds the projection and the record that made a batch fail. A SQLSTATE does not say whether an
@@ -46,11 +46,7 @@ export class RejectedRows extends Error {
     this.code = sqlStateOf(cause);
   }
 
-  /**
-   * Isolates the failure, so that the other projections can continue. With the failure policy
-   * `park`, the changes of a record with invalid data become dead letters. Otherwise the projection
-   * stops.
-   */
+  /** Stops the failing projection, so that the other projections can continue. */
   holdBack(ports: { onTrouble?(reason: string, error: unknown): void }): void {
     const { version, record, code, message, persists } = this;
     const sqlFailure = classifySqlError(this.cause);
@@ -59,10 +55,6 @@ export class RejectedRows extends Error {
     ports.onTrouble?.(reason, null);
     if (FOREIGN_KEY_ERRORS.includes(code ?? '')) {
       version.fault = { kind: 'referenced', reason, failure: { sqlState: code, record }, persists };
-      return;
-    }
-    if (record && sqlFailure === 'badData' && version.definition.onFailure === 'park') {
-      version.parked.set(recordKey(record), { reason, hasLetter: false });
       return;
     }
     const kind = sqlFailure === 'unavailable' ? 'unavailable' : 'rejected';

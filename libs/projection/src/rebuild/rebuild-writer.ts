@@ -1,7 +1,6 @@
 import { delay, type LogIndex, type PartitionId } from '@metad/foundation';
 import { loadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import { FencedError } from '../checkpoint/checkpoint.js';
-import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import { UpcomingErasures } from '../erasure/upcoming-erasures.js';
 import {
   classifySqlError,
@@ -17,7 +16,7 @@ import {
 } from '../processor/delivery.js';
 import { readPartitionIntoBatch, HandlerFailure, type EntryReader } from '../processor/feed.js';
 import { RecordLoadFailure, type ProjectionBatch } from '../processor/projection-batch.js';
-import { recordKey, type ProjectionVersion } from '../processor/projection-version.js';
+import type { ProjectionVersion } from '../processor/projection-version.js';
 import { IndexBuildFailed } from './deferred-indexes.js';
 import { EntryBacklog, reduceEntry } from './entry-backlog.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
@@ -100,10 +99,7 @@ export class RebuildWriter {
         : null;
   }
 
-  /**
-   * Loads the checkpoints of the tables being rebuilt. Also loads the records that have dead
-   * letters, because a resumed rebuild may already have stored some.
-   */
+  /** Loads the checkpoints of the tables being rebuilt. */
   async loadCheckpoints(phase: RebuildPhase = LOAD_PHASE): Promise<void> {
     const read = async (database: SqlDatabase): Promise<void> => {
       await loadProjectionCursors(
@@ -112,7 +108,6 @@ export class RebuildWriter {
         this.ports.partitions(),
         this.ports.incarnation,
       );
-      await loadDeadLetterBlockedRecords(database, [this.version]);
     };
     const transaction = transactionToJoin(phase);
     if (transaction) await read(transaction);
@@ -148,7 +143,7 @@ export class RebuildWriter {
           }));
           if (ranges.length > 0) await this.upcomingErasures?.loadAll(ranges);
         }
-        const batch = await this.readBatch(targets, phase, writing);
+        const batch = await this.readBatch(targets, phase);
         await writing;
         if (batch.isEmpty) return;
         const reached = [...targets.keys()].map((one) => [one, this.indexOf(one)] as const);
@@ -276,15 +271,8 @@ export class RebuildWriter {
     });
   }
 
-  /**
-   * Reads log entries into the next write batch. `writing` is the pending write of the previous
-   * batch. If a handler fails, this method waits for that write and then reloads the checkpoints.
-   */
-  private async readBatch(
-    targets: Targets,
-    phase: RebuildPhase,
-    writing: Promise<void>,
-  ): Promise<ProjectionBatch> {
+  /** Reads log entries into the next write batch. */
+  private async readBatch(targets: Targets, phase: RebuildPhase): Promise<ProjectionBatch> {
     const allowed = phase.name === 'load' ? this.throttle.batchRowsMax : null;
     const changesMax = Math.min(this.options.changesMax ?? 2_000, allowed ?? Infinity);
     const { backlog, version } = this;
@@ -295,28 +283,16 @@ export class RebuildWriter {
       },
       keepAfter: (partition, index) => backlog.keepAfter(partition, index),
     };
-    for (;;) {
-      const batch = this.ports.processor.createBatch();
-      try {
-        for (const [partition, target] of this.findUnfinished(targets)) {
-          const limits = { changesMax, readEntriesMax: 512, limit: () => target };
-          this.omitErasedRows(batch, partition);
-          while (await readPartitionIntoBatch(source, partition, [version], batch, limits)) {
-            if (batch.erasure || batch.changes >= changesMax || batch.entries >= changesMax * 4)
-              return batch;
-          }
-        }
-        return batch;
-      } catch (error) {
-        if (!(error instanceof HandlerFailure) || error.version.definition.onFailure === 'halt') {
-          throw error;
-        }
-        const parked = { reason: error.message, hasLetter: false };
-        this.version.parked.set(recordKey(error.change), parked);
-        await writing;
-        await this.loadCheckpoints(phase);
+    const batch = this.ports.processor.createBatch();
+    for (const [partition, target] of this.findUnfinished(targets)) {
+      const limits = { changesMax, readEntriesMax: 512, limit: () => target };
+      this.omitErasedRows(batch, partition);
+      while (await readPartitionIntoBatch(source, partition, [version], batch, limits)) {
+        if (batch.erasure || batch.changes >= changesMax || batch.entries >= changesMax * 4)
+          return batch;
       }
     }
+    return batch;
   }
 
   private async writeWithRetry(batch: ProjectionBatch): Promise<void> {

@@ -6,7 +6,6 @@ import {
   type HistoryHorizon,
   type TableHorizon,
 } from '../checkpoint/history-horizon.js';
-import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { ProjectionBatch } from '../processor/projection-batch.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
@@ -102,7 +101,7 @@ async function horizonOf(
   return { index, at, trimmed: index };
 }
 
-/** Deletes a partition's rows and dead letters from new tables, and resets its checkpoint. */
+/** Deletes a partition's rows from new tables, and resets its checkpoint. */
 export async function clearPartitionRows(
   database: SqlDatabase,
   version: ProjectionVersion,
@@ -119,10 +118,8 @@ export async function clearPartitionRows(
       const text = `DELETE FROM ${quoteIdentifier(name)} WHERE partition = $1`;
       await session.run({ text, values: [cursor.partition] });
     }
-    await session.run({ text: `DELETE FROM projection_dead_letter ${where}`, values: key });
   });
   cursor.index = asLogIndex(0);
   cursor.term = asRaftTerm(0);
   cursor.digest.high = cursor.digest.low = cursor.digest.rows = 0;
-  await loadDeadLetterBlockedRecords(database, [version]);
 }

@@ -59,7 +59,6 @@ function slowVersion(time: { now: number }): ProjectionVersion {
   const definition: ProjectionDefinition = {
     name: 'thing',
     tables: [shape],
-    onFailure: 'halt',
     events: null,
     handler: { handle: () => undefined, rowsOf },
   };

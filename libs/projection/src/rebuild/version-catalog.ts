@@ -3,7 +3,6 @@ import { parseJson } from '@metad/foundation';
 import { In, LessThan, Not } from '../typeorm/index.js';
 import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
 import { copyWholeMarks } from '../cut/whole-marks.js';
-import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import { currentDatabaseTimeSql } from '../postgres/columns.js';
 import { typeOrmRepositoryForSession } from '../postgres/repository.js';
@@ -367,7 +366,6 @@ async function forgetProjection(session: SqlSession, projection: string): Promis
   for (const table of PROGRESS_TABLES) {
     await session.run({ text: `DELETE FROM ${table} WHERE projection = $1`, values: [projection] });
   }
-  await (await typeOrmRepositoryForSession(session, DeadLetterEntity)).delete({ projection });
   await (await typeOrmRepositoryForSession(session, ProjectionJobEntity)).delete({ projection });
 }
 
@@ -464,7 +462,7 @@ async function isTableNameTaken(
 
 /**
  * Drops one version of a projection's tables, unless it is the live version. Also deletes its
- * checkpoints and dead letters, because a later rebuild may reuse the version number.
+ * checkpoints, because a later rebuild may reuse the version number.
  */
 export async function dropProjectionVersion(
   session: SqlSession,
@@ -481,9 +479,6 @@ export async function dropProjectionVersion(
     const text = `DELETE FROM ${table} WHERE projection = $1 AND version = $2`;
     await session.run({ text, values: [projection, version] });
   }
-  await (
-    await typeOrmRepositoryForSession(session, DeadLetterEntity)
-  ).delete({ projection, version });
   await dropTables(session, version, deleted.shape, 'RESTRICT');
 }
 

@@ -1,7 +1,6 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
 import { reloadProjectionCursors } from '../checkpoint/checkpoint-store.js';
-import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import { TABLE_WRITER } from '../processor/entry-source.js';
 import { slowestProjectionLogIndex } from '../processor/feed.js';
 import type { ProjectionProcessorDependencies } from '../processor/processor-options.js';
@@ -176,8 +175,6 @@ export class SharedCursors {
     await writing;
     const gained = [...dirty].filter((partition) => !this.mine.has(partition));
     await this.read(gained);
-    const parking = this.ports.live().filter(({ definition }) => definition.onFailure === 'park');
-    await loadDeadLetterBlockedRecords(this.ports.database, parking);
     for (const partition of gained) {
       this.mine.add(partition);
       this.behind.delete(partition);

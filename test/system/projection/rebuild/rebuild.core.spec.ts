@@ -416,39 +416,6 @@ describe('a rebuild', () => {
     expect(entrySource.replays.get('rebuild')).toBe(log.partitions.length);
   });
 
-  it('parks a record while the previous batch is being written', async () => {
-    work(8, 2_000);
-    await caughtUp();
-    const one = log.partitions[0]!;
-    const { changes } = (await log.read(one, asLogIndex(200), 100)).find(
-      (e) => e.changes.length > 0,
-    )!;
-    const { definition } = live('resource');
-    const handle: typeof definition.handler.handle = (change, rows) => {
-      if (change.index > 200 && change.id === changes[0]?.key) throw new Error('will not have it');
-      definition.handler.handle(change, rows);
-    };
-    await begin('resource', { source: 'log' });
-    const refusing = { ...definition, onFailure: 'park' as const, handler: { handle } };
-    const version = new ProjectionVersion(refusing, 2);
-    const options: RebuildOptions = { source: 'log', changesMax: 50 };
-    const throttle = new ProjectionJobThrottle(systemClock, null);
-    const late: SqlDatabase = {
-      run: (statement) => model.database.run(statement),
-      transaction: async (transacted, settings) => {
-        await pause(20);
-        return model.database.transaction(transacted, settings);
-      },
-      close: () => model.database.close(),
-    };
-    const surroundings = { ...ports(), source: entrySource, processor, database: late };
-    const run = new ProjectionRebuilder(surroundings, version, throttle, options);
-    await run.build();
-    expect((await run.verify()).equal).toBe(true);
-    expect(version.parked.size).toBe(1);
-    expect(version.cursors.get(one)?.index).toBe(log.head(one));
-  });
-
   it('drops only its own tables when it is abandoned', async () => {
     work(6, 500);
     await caughtUp();

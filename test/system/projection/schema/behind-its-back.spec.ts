@@ -210,38 +210,6 @@ describe('a job', () => {
   });
 });
 
-describe('a change that waits as a dead letter', () => {
-  it('does not block later changes once someone else has skipped it', async () => {
-    let isBroken = true;
-    const definitions = allDefinitions().map((definition) => {
-      if (definition.name !== 'resource') return definition;
-      const { handler } = definition;
-      const handle: typeof handler.handle = (change, rows) => {
-        if (isBroken && change.id === 'acme/bad') throw new Error('will not have it');
-        handler.handle(change, rows);
-      };
-      return { ...definition, onFailure: 'park' as const, handler: { handle } };
-    });
-    await filled({ definitions });
-    const assign = async (to: string): Promise<void> => {
-      node.log.append(asPartitionId(1), assigned('acme', 'bad', to));
-      node.catchUp();
-      await node.settled();
-    };
-    await assign('node-1');
-    await assign('node-2');
-    expect(await node.projections.letters.list(10)).toHaveLength(2);
-    isBroken = false;
-    await node.sql(`UPDATE projection_dead_letter SET state = 'skipped'`);
-    await assign('node-3');
-    await eventually('nothing waits', async () => {
-      return (await node.projections.letters.list(10)).length === 0;
-    });
-    const rows = await node.sql(`SELECT node FROM resource WHERE resource_id = 'bad'`);
-    expect(rows).toEqual([{ node: 'node-3' }]);
-  });
-});
-
 const positions = (): string =>
   formatMultiPartitionPosition(
     node.incarnation,
