@@ -74,11 +74,3 @@ describe('the nesting of a request', () => {
     expect(() => new TestRequest(['prod', 'kind'], nested(33)).read()).toThrow('deeper than 32');
   });
 });
-
-it.each([true, false])(
-  'the deprecated mayDelayRenewal follows travelsWithRenewal: %p',
-  (result) => {
-    const request = Object.assign(new TestRequest([], {}), { travelsWithRenewal: () => result });
-    expect(request.mayDelayRenewal()).toBe(result);
-  },
-);

@@ -3,7 +3,6 @@ import { ManualClock } from '@metad/client/testing';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { AdminRouter } from '../../src/admin/admin-router.js';
 import { ReplicaOperations } from '../../src/admin/replica.operations.js';
-import { withShortResourceId } from '../../src/compat/protocol/old-queries.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { RemotePartitions } from '../../src/consensus/placement/remote-partitions.js';
 import {
@@ -273,15 +272,4 @@ it('sends only the namespace to a replica that may run release 0.4', async () =>
   const index = log.prepare(place('new'));
   expect(await answerOf(service.execute('prod', 'ListResources', {}))).toBe('waiting');
   expect(peerCalls).toEqual([{ partition: 1, index, namespace: 'prod' }]);
-});
-
-it('delays the history of a short resource id, which release 0.1 accepted', async () => {
-  const { log, service, answerOf } = createNode();
-  service.adapter.query = withShortResourceId;
-  log.prepare({
-    command: 'AssignResource',
-    data: { tenantId: 'acme', resourceId: 'db', node: 'a' },
-  });
-  const read = service.execute('prod', 'GetHistory', { params: { kind: 'resource', id: 'db' } });
-  expect(await answerOf(read)).toBe('waiting');
 });

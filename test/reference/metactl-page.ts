@@ -58,10 +58,6 @@ const ENVIRONMENT = [
   ['`METAD_BACKUP_SECRET`', 'Secret that authenticates backups.'],
   ['`METAD_BACKUP_STAGING`', 'Local directory in which backups for S3 are assembled.'],
   ['`METAD_SUBJECT_PREFIX`', 'Subject prefix of the nodes, `metad.v1` by default.'],
-  [
-    '`METAD_FORM`',
-    "`nested`, or `flat` for the output of release 0.1. The default is the cluster's form.",
-  ],
 ];
 
 /** The sections of `metactl cluster report`. */

@@ -41,8 +41,8 @@ export function formatMultiPartitionPosition(
  * Parses a position, which must name at least one partition. Throws INVALID_ARGUMENT for `field` if
  * the position is malformed.
  *
- * A part may repeat the prefix `m1.<incarnation>.`, as in release 0.1 and with
- * `METAD_FORM=flat`. Such a part may also repeat a partition, and the higher index then counts.
+ * A part may repeat the prefix `m1.<incarnation>.`, as in the positions that programs have stored
+ * from a cluster in the flat form. Such a part may also repeat a partition, and the higher index then counts.
  */
 export function parseLogPosition(text: string, field = 'position'): ClusterLogPosition {
   const [, incarnation = '', list = ''] = WHOLE.exec(text) ?? [];

@@ -198,11 +198,4 @@ export const SHARED_OPENAPI_SCHEMAS = {
       details: ANY_OBJECT,
     },
   },
-  // No operation refers to these three schemas. Code generated for release 0.1 names them.
-  CommandReply: commandReplySchema(ANY_OBJECT),
-  QueryReply: {
-    ...queryReplySchema({ item: ANY_OBJECT, items: { type: 'array', items: ANY_OBJECT } }),
-    required: ['position', 'lagMs'],
-  },
-  Error: ERROR_REPLY,
 };

@@ -9,7 +9,7 @@ export class SchemaRequirementEntity {
   @PrimaryColumn('text')
   readonly migration!: string;
 
-  /** Release 0.1 of metad that includes the migration. */
+  /** The first release of metad that includes the migration. */
   @Column('text', { name: 'program' })
   readonly release!: string;
 }

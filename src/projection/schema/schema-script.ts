@@ -164,7 +164,7 @@ ${LOCK_VERSION_CATALOG};
 SELECT version INTO live FROM projection_version WHERE projection = '${definition.name}' AND state = 'live'
 AND shape = $shape$${serializeTableDefinitions(definition)}$shape$;
 IF live IS NULL THEN
-RAISE 'the table of ${definition.name} has another declaration than this script expects; print the script with the METAD_FORM of the nodes, after they have been upgraded';
+RAISE 'the table of ${definition.name} has another declaration than this script expects; run the script after the nodes have been upgraded and have rebuilt the table';
 END IF;
 ${steps.join('\n')}
 END;`;

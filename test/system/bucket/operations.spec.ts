@@ -54,8 +54,7 @@ describeWith(missingNatsServer(), 'the operations on buckets', () => {
     }));
     const METAD_HTTP_TOKENS_FILE = join(brokers.folder, 'tokens.json');
     writeFileSync(METAD_HTTP_TOKENS_FILE, JSON.stringify({ tokens: entries }));
-    // The flat form must change neither the keys nor the values of a bucket.
-    const env = { METAD_BUCKET_NATS_URL: brokers.url, METAD_HTTP_TOKENS_FILE, METAD_FORM: 'flat' };
+    const env = { METAD_BUCKET_NATS_URL: brokers.url, METAD_HTTP_TOKENS_FILE };
     cluster = await TestCluster.start({ env });
     await cluster.admin('_any', 'kind.apply', { written: SITE });
     await Promise.all([put('db.1', 'eu-1'), put('web', 'eu-2'), put('test', 'eu-3', 'free')]);

@@ -182,15 +182,6 @@ describeWith(missingNatsServer(), 'reveal', () => {
     expect(rows).not.toContain(MARK);
   });
 
-  it('gives the reply of the lookup in the flat form', async () => {
-    await restart({ METAD_FORM: 'flat' });
-    const { item } = (await post('mailer', 'queries/acme/GetCustomer', lookup)).reply;
-    const revealed = { ...item, data: { name: 'ann', email: MARK } };
-    expect((await post('mailer', 'reveal/acme/customer', lookup)).reply.item).toEqual(revealed);
-    expect((await ask(await broker.connect('mailer'), SUBJECT)).item).toEqual(revealed);
-    expect((await post('writer', 'reveal/acme/customer', lookup)).status).toBe(403);
-  });
-
   it('lets an operator rotate the key with the permissions that the manual lists', async () => {
     const metactlWith = async (publish, subscribe, verb) => {
       await node.stop();

@@ -10,7 +10,7 @@ describe('a data folder of release 0.1', () => {
     expect(text).toContain(
       "migrate '/my data/n1' '/my data/n3' --node n1 --members n1,n2,n3 --data-dir '/my data-migrated/n1'",
     );
-    expect(text).toMatch(/METAD_FORM=flat .* start --nodes 3 --data '\/my data-migrated'\n/);
+    expect(text).toMatch(/ start --nodes 3 --data '\/my data-migrated'$/);
   });
 
   it('is recognized by an environment file without a node secret', () => {

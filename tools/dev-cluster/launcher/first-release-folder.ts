@@ -21,8 +21,7 @@ export function migrationInstructions(folder: string, nodes: readonly string[]):
   return [
     'To migrate this cluster to a new folder and start it, run:',
     `  ${metad} migrate ${sources} --node n1 --members ${allMembers} --data-dir ${path(target, 'n1')}`,
-    `  METAD_FORM=flat ${metad} start --nodes ${count} --data ${path(target)}`,
-    'METAD_FORM=flat is needed only by programs written against release 0.1.',
+    `  ${metad} start --nodes ${count} --data ${path(target)}`,
   ].join('\n');
 }
 

@@ -19,7 +19,6 @@ export function describeMigration(
     );
   }
   steps.push(
-    'If programs written for release 0.1 use the cluster, set METAD_FORM=flat on every node.',
     'Keep the old directories until you have a backup, but do not start release 0.1 on them again.',
   );
   return [

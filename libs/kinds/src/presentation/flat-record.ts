@@ -15,8 +15,10 @@ const KINDS_BY_KEY_FIELD = [
 const METADATA = ['version', 'createdAt', 'updatedAt', 'data', 'owner', 'fence', 'ownedUntil'];
 
 /**
- * Converts a record from a cluster with `METAD_FORM=flat` to the nested form, and returns any other
- * object unchanged. A flat record repeats the fields of `data` at its top level. A flat resource
+ * Converts a record in the flat form, which files of releases up to 0.10 can hold, to the nested
+ * form. Returns any other object unchanged.
+ *
+ * A flat record repeats the fields of `data` at its top level. A flat resource
  * also has its type in `kind` and only its resource id in `id`, so neither identifies the record.
  */
 export function toNestedRecord<R extends object>(record: R): R {

@@ -345,12 +345,10 @@ async function runJobOnEachNode(
       `running the ${verb} job for projection ${request.name} on ${all}, one node at a time (use --node to select one node)`,
     );
   }
-  const { printer } = session;
-  const print = (result: OutputTableRow): void => printer.record(result);
   const refusals: unknown[] = [];
   for (const each of nodes) {
     try {
-      await runJobOnNode(session, each, work, print);
+      await runJobOnNode(session, each, work);
     } catch (error) {
       // Skip a node that does not have the projection or the required version of its tables,
       // because the job may still succeed on other nodes.
@@ -365,14 +363,13 @@ async function runJobOnNode(
   session: MetactlSession,
   node: string,
   { verb, detach, request }: Omit<JobRequest, 'node'>,
-  print: (result: OutputTableRow) => void,
 ): Promise<void> {
   const { printer } = session;
   const { jobId, hint } = await session.admin(node, 'projection', verb, request);
   if (typeof hint === 'string') printer.note(hint);
   const about = { node, projection: request.name };
   if (detach === true) {
-    print({ ...about, jobId });
+    printer.record({ ...about, jobId });
     return;
   }
   const startedAt = performance.now();
@@ -383,8 +380,8 @@ async function runJobOnNode(
     `${verb} ${request.name} on ${node}`,
   );
   const seconds = Number(((performance.now() - startedAt) / 1_000).toFixed(1));
-  if (printer.format !== 'table') print({ node, seconds, ...facts });
-  else print({ ...about, ...verdictOf(facts), seconds, jobId });
+  if (printer.format !== 'table') printer.record({ node, seconds, ...facts });
+  else printer.record({ ...about, ...verdictOf(facts), seconds, jobId });
   if (facts.state === 'ready') {
     printer.note(
       `to activate the new version: metactl projection activate ${request.name} --node ${node}`,

@@ -147,7 +147,7 @@ export async function findMatchingState(
   return undefined;
 }
 
-const stateAfter = ({ record }: ChangeMessage): State => record && (record as RecordBody);
+const stateAfter = ({ record }: ChangeMessage): State => record as RecordBody | null;
 
 /** Returns true if a change happened after the record had the given version. */
 function followsVersion({ record, before }: ChangeMessage, version: number): boolean {

@@ -1,5 +1,5 @@
 /** The cell that release 0.1 wrote for an empty list or label map. */
-export const EMPTY_COLLECTION_CELL = '-';
+const EMPTY_COLLECTION_CELL = '-';
 
 /** The cell that release 0.1 wrote in the column `kind` for a resource without a type. */
 const UNTYPED_RESOURCE_CELL = 'resource';

@@ -1,6 +1,6 @@
 // The two sources of the records that metactl checks against a changed declaration.
 import { statSync } from 'node:fs';
-import { isBeingDeleted, keyFieldsOf, recordKeyOf, toNestedRecord } from '@metad/kinds';
+import { isBeingDeleted, keyFieldsOf, recordKeyOf } from '@metad/kinds';
 import { UsageError } from '@metad/terminal/errors.js';
 import type { ImportRecord } from '../import/import-line.js';
 import { guessImportFormat, openImportSource } from '../import/import-source.js';
@@ -29,7 +29,7 @@ export const createClusterReader = (session: MetactlSession): RecordReader =>
           for (const item of items) {
             if (!('data' in item))
               throw new UsageError(`the records of ${kind.kind} cannot be listed whole`);
-            yield toNestedRecord(item) as unknown as ImportRecord;
+            yield item as unknown as ImportRecord;
           }
           progress.update((done += items.length), Infinity);
         }

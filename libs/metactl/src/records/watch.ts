@@ -86,7 +86,7 @@ function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   if (message.event === 'snapshot') return `snapshot  ${recordText(message.record)}`;
   if (message.event !== 'change') return null;
   const { type, record, position, time, actor, provedBy, reason } = message;
-  const { kind, id } = message.before === undefined ? message : message.before;
+  const { kind, id } = message;
   const what = record === null ? `${kind} ${formatTableCell(id)} is gone` : recordText(record);
   const by = actor === null ? '' : `  by ${formatTableCell(actor)}`;
   const proof = provedBy === undefined ? '' : `  proved ${formatTableCell(provedBy)}`;

@@ -14,7 +14,7 @@ import { UsageError } from '@metad/terminal/errors.js';
 import { keyValueFlag, stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { parseKeyValueArguments, parseCommandPreconditions } from '../input/assignments.js';
 import { coerceFieldTypes } from '../input/coerce-field-types.js';
-import { type KindDeclaration } from '@metad/kinds';
+import type { KindDeclaration } from '@metad/kinds';
 import { dataKindOf, eventNamesOf, withTypedInputs } from './declared-commands.js';
 import { SecretRemovalReporter } from './secret-removals.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS, historyMetadataOf, sendCommand } from './send.js';
@@ -135,8 +135,7 @@ const DRY_RUN_OUTCOMES: Readonly<Record<CommandReply['outcome'], string>> = {
  * 10`. Each get step of a transaction adds a line.
  */
 function summaryOf(reply: CommandReply, eventNames: readonly string[], isDryRun: boolean): string {
-  const { outcome, version, fence, brief, events } = reply;
-  const record = reply.record && reply.record;
+  const { outcome, version, fence, brief, events, record } = reply;
   const counts = new Map<string, number>();
   for (const type of eventNames) counts.set(type, (counts.get(type) ?? 0) + 1);
   const types = [...counts].map(([type, count]) => (count === 1 ? type : `${count} ${type}`));
@@ -156,9 +155,8 @@ function summaryOf(reply: CommandReply, eventNames: readonly string[], isDryRun:
   return [details === '' ? verdict : `${verdict}: ${details}`, ...reads].join('\n');
 }
 
-function formatRead(read: RecordBody | null): string {
-  if (read === null) return 'read: no such record';
-  const record = read;
+function formatRead(record: RecordBody | null): string {
+  if (record === null) return 'read: no such record';
   return `read: ${record.kind} ${formatRecordSummary(record)}, version ${record.version}`;
 }
 

@@ -129,8 +129,7 @@ export const recordKindSqlCondition = (kind: string, bind: BindSqlParameter): st
 
 /**
  * The `FROM` item of history queries: every change, with the time and index of the record's next
- * change. It reads the `change` view, because the columns of the `history` view depend on
- * `METAD_FORM`.
+ * change.
  */
 const HISTORY_ROWS = `(SELECT *, index AS valid_from_index, changed_at AS valid_from,
     lead(index) OVER changes AS valid_to_index, lead(changed_at) OVER changes AS valid_to
