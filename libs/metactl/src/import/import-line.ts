@@ -1,5 +1,6 @@
 import type { CommandMeta, CommandPrecondition } from '@metad/contract';
 import { isObject } from '@metad/foundation';
+import { toNestedRecord } from '@metad/kinds';
 import { findFlatRecordFault } from './flat-records.js';
 import { parseJsonText } from '@metad/settings/files/json-file.js';
 import type { ExportedRecord } from './record-commands.js';
@@ -89,7 +90,7 @@ export function parseImportLine(
   const fields = isRecord ? RECORD_FIELDS : COMMAND_FIELDS;
   const flatFault = isRecord ? findFlatRecordFault(value) : null;
   if (flatFault !== null) return wrong(flatFault);
-  const content = isRecord ? value : value;
+  const content = isRecord ? toNestedRecord(value) : value;
   const unknown = Object.keys(content).find((key) => !fields.has(key));
   if (unknown !== undefined) return wrong(`unknown field "${unknown}"`);
   const given = { namespace, ...content } as Record<string, unknown>;
