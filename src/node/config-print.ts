@@ -7,7 +7,6 @@ import {
   environmentSchema,
   parseEnvironmentVariables,
   readNonEmptyEnvVariable,
-  tableSharing,
   type ConfigurationProblem,
   type EnvironmentVariable,
 } from '@metad/settings/configuration.js';
@@ -44,15 +43,16 @@ function derivedDefault(
   variable: EnvironmentVariable,
   environment: NodeJS.ProcessEnv,
 ): string | null {
-  const tables = tableSharing(parseEnvironmentVariables(environment).values);
-  if (variable === 'METAD_TABLES') return tables;
   // The schema has no such default, because a node compares only a given value with its cluster's layout.
   if (variable === 'METAD_GATHERED_NAMESPACES') return DEFAULT_GATHERED_NAMESPACES;
   const node = readNonEmptyEnvVariable(environment, 'METAD_NODE');
   if (node !== undefined) {
     if (variable === 'METAD_MEMBERS') return node;
     if (variable === 'METAD_DATA_DIR') return defaultDataDirectory(node);
-    if (variable === 'DATABASE_SCHEMA') return defaultDatabaseSchema(tables, node);
+    if (variable === 'DATABASE_SCHEMA') {
+      const { METAD_TABLES: tables = 'shared' } = parseEnvironmentVariables(environment).values;
+      return defaultDatabaseSchema(tables, node);
+    }
   }
   return defaultSettingValue(variable);
 }

@@ -430,9 +430,9 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
     expect(settingsIn(manifestsIn(text))).toMatchObject({ members: ['east-0'] });
   });
 
-  it('gives each node its own tables in the flat form, unless `tables` is set', () => {
-    expect(template('form=flat')).toMatch(/METAD_FORM: flat\n[^]*METAD_TABLES: own\n/);
-    expect(template('form=flat', 'tables=shared')).toContain('METAD_TABLES: shared');
+  it('refuses the flat form with the upgrade step, and accepts the nested one', () => {
+    expect(template('form=flat')).toMatch(/remove `form`.* set `tables` to own/);
+    expect(template('form=nested', 'tables=')).toContain('METAD_TABLES: shared');
   });
 
   it('passes a replication factor to the nodes, unless each node has its own tables', () => {
@@ -440,7 +440,6 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
     const text = template('replicationFactor=3', 'replicas=6', 'initialMembers=6');
     expect(settingsIn(manifestsIn(text))).toMatchObject({ replicas: 3 });
     expect(template('replicationFactor=5', 'tables=own')).toContain('needs shared tables');
-    expect(template('replicationFactor=3', 'form=flat')).toContain('needs shared tables');
   });
 
   it('passes the leader zones to the nodes, unless the nodes have no zones', () => {

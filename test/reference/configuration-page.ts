@@ -123,7 +123,6 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   METAD_TABLES: {
     meaning:
       'Chooses the default of `DATABASE_SCHEMA`. `shared`: the nodes write one schema together. `own`: each node has its own schema, for nodes with separate databases.',
-    otherwise: '`shared`, or `own` with `METAD_FORM=flat`',
   },
   METAD_WHOLE_READS: {
     meaning:
@@ -131,7 +130,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_FORM: {
     meaning:
-      'Form of the answers about the built-in kinds. `flat` serves programs written against release 0.1: fields also appear beside `data`, and resource ids, positions, rule ids and SQL names are those of that release. Use the same value on every node.',
+      'Accepts only `nested`, which has no effect. A node refuses to start with [`flat`](upgrading.md#the-flat-form).',
   },
   METAD_HTTP_HOST: {
     meaning:

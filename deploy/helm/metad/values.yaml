@@ -90,12 +90,8 @@ databaseCa: { secret: '', configMap: '', key: ca.crt }
 extraCa: { secret: '', configMap: '', key: ca.crt }
 
 # `shared` uses one PostgreSQL schema for the cluster, and `own` uses one per node. With `none` there
-# is no database, and only look-ups by key are served. If empty, `form` decides: `shared` for `nested`
-# and `own` for `flat`.
-tables: ''
-
-# Form of the answers (METAD_FORM). `flat` serves programs written against release 0.1.
-form: nested
+# is no database, and only look-ups by key are served.
+tables: shared
 
 # Pod label that holds the pod's zone. A partition's voters are spread over the zones. Kubernetes
 # 1.35 and later copy this label from the machine. On earlier versions, or if this value is empty,

@@ -67,9 +67,8 @@ describe('the configuration', () => {
     expect(reasonsOf({ ...least, METAD_REPLICAS: '4' })).toEqual([
       'METAD_REPLICAS must be all, 3 or 5',
     ]);
-    for (const own of [{ METAD_TABLES: 'own' }, { METAD_FORM: 'flat' }]) {
-      expect(faultsOf({ ...least, ...own, METAD_REPLICAS: '3' })).toEqual(['METAD_REPLICAS']);
-    }
+    const own = { ...least, METAD_TABLES: 'own', METAD_REPLICAS: '3' };
+    expect(faultsOf(own)).toEqual(['METAD_REPLICAS']);
   });
 
   it('rejects an election timeout that a single late heartbeat would reach', () => {
@@ -154,10 +153,11 @@ describe('the configuration', () => {
     expect(database).toEqual({ url, schema: 'metad_rack_7' });
   });
 
-  it('gives each node its own schema in the flat form, unless METAD_TABLES is set', () => {
-    const given = { ...least, METAD_NODE: 'n1', DATABASE_URL: 'postgres://db', METAD_FORM: 'flat' };
-    expect(readConfiguration(given).database?.schema).toBe('metad_n1');
-    expect(readConfiguration({ ...given, METAD_TABLES: 'shared' }).database?.schema).toBe('metad');
+  it('refuses the flat form with the upgrade step, and accepts the nested one', () => {
+    expect(reasonsOf({ ...least, METAD_FORM: 'flat' })).toEqual([
+      expect.stringMatching(/^METAD_FORM .*remove METAD_FORM.* METAD_TABLES=own /),
+    ]);
+    expect(readConfiguration({ ...least, METAD_FORM: 'nested' })).toEqual(readConfiguration(least));
   });
 
   it('reads an archive retention as milliseconds', () => {

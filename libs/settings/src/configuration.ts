@@ -65,6 +65,12 @@ const archive = z.union([z.enum(['keep', 'off']), durationSchema], {
   error: 'must be keep, off or a duration such as 30d',
 });
 
+/** A node that ignored `METAD_FORM=flat` would change its answers and its schema without notice. */
+const FLAT_FORM_REFUSAL =
+  'must be "nested" or unset, because the flat form no longer exists. Port the programs that need ' +
+  'it and remove METAD_FORM. To keep the schemas that the flat form used by default, set ' +
+  'METAD_TABLES=own (see docs/reference/upgrading.md#the-flat-form)';
+
 /**
  * The validation schema and default value of each environment variable. Empty variables are treated
  * as unset before validation.
@@ -103,9 +109,9 @@ export const environmentSchema = z.object({
     .string()
     .regex(/^[a-z_][a-z0-9_]{0,62}$/, 'must be a plain lower-case SQL identifier')
     .optional(),
-  METAD_TABLES: z.enum(['own', 'shared'], { error: 'must be "own" or "shared"' }).optional(),
+  METAD_TABLES: z.enum(['own', 'shared'], { error: 'must be "own" or "shared"' }).default('shared'),
   METAD_WHOLE_READS: onOrOff.default('on'),
-  METAD_FORM: z.enum(['nested'], { error: 'flat is gone; see Upgrading' }).default('nested'),
+  METAD_FORM: z.enum(['nested'], { error: FLAT_FORM_REFUSAL }).optional(),
   METAD_HTTP_HOST: z.string().default('127.0.0.1'),
   METAD_HTTP_PORT: integer(0, 65_535).default(8080),
   METAD_PROBE_PORT: integer(0, 65_535).optional(),
@@ -285,7 +291,7 @@ function* findConflicts(env: Partial<Environment>): Generator<ConfigurationProbl
     const reason = `must be at least three heartbeats (METAD_HEARTBEAT_MS is ${heartbeat})`;
     yield problemOf('METAD_ELECTION_MS', reason);
   }
-  if (typeof env.METAD_REPLICAS === 'number' && tableSharing(env) === 'own') {
+  if (typeof env.METAD_REPLICAS === 'number' && env.METAD_TABLES === 'own') {
     const reason =
       "needs METAD_TABLES=shared, because a node's own tables would lack the partitions that " +
       'the node does not hold (replicas-need-shared-tables)';
@@ -333,13 +339,6 @@ const isUnder = (subject: string, prefix: string): boolean =>
   `${subject}.`.startsWith(`${prefix}.`);
 
 /**
- * Returns whether the nodes share their SQL tables. With `METAD_FORM=flat`, each node has its own
- * tables by default, because programs of release 0.1 query the schema `metad_<node>`.
- */
-export const tableSharing = (env: Partial<Environment>): 'own' | 'shared' =>
-  env.METAD_TABLES ?? 'shared';
-
-/**
  * Returns the default PostgreSQL schema: one for the whole cluster if tables are shared, or else
  * one per node.
  */
@@ -360,7 +359,7 @@ const locationOf = (env: Environment) => ({
 
 function toConfiguration(env: Environment) {
   const place = locationOf(env);
-  const schema = env.DATABASE_SCHEMA ?? defaultDatabaseSchema(tableSharing(env), place.node);
+  const schema = env.DATABASE_SCHEMA ?? defaultDatabaseSchema(env.METAD_TABLES, place.node);
   return {
     ...place,
     guardsFounding: env.METAD_FOUNDING_GUARD === 'on',
@@ -371,7 +370,7 @@ function toConfiguration(env: Environment) {
     gatheredNamespaces: env.METAD_GATHERED_NAMESPACES ?? null,
     /** The replication factor of a new cluster. An existing cluster stores its own factor. */
     replicas: env.METAD_REPLICAS,
-    tables: tableSharing(env),
+    tables: env.METAD_TABLES,
     nats: natsSettings(env),
     buckets: { nats: bucketNatsSettings(env), domain: env.METAD_BUCKET_DOMAIN ?? null },
     database: databaseOf(env, schema),

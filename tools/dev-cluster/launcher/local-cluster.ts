@@ -8,7 +8,6 @@ import { prepareFieldKeysFile } from './field-keys-file.js';
 import type { BrokerAndDatabase } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import type { LogLine } from '@metad/foundation';
-import { parseEnvironmentVariables, tableSharing } from '@metad/settings/configuration.js';
 import { SECRET_FILE_VARIABLES } from '@metad/settings/secrets.js';
 import { NodeProcess, type NodeProcessExitStatus, type NodeLaunchConfig } from './node-process.js';
 
@@ -201,12 +200,10 @@ export class LocalCluster {
       NATS_URL: given.infrastructure.natsUrl,
       DATABASE_URL: given.infrastructure.databaseUrl,
     };
-    const { DATABASE_SCHEMA: schema, METAD_FORM: form } = given.env;
+    const { DATABASE_SCHEMA: schema, METAD_TABLES: tables } = given.env;
     const { replicas, gatheredNamespaces } = this.options;
     if (gatheredNamespaces !== null) own['METAD_GATHERED_NAMESPACES'] = gatheredNamespaces;
     if (replicas !== 'all' || given.env['METAD_REPLICAS']) own['METAD_REPLICAS'] = replicas;
-    if (form) own['METAD_FORM'] = form;
-    const tables = tableSharing(parseEnvironmentVariables(given.env).values);
     if (schema && tables === 'own') own['DATABASE_SCHEMA'] = `${schema}_${name}`;
     const lines = Object.entries(own).map(([key, value]) => `${key}=${JSON.stringify(value)}`);
     writeFileSync(this.envFile(name), `${lines.join('\n')}\n`, { mode: 0o600 });

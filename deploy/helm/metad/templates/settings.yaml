@@ -23,11 +23,10 @@ NATS_TLS_CA: /etc/metad-tls/ca.crt
 METAD_FIELD_KEYS_FILE: /etc/metad-field-keys/field-keys
 {{- end }}
 METAD_INBOX_PREFIX: '_INBOX.{namespace}'
-{{- $isFlat := eq (.Values.form | default "nested") "flat" }}
-{{- if $isFlat }}
-METAD_FORM: flat
+{{- if eq (.Values.form | default "nested") "flat" }}
+{{- fail "the flat form no longer exists: port the programs that need it and remove `form`. To keep the schemas that the flat form used by default, set `tables` to own" }}
 {{- end }}
-{{- $tables := .Values.tables | default (ternary "own" "shared" $isFlat) }}
+{{- $tables := .Values.tables | default "shared" }}
 {{- if ne $tables "none" }}
 METAD_TABLES: {{ $tables }}
 {{- end }}
