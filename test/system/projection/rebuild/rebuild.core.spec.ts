@@ -548,7 +548,7 @@ describe('a switch', () => {
     const run = await processor.exclusive(async () => jest.spyOn(model.database, 'run'));
     const texts = await processor.exclusive(async () => run.mock.calls.map(([{ text }]) => text));
     // The processor also checks the live versions once per second.
-    expect(texts.filter((text) => !text.includes("v.state = 'live'"))).toHaveLength(3);
+    expect(texts.filter((text) => !text.includes("v.state = 'live'"))).toHaveLength(2);
   });
 });
 
