@@ -18,6 +18,10 @@ const FIRST_RELEASE_MIGRATION = 'Records1790000000002';
 
 const PROJECTION_VIEWS = ['tenant', 'resource', 'service_instance', 'shard', 'route', 'history'];
 const VIEWS = [...PROJECTION_VIEWS, 'checkpoint'];
+/** The view that is now called `instance`. */
+const RENAMED_VIEW = 'service_instance';
+/** The columns of `history` that had other values in release 0.1, such as a resource's short id. */
+export const CHANGED_HISTORY_COLUMNS = ['record_id', 'version', 'data', 'record'];
 const BOOKKEEPING_TABLES = [
   'audit',
   'projection_checkpoint',
@@ -147,6 +151,7 @@ async function moveObjects(
  * Lists users' views that read any of the relations `oids`. Call it before the relations move, so
  * that the definitions contain the names that the new relations will have. A versioned table such
  * as `resource_v1` has no successor with the same columns, so a view of one cannot be redefined.
+ * Neither can a view of `CHANGED_HISTORY_COLUMNS`, whose results would change without an error.
  */
 function findDependentViews(
   session: SqlSession,
@@ -155,17 +160,20 @@ function findDependentViews(
   return select<DependentView>(
     session,
     `SELECT v.oid::regclass::text AS name,
-        CASE WHEN v.relkind = 'v' AND NOT bool_or(source.relname ~ $2) THEN
+        CASE WHEN v.relkind = 'v' AND NOT bool_or(source.relname ~ $2
+            OR source.relname = 'history' AND coalesce(attname = ANY($3), false)) THEN
           format('CREATE OR REPLACE VIEW %s %s AS %s', v.oid::regclass,
             'WITH (' || array_to_string(v.reloptions, ', ') || ')', pg_get_viewdef(v.oid))
         END AS redefinition
       FROM pg_depend d JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid
         JOIN pg_class v ON v.oid = r.ev_class
         JOIN pg_class source ON d.refclassid = 'pg_class'::regclass AND source.oid = d.refobjid
+        LEFT JOIN pg_attribute ON attrelid = source.oid AND attnum = d.refobjsubid
       WHERE source.oid = ANY($1::oid[]) AND v.oid <> ALL($1::oid[])
       GROUP BY v.oid, v.relkind, v.reloptions ORDER BY 1`,
     oids,
     VERSIONED_TABLE_PATTERN,
+    CHANGED_HISTORY_COLUMNS,
   );
 }
 
@@ -187,7 +195,7 @@ async function redirect(session: SqlSession, { redefinition }: DependentView): P
 }
 
 /**
- * Grants SELECT on each new relation to the roles that could read the old relation of that name.
+ * Grants SELECT on each new relation to the roles that could read its predecessor.
  *
  * A role that may read `checkpoint` is given all views by the SQL function `share_views`. The
  * privilege on `checkpoint` is therefore copied only for roles that could read all views. Returns
@@ -210,8 +218,9 @@ async function copyReadPrivileges(
   for (const { grantee, names } of readers) {
     const mayReadAll = PROJECTION_VIEWS.every((view) => names.includes(view));
     for (const name of names) {
+      const successor = quoteIdentifier(name === RENAMED_VIEW ? 'instance' : name);
       if (name === 'checkpoint' && !mayReadAll) withoutCheckpoint.push(grantee);
-      else await session.run({ text: `GRANT SELECT ON ${quoteIdentifier(name)} TO ${grantee}` });
+      else await session.run({ text: `GRANT SELECT ON ${successor} TO ${grantee}` });
     }
   }
   await session.run({ text: 'SELECT share_views()' });

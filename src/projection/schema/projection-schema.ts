@@ -19,6 +19,7 @@ import type { QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import { isFirstReleaseSchema } from '../first-release/first-release-schema.js';
 import { upgradeFirstReleaseSchema } from '../first-release/first-release-upgrade.js';
+import { replaceFlatViews } from '../first-release/flat-views.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
 /**
@@ -152,7 +153,7 @@ export async function migrateProjectionSchema(
       if (await isFirstReleaseSchema(session))
         return upgradeFirstReleaseSchema(session, schema, runMigrations);
       await runMigrations();
-      return [];
+      return replaceFlatViews(session, schema);
     };
     const warnings = await migrate().catch(async (error: unknown) => {
       if (!isLockTimeout(error)) throw error;

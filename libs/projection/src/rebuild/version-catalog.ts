@@ -207,6 +207,17 @@ async function openLive(
   return isSame ? new ProjectionVersion(definition, version) : faulty(definition, version, CHANGED);
 }
 
+/** Creates a projection's views over its live tables, which may have an older declaration. */
+export async function createLiveViews(
+  session: SqlSession,
+  definition: ProjectionDefinition,
+): Promise<void> {
+  const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
+  const live = await catalog.findOneByOrFail({ projection: definition.name, state: 'live' });
+  for (const table of await listTablesAsShown(session, definition))
+    await extendView(session, table, live.version, heldColumns(live.shape, table));
+}
+
 /** Returns the columns that a table has according to `shape`, a version's stored declaration. */
 const heldColumns = (shape: string, table: ProjectionTableDefinition): readonly Column[] =>
   (

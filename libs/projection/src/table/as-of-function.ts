@@ -19,8 +19,7 @@ export function createPointInTimeFunctionSql(
   columns: readonly string[],
   schema: string,
 ): string {
-  const available = [...shape.columns, ...(shape.view?.columns?.computed ?? [])];
-  const cells = new Map(available.map((column) => [column.name, column]));
+  const cells = new Map(shape.columns.map((column) => [column.name, column]));
   const cell = (name: string): string => {
     const { past: declared, pastOverride, pastCondition, type } = cells.get(name) ?? {};
     const past = pastOverride?.() ?? declared;

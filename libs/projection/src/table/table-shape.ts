@@ -131,11 +131,6 @@ export interface ProjectionTableDefinition {
   readonly view?: {
     select(table: string): string;
     readonly about: Readonly<Record<string, string>>;
-    /**
-     * The names of the view's columns in order, and the definitions of computed columns for `_as_of`.
-     * Required if the view omits a column of the table, or if `recordsOf` is set.
-     */
-    readonly columns?: { readonly names: readonly string[]; readonly computed: readonly Column[] };
   };
   /** Returns statements that create further views and functions over the live table in `schema`. */
   readonly further?: (table: string, schema: string) => readonly string[];

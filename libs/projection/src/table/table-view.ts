@@ -209,25 +209,37 @@ async function recreateView(
   define: () => Promise<void>,
 ): Promise<void> {
   const view = quoteIdentifier(name);
-  const { rows: grants } = await session.run<{ readonly text: string }>({
-    text: `SELECT format('GRANT SELECT %s ON %s TO %s %s', target, $1::text,
-        CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
-        CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END) AS text
-      FROM (SELECT '' AS target, relacl AS acl FROM pg_class WHERE oid = to_regclass($1::text)
-        UNION ALL SELECT format('(%I)', attname), attacl FROM pg_attribute
-          WHERE attrelid = to_regclass($1::text) AND attname = ANY($2)) granted, aclexplode(acl)
-      WHERE privilege_type = 'SELECT'`,
-    values: [view, columns],
-  });
+  const grants = await listGrantsOfView(session, name, columns);
   await runTogether(session, [
     ...(rowFunction === undefined ? [] : [`DROP FUNCTION IF EXISTS ${rowFunction}`]),
     `DROP VIEW ${view}`,
   ]);
   await define();
-  await runTogether(
-    session,
-    grants.map(({ text }) => text),
-  );
+  await runTogether(session, grants);
+}
+
+/**
+ * Returns the statements that let the readers of a view, or of its `columns`, read the view
+ * `target` in the same way. The view's owner counts as a reader.
+ */
+export async function listGrantsOfView(
+  session: SqlSession,
+  name: string,
+  columns: readonly string[],
+  target = name,
+): Promise<readonly string[]> {
+  const { rows } = await session.run<{ readonly text: string }>({
+    text: `SELECT format('GRANT SELECT %s ON %s TO %s %s', target, $3::text,
+        CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
+        CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END) AS text
+      FROM (SELECT '' AS target, coalesce(relacl, acldefault('r', relowner)) AS acl
+          FROM pg_class WHERE oid = to_regclass($1::text)
+        UNION ALL SELECT format('(%I)', attname), attacl FROM pg_attribute
+          WHERE attrelid = to_regclass($1::text) AND attname = ANY($2)) granted, aclexplode(acl)
+      WHERE privilege_type = 'SELECT'`,
+    values: [quoteIdentifier(name), columns, quoteIdentifier(target)],
+  });
+  return rows.map(({ text }) => text);
 }
 
 /**
@@ -274,7 +286,6 @@ const viewedColumns = ({ columns, writes }: ProjectionTableDefinition): readonly
 
 /** Returns the view's column names in order. Existing columns keep their positions. */
 function columnsOf(shape: ProjectionTableDefinition, shown: readonly string[]): readonly string[] {
-  if (shape.view?.columns) return shape.view.columns.names;
   const names = viewedColumns(shape).map(({ name }) => name);
   return [...new Set([...shown.filter((name) => names.includes(name)), ...names])];
 }
@@ -343,11 +354,10 @@ function commentsOf(shape: ProjectionTableDefinition): readonly string[] {
   const view = quoteIdentifier(shape.name);
   const comments = viewedColumns(shape).map(({ name, about }) => [name, about] as const);
   const columns = { ...Object.fromEntries(comments), ...shape.view?.about };
-  const names = shape.view?.columns?.names;
   return [
     `COMMENT ON VIEW ${view} IS ${literal(shape.about)}`,
     ...Object.entries(columns).flatMap(([column, about]) =>
-      about === undefined || names?.includes(column) === false
+      about === undefined
         ? []
         : [`COMMENT ON COLUMN ${view}.${quoteIdentifier(column)} IS ${literal(about)}`],
     ),
