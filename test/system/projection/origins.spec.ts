@@ -1,9 +1,8 @@
-// @covers libs/projection/src/rebuild src/projection/history src/compat/sql
+// @covers libs/projection/src/rebuild src/projection/history
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import pg from 'pg';
 import { CHANGES_WITH_ORIGINS } from '../../../libs/kinds/src/queries/search/origin-columns.js';
-import { withFlatViews } from '../../../src/compat/sql/flat-tables.js';
 import { followFeatureLevel } from '../../../src/projection/history/stored-origin.js';
 import { generateSchemaSetupScript } from '../../../src/projection/schema/schema-script.js';
 import { eventually } from '../../fixtures/eventually.js';
@@ -162,22 +161,6 @@ describe('the views of the history', () => {
     await node.proven();
     expect((await historyOf())[1]).toMatchObject(origin);
   });
-
-  it('keep the columns and values of release 0.1 in the flat form', async () => {
-    await begin({}, withFlatViews(allDefinitions()));
-    const resource = assigned('acme', 'db', 'node-1', { type: 'disk' });
-    append(resource);
-    append({ ...resource, origin });
-    await node.proven();
-    const [plain, withOrigin] = await node.sql(
-      `SELECT * FROM history WHERE kind = 'resource' ORDER BY version`,
-    );
-    expect(Object.keys(withOrigin)).not.toContain('intent');
-    expect(withOrigin.data).toEqual(plain.data);
-    expect(await node.sql('SELECT intent FROM change WHERE intent IS NOT NULL')).toEqual([
-      { intent },
-    ]);
-  });
 });
 
 describe('a restore', () => {
@@ -239,7 +222,11 @@ it("names the owner's script if the role owns no views, and continues after it",
       await generateSchemaSetupScript(atLevel, { ...options, upgrade: true }),
     );
   };
-  await expect(upgrade(withFlatViews(allDefinitions()))).rejects.toThrow('METAD_FORM');
+  const revised = allDefinitions().map((definition) => ({
+    ...definition,
+    tables: definition.tables.map((table) => ({ ...table, revision: 99 })),
+  }));
+  await expect(upgrade(revised)).rejects.toThrow('has another declaration');
   await upgrade(allDefinitions());
   await upgrade(allDefinitions());
   expect(await node.projections.findLevelObstacle(10)).toBeNull();

@@ -1,8 +1,7 @@
-// @covers libs/projection/src/rebuild libs/projection/src/table src/compat/sql
+// @covers libs/projection/src/rebuild libs/projection/src/table
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { findViewDefects } from '@metad/projection';
-import { withFlatViews } from '../../../../src/compat/sql/flat-tables.js';
 import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
 import { applyTestKind } from '../../../../src/consensus/kinds/testing/applied.js';
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
@@ -14,7 +13,6 @@ import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-data
 // A verification checks everything between the log and a reader: rows, checkpoints and views.
 
 const one = asPartitionId(1);
-const FLAT = { definitions: withFlatViews(allDefinitions()) };
 
 let database: TestDatabase;
 let node: ProjectedNode;
@@ -219,15 +217,13 @@ describe('the views', () => {
   }
 
   it.each([
-    ['resource', 'resource', 'nested'],
-    ['history', 'history', 'nested'],
-    ['change', 'history', 'nested'],
-    ['pool', 'pool', 'nested'],
-    ['resource', 'resource', 'flat'],
-    ['history', 'history', 'flat'],
-  ])('include %s, if it reads a replaced table of %s in the %s form', async (view, name, form) => {
+    ['resource', 'resource'],
+    ['history', 'history'],
+    ['change', 'history'],
+    ['pool', 'pool'],
+  ])('include %s, if it reads a replaced table of %s', async (view, name) => {
     const kinds = new KnownKinds();
-    await begin({ kinds, ...(form === 'flat' && FLAT) });
+    await begin({ kinds });
     await apply(kinds, pool());
     const saved = await definitionOf(view);
     await rebuild(name);
@@ -278,18 +274,6 @@ describe('the views', () => {
     await node.sql(damage(await definitionOf('resource')));
     await expectReportedAndRepaired(name, defect);
     expect(await node.sql('SELECT FROM resource_as_of(now()) LIMIT 1')).toHaveLength(1);
-  });
-
-  it('include service_instance in the flat form, unless a kind has that name', async () => {
-    const kinds = new KnownKinds();
-    await begin({ kinds, ...FLAT });
-    const text = await definitionOf('service_instance');
-    await node.sql(`CREATE OR REPLACE VIEW service_instance AS ${text} WHERE port > 1`);
-    await expectReportedAndRepaired('instance', 'the view service_instance has been redefined');
-    await apply(kinds, pool({}, { kind: 'service-instance' }));
-    await rebuild('instance');
-    await node.proven();
-    expect(await node.sql('SELECT size FROM service_instance')).toEqual([]);
   });
 
   it('have no defect during rebuilds, rollbacks and changes of a kind', async () => {
