@@ -15,13 +15,17 @@ const AREAS: Readonly<Record<string, readonly string[]>> = {
   clients: ['client', 'go'],
   tools: ['cli', 'deploy', 'docs', 'packages', 'dev-cluster', 'demo'],
   operations: ['admin', 'backup'],
-  releases: ['releases', 'compat'],
+  releases: ['releases'],
 };
+
+/** The suites of these folders build a release, so they belong to the part `releases` too. */
+const RELEASE_FOLDERS = ['test/system/backup/migrate/', 'test/system/projection/first-release/'];
 
 /** A suite that boots machines is a part of its own, which has the suite's name. */
 export function partOf(suite: Suite): string {
   if (bootsMachines(suite)) return basename(suite.path, '.machine.spec.ts');
   if (suite.path.startsWith('examples/')) return 'clients';
+  if (RELEASE_FOLDERS.some((folder) => suite.path.startsWith(folder))) return 'releases';
   const [area = ''] = foldersOf(suite.path);
   return Object.keys(AREAS).find((part) => AREAS[part]?.includes(area)) ?? 'cluster';
 }

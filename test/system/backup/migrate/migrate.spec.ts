@@ -11,17 +11,20 @@ import {
   type FirstReleaseSource,
   type SourceEntry,
 } from '@metad/backup/migrate/source/index.js';
-import { stateOf } from '../../compatibility/first-release-directory.js';
-import { eventually } from '../../fixtures/eventually.js';
-import { storeFirstReleaseData, type FirstReleaseData } from '../../fixtures/first-release-data.js';
-import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
-import { LayoutChange } from '../../fixtures/cluster/layout-change.js';
-import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
-import { DEFAULT_LAYOUT } from '../../fixtures/cluster/test-node.js';
-import { execute, openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
+import { stateOf } from '../../../compatibility/first-release-directory.js';
+import { eventually } from '../../../fixtures/eventually.js';
+import {
+  storeFirstReleaseData,
+  type FirstReleaseData,
+} from '../../../fixtures/first-release-data.js';
+import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
+import { LayoutChange } from '../../../fixtures/cluster/layout-change.js';
+import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
+import { DEFAULT_LAYOUT } from '../../../fixtures/cluster/test-node.js';
+import { execute, openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 
-const MAIN = join(import.meta.dirname, '../../../dist/src/main.js');
-const KILLER = join(import.meta.dirname, '../../fixtures/kill-before-rename.mjs');
+const MAIN = join(import.meta.dirname, '../../../../dist/src/main.js');
+const KILLER = join(import.meta.dirname, '../../../fixtures/kill-before-rename.mjs');
 const members = ['n1', 'n2', 'n3'];
 
 let whole: FirstReleaseData;

@@ -9,8 +9,8 @@ import { migrate } from '@metad/backup/migrate/migrate.js';
 import type { FirstReleaseSource } from '@metad/backup/migrate/source/index.js';
 import type { PartitionHistory } from '@metad/backup/migrate/source/partition-history.js';
 import { replayPartition } from '@metad/backup/migrate/source/replay-partition.js';
-import { randomLog } from '../../fixtures/first-release-log.js';
-import { testSeed } from '../../fixtures/share.js';
+import { randomLog } from '../../../fixtures/first-release-log.js';
+import { testSeed } from '../../../fixtures/share.js';
 
 const dayMs = 24 * 3_600_000;
 

@@ -10,17 +10,22 @@ import {
 import {
   FIRST_RELEASE_DIRECTORIES,
   goldenPath,
-} from '../../compatibility/first-release-directory.js';
-import { copyGoldenDirectory } from '../../compatibility/golden-disk.js';
+} from '../../../compatibility/first-release-directory.js';
+import { copyGoldenDirectory } from '../../../compatibility/golden-disk.js';
 import {
   copyDirectories,
   firstRelease,
   storeFirstReleaseData,
   type FirstReleaseData,
-} from '../../fixtures/first-release-data.js';
-import { describeWith } from '../../fixtures/needs.js';
-import { buildRelease, buildTimeoutMs, missingHistory, releases } from '../../fixtures/releases.js';
-import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+} from '../../../fixtures/first-release-data.js';
+import { describeWith } from '../../../fixtures/needs.js';
+import {
+  buildRelease,
+  buildTimeoutMs,
+  missingHistory,
+  releases,
+} from '../../../fixtures/releases.js';
+import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 
 const segmentBytes = 64 * 1024 * 1024;
 const firstSegment = 'log/000000000001.log';

@@ -23,15 +23,15 @@ import { readStamps } from '@metad/backup/migrate/source/storage/directory-stamp
 import { LogFolder } from '@metad/backup/migrate/source/storage/log-folder.js';
 import { LogRecovery } from '@metad/backup/migrate/source/storage/log-recovery.js';
 import { readSnapshotFile } from '@metad/backup/migrate/source/storage/snapshot-file.js';
-import { encodeEntry, randomLog } from '../../fixtures/first-release-log.js';
-import { describeWith } from '../../fixtures/needs.js';
+import { encodeEntry, randomLog } from '../../../fixtures/first-release-log.js';
+import { describeWith } from '../../../fixtures/needs.js';
 import {
   buildRelease,
   buildTimeoutMs,
   firstRelease,
   missingHistory,
-} from '../../fixtures/releases.js';
-import { testSeed } from '../../fixtures/share.js';
+} from '../../../fixtures/releases.js';
+import { testSeed } from '../../../fixtures/share.js';
 
 const rounds = Number(process.env['METAD_READER_ROUNDS'] ?? 1);
 const seeds = Array.from({ length: rounds }, (_, round) => testSeed + round);
