@@ -10,8 +10,7 @@ const RESOURCE_COMMANDS = new Set<unknown>(Object.keys(resourceKindDeclaration.c
  * `expect` and in the steps of a batch or transaction. Returns the same object if nothing is
  * renamed. The request need not be valid.
  *
- * The server renames a request before it is logged, so a retry is recognised under either name.
- * The migration must rename the commands that it carries over with the same function.
+ * A program that repeats such a command with the current name then gets its first outcome.
  */
 export function toCurrentCommand<Request extends CommandFields>(
   command: unknown,
@@ -47,7 +46,7 @@ function renameInCommand<Request extends CommandFields>(
 
 /**
  * Renames an object's property `kind` to `type`. An object in which the two properties have
- * different values is returned unchanged, so that validation rejects `kind`.
+ * different values is returned unchanged.
  */
 export function renameKindToType(fields: unknown): unknown {
   if (!isObject(fields) || fields['kind'] === undefined) return fields;

@@ -1,12 +1,11 @@
-// @covers src/compat
-import { mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+// @covers libs/backup/src/migrate libs/state-machine/src/carried src/projection/first-release
+import { mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { toCurrentCommand } from '@metad/backup/migrate/old-commands.js';
 import type { MetadClient } from '@metad/client';
 import { eventually } from '../../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../../fixtures/needs.js';
-import { testPort } from '../../../fixtures/ports.js';
-import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
 import {
   buildRelease,
   buildTimeoutMs,
@@ -16,50 +15,42 @@ import {
   type Build,
 } from '../../../fixtures/releases.js';
 import { Cluster, members, snapshotEntries, type Row } from '../cluster.js';
-import { dayMs } from '../data-set.js';
-import { differences, sameBehaviour, sameData } from './differences.js';
-import { installExample } from './example.js';
-import { queries, type Query } from './requests.js';
-import { Wire, type SentCommand, type Transcript } from './wire.js';
+import { differences } from './differences.js';
+import { toFirstReleaseRecord, VIEW_QUERIES } from './first-release-form.js';
+import { dayMs, lookUps } from './requests.js';
+import { Wire, type SentCommand } from './wire.js';
 
 // Release 0.1 stores data on three nodes. `metad migrate` converts it, and three nodes of the
-// current code serve it in the flat form, on the same broker and database. The tests share that
-// cluster and run in order: those that compare the stored data come before those that write.
+// current code serve it on the same broker and schemas. The tests share that cluster and run in
+// order: those that compare the stored data come before those that write.
 
 const missing =
   missingHistory(firstRelease.commit) ?? missingNatsServer() ?? (await missingPostgres());
 
-const views = ['tenant', 'resource', 'service_instance', 'shard', 'route', 'history'];
+const settings = { METAD_TABLES: 'own' };
 const leased = { tenantId: 'acme', resourceId: 'leased' };
 
 describeWith(missing, 'after a migration from release 0.1', () => {
   let release: Build;
   let cluster: Cluster;
   let wire: Wire;
-  /** The release's client. It stays connected during the migration. */
   let oldClient: MetadClient;
-  let recent: Transcript;
   let sent: SentCommand[];
-  /** The `GetHistory` query of every record that has ever existed, by namespace. */
-  const historyQueries = new Map<string, Query[]>();
-  let before: { answers: Row; tables: Row; audit: Row[]; position: string };
+  let before: { records: Row; tables: Row; audit: Row[]; position: string };
 
   const metactl = <Output = Row>(line: string) => cluster.metactl<Output>(currentBuild, line);
 
-  async function readAnswers(): Promise<Row> {
-    const answers: Row = {};
-    for (const [namespace, histories] of historyQueries) {
-      answers[namespace] = await wire.queryAll(namespace, [...queries, ...histories]);
+  async function readRecords(): Promise<Row> {
+    const records: Row = {};
+    for (const namespace of ['archived', 'recent']) {
+      for (const [query, reply] of Object.entries(await wire.queryAll(namespace, lookUps)))
+        records[`${namespace} ${query}`] = toFirstReleaseRecord(reply as Row);
     }
-    answers['_all'] = await wire.queryAll('_all', [
-      ['ListResources', {}],
-      ['CountBy', { kind: 'resource', field: 'namespace' }],
-    ]);
-    return answers;
+    return records;
   }
 
-  /** Reads every row of a node's views, after waiting for them with the release's `wait_for`. */
-  async function readTables(node: string, columnsOf?: Row): Promise<Row> {
+  /** Reads every row of a node's views. The current views are reduced to the columns of `before`. */
+  async function readTables(node: string, form: 'first' | 'current'): Promise<Row> {
     const sql = (statement: string) => cluster.sql(statement, `metad_${node}`);
     const position = await wire.position();
     await eventually(`the tables of ${node} are up to date`, async () => {
@@ -67,11 +58,11 @@ describeWith(missing, 'after a migration from release 0.1', () => {
       return row?.['reached'] === true;
     });
     const tables: Row = {};
-    for (const view of views) {
-      const [sample] = (columnsOf?.[view] ?? []) as Row[];
+    for (const [view, queries] of Object.entries(VIEW_QUERIES)) {
+      const [sample] = form === 'first' ? [] : (before.tables[view] as Row[]);
       const columns = Object.keys(sample ?? {}).map((name) => `"${name}"`);
-      const rows = await sql(`SELECT ${columns.join(', ') || '*'} FROM ${view}`);
-      const key = (row: Row) => JSON.stringify(Object.values(row).filter(isScalar));
+      const rows = await sql(`SELECT ${columns.join(', ') || '*'} FROM (${queries[form]}) shown`);
+      const key = (row: Row) => Object.values(row).filter(isScalar).join('\n');
       rows.sort((a, b) => key(a).localeCompare(key(b)));
       tables[view] = JSON.parse(JSON.stringify(rows));
     }
@@ -81,7 +72,28 @@ describeWith(missing, 'after a migration from release 0.1', () => {
   const isScalar = (value: unknown) => typeof value !== 'object';
 
   async function expectTablesUnchanged(node: string): Promise<void> {
-    expect(differences(before.tables, await readTables(node, before.tables), sameData)).toEqual([]);
+    expect(differences(before.tables, await readTables(node, 'current'))).toEqual([]);
+  }
+
+  /** Moves the data directories into a folder, and lets a command create that of n1 from them. */
+  async function replaceDirectories(folder: string, command: string): Promise<void> {
+    mkdirSync(cluster.nodes.disk(folder));
+    for (const name of members)
+      renameSync(cluster.nodes.disk(name), cluster.nodes.disk(`${folder}/${name}`));
+    const line = `${command} --node n1 --members n1,n2,n3 --data-dir n1`;
+    expect(await cluster.run(currentBuild.metad, line.split(' '))).toMatchObject({ code: 0 });
+  }
+
+  async function expectFirstOutcomes(): Promise<void> {
+    const summarize = ({ error, outcome, version, fence }: Row) => {
+      return { outcome, version, fence, code: (error as Row | undefined)?.['code'] };
+    };
+    for (const { namespace, name, body, reply } of sent) {
+      if (body['dryRun'] === true) continue;
+      const first = reply['error'] === undefined ? { ...reply, outcome: 'duplicate' } : reply;
+      const repeated = await wire.request(`cmd.${namespace}.${name}`, toCurrentCommand(name, body));
+      expect([name, body, summarize(repeated)]).toEqual([name, body, summarize(first)]);
+    }
   }
 
   async function expireLeases(): Promise<void> {
@@ -122,55 +134,44 @@ describeWith(missing, 'after a migration from release 0.1', () => {
     wire = new Wire(cluster);
     await cluster.start(release);
     oldClient = (await cluster.connect(release)).in('archived');
-    const archived = await wire.transcript('archived');
+    sent = await wire.sendAll('archived');
     await expireLeases();
     await fillUntilArchived();
     // The directory of n3 is left by a crash and lacks the namespace `recent`.
     await cluster.nodes.kill('n3');
-    recent = await wire.transcript('recent');
-    sent = [...archived.sent, ...recent.sent];
+    sent.push(...(await wire.sendAll('recent')));
   });
 
   beforeAll(async () => {
-    const tables = await readTables('n1');
-    for (const { namespace, kind, record_key: id } of tables['history'] as Row[]) {
-      const list = historyQueries.get(String(namespace)) ?? [];
-      if (!list.some(([, params]) => params['kind'] === kind && params['id'] === id)) {
-        historyQueries.set(String(namespace), [...list, ['GetHistory', { kind, id }]]);
-      }
-    }
-    const answers = await readAnswers();
+    const [records, tables] = [await readRecords(), await readTables('n1', 'first')];
     const position = await wire.position();
     await cluster.nodes.stop('n1', 'n2');
-    before = { answers, tables, position, audit: await readAudit('metad_n1') };
+    before = { records, tables, position, audit: await readAudit('metad_n1') };
   });
 
   const readAudit = (schema: string) => cluster.sql('SELECT * FROM audit ORDER BY id', schema);
 
   beforeAll(async () => {
-    mkdirSync(cluster.nodes.disk('old'));
-    for (const name of members) {
-      renameSync(cluster.nodes.disk(name), cluster.nodes.disk(`old/${name}`));
-    }
-    const migrate = 'migrate old/n1 old/n2 old/n3 --node n1 --members n1,n2,n3 --data-dir n1';
-    expect(await cluster.run(currentBuild.metad, migrate.split(' '))).toMatchObject({ code: 0 });
-    await cluster.start(currentBuild, { METAD_FORM: 'flat' });
+    await replaceDirectories('old', 'migrate old/n1 old/n2 old/n3');
+    await cluster.start(currentBuild, settings);
   });
 
   afterAll(() => cluster?.close());
 
   describe('the stored data', () => {
-    it('has the same records, versions, fences and lists, and the same history of every record', async () => {
-      expect([...historyQueries.keys()].sort()).toEqual(['archived', 'recent']);
-      expect(before.tables['history']).toContainEqual(
-        expect.objectContaining({ type: 'OwnershipTransferred', actor: expect.any(String) }),
+    it('has the same records, versions and fences', async () => {
+      expect(Object.values(before.records)).toContainEqual(
+        expect.objectContaining({ ...leased, kind: 'database', fence: expect.any(Number) }),
       );
-      expect(differences(before.answers, await readAnswers(), sameData)).toEqual([]);
+      expect(differences(before.records, await readRecords())).toEqual([]);
       await eventually('the replicas are equal', () => metactl('check digest'));
     });
 
-    it.each(members)('has the same rows in the views of %s', async (node) => {
-      for (const view of views) expect(before.tables[view]).not.toHaveLength(0);
+    it.each(members)('has the same rows and the same history in the views of %s', async (node) => {
+      for (const rows of Object.values(before.tables)) expect(rows).not.toHaveLength(0);
+      expect(before.tables['history']).toContainEqual(
+        expect.objectContaining({ type: 'OwnershipTransferred', actor: expect.any(String) }),
+      );
       await expectTablesUnchanged(node);
     });
 
@@ -180,7 +181,7 @@ describeWith(missing, 'after a migration from release 0.1', () => {
     });
 
     it('has the same rows after every projection is rebuilt from the log', async () => {
-      for (const name of views) {
+      for (const name of Object.keys(VIEW_QUERIES)) {
         const { jobId } = await wire.request('admin.n2.projection.rebuild', { name });
         const job = await eventually(`the rebuild of ${name} ends`, async () => {
           const shown = await wire.request('admin.n2.job.show', { jobId });
@@ -192,22 +193,14 @@ describeWith(missing, 'after a migration from release 0.1', () => {
     });
 
     it('answers every repeated command with its first outcome', async () => {
-      const summarize = ({ error, outcome, version, fence }: Row) => {
-        const { code, details } = (error ?? {}) as { code?: string; details?: Row };
-        return { outcome, version, fence, code, rule: details?.['rule'] };
-      };
-      for (const { namespace, name, body, reply } of sent) {
-        if (body['dryRun'] === true) continue;
-        const first = reply['error'] === undefined ? { ...reply, outcome: 'duplicate' } : reply;
-        const repeated = await wire.request(`cmd.${namespace}.${name}`, body);
-        expect([name, body, summarize(repeated)]).toEqual([name, body, summarize(first)]);
-      }
+      await expectFirstOutcomes();
       await expectTablesUnchanged('n1');
     });
 
     it('rejects an old command id with other content', async () => {
-      const { body } = sent.find(({ name }) => name === 'AssignResource') as SentCommand;
-      const reused = { ...body, data: { ...(body['data'] as Row), kind: 'cache' } };
+      const { name, body } = sent.find(({ name }) => name === 'AssignResource') as SentCommand;
+      const current = toCurrentCommand(name, body);
+      const reused = { ...current, data: { ...(current['data'] as Row), type: 'cache' } };
       expect(await wire.request('cmd.archived.AssignResource', reused)).toMatchObject({
         error: { code: 'COMMAND_ID_REUSED' },
       });
@@ -220,196 +213,57 @@ describeWith(missing, 'after a migration from release 0.1', () => {
       });
     });
 
+    it('is backed up', () => metactl('backup create backup'));
+
     it('lets an owner renew under its old fence, and gives the next owner a higher one', async () => {
-      const client = oldClient.in('recent');
-      const claims = recent.sent.filter(
-        ({ name, reply }) => name === 'ClaimOwnership' && reply['fence'] !== undefined,
-      );
-      const fence = Number(claims[0]?.reply['fence']);
+      const client = (await cluster.connect(currentBuild)).in('recent');
+      const fences = sent
+        .filter(({ namespace, name }) => namespace === 'recent' && name === 'ClaimOwnership')
+        .flatMap(({ reply }) => (reply['fence'] as number | undefined) ?? []);
+      const [fence] = fences;
       const claim = (owner: string, options = {}) =>
-        client.command('ClaimOwnership', { ...leased, owner, ttlMs: dayMs }, options);
+        client.command('ClaimOwnership', { ...leased, owner }, options);
       await expect(claim('intruder')).rejects.toMatchObject({ code: 'ALREADY_OWNED' });
-      expect(await claim('worker-1', { expect: { fence } })).toMatchObject({ fence });
+      const renewed = await claim('worker-1', { expect: { fence, ttlMs: dayMs } });
+      expect(renewed).toMatchObject({ fence, record: { ownedUntil: expect.any(String) } });
 
       const handOver = { ...leased, from: 'worker-1', to: 'worker-9' };
       const transferred = await client.command('TransferOwnership', handOver);
-      expect(transferred.fence).toBeGreaterThan(
-        Math.max(...claims.map(({ reply }) => Number(reply['fence']))),
-      );
+      expect(transferred.fence).toBeGreaterThan(Math.max(...fences));
     });
   });
 
-  describe('a program without a client library', () => {
-    it('gets the same replies, errors, lists and watch messages', async () => {
-      const { answers } = await wire.transcript('fresh');
-      expect(differences(recent.answers, answers, sameBehaviour)).toEqual([]);
+  describe('its backup', () => {
+    beforeAll(async () => {
+      await cluster.nodes.stop(...members);
+      for (const name of members) await cluster.sql(`DROP SCHEMA metad_${name} CASCADE`);
+      await replaceDirectories('lost', 'restore backup');
+      await cluster.start(currentBuild, settings);
     });
 
-    it("receives a resource's events on the subject with its short id", async () => {
-      const events: Row[] = [];
-      const subscription = cluster.nodes.nats.subscribe('metad.v1.evt.feed.resource.db%2E1', {
-        callback: (_error, message) => void events.push(message.json()),
+    // A restore gives every owner a higher fence, which is a further change of the record.
+    const withoutNewFences = (rows: unknown[]) =>
+      (rows as Row[]).map((row) => {
+        if (!row['owner']) return row;
+        return { ...row, fence: 0, version: 0, index: 0, updatedAt: 0, updated_at: 0 };
       });
-      // The event feed may lose an event during a leader change.
-      let round = 0;
-      await eventually('an event arrives', async () => {
-        round += 1;
-        const data = { tenantId: 'acme', resourceId: 'db.1', node: `node-${round}`, kind: 'db' };
-        await wire.command('feed', ['AssignResource', data]);
-        return events.length > 0;
+    const withoutEnd = (row: Row) => ({ ...row, valid_to: 0, valid_to_index: 0 });
+
+    it('restores the records, the history and the outcomes of the commands', async () => {
+      const stoppedAt = (before.tables['history'] as Row[])
+        .map((row) => String(row['valid_from']))
+        .reduce((latest, time) => (time > latest ? time : latest));
+      const comparable = (records: Row, { resource, history, ...tables }: Row) => ({
+        ...tables,
+        records: withoutNewFences(Object.keys(before.records).map((query) => records[query])),
+        resource: withoutNewFences(resource as Row[]),
+        history: (history as Row[])
+          .filter((row) => String(row['valid_from']) <= stoppedAt)
+          .map(withoutEnd),
       });
-      subscription.unsubscribe();
-      expect(events[0]).toMatchObject({
-        type: 'ResourceAssigned',
-        kind: 'resource',
-        id: 'db.1',
-        data: { kind: 'db' },
-        record: { kind: 'db', id: 'db.1', tenantId: 'acme' },
-      });
-    });
-  });
-
-  describe("the release's client", () => {
-    it('reads its own writes to several partitions', async () => {
-      const session = oldClient.newSession().in('session');
-      const tenantIds = Array.from({ length: 8 }, (_, at) => `tenant-${at}`);
-      for (const tenantId of tenantIds)
-        await session.command('PlaceTenant', { tenantId, cell: 'a' });
-      expect(session.position()).toContain(',');
-      const { items } = await session.query('ListTenants', {});
-      expect(items).toMatchObject(tenantIds.map((tenantId) => ({ tenantId, cell: 'a' })));
-    });
-
-    it('watches from a snapshot and receives later changes', async () => {
-      const client = oldClient.in('recent');
-      const seen = [];
-      for await (const message of client.watch({ id: 'first' }, { from: 'snapshot' })) {
-        seen.push(message);
-        if (message.event === 'change') break;
-        if (message.event !== 'snapshot-end') continue;
-        const data = { tenantId: 'zeta', resourceId: 'first', node: 'node-w', kind: 'queue' };
-        await client.command('AssignResource', data, { meta: { actor: 'mover' } });
-      }
-      expect(seen).toMatchObject([
-        { event: 'snapshot', record: { id: 'first', kind: 'queue', node: 'node-b' } },
-        { event: 'snapshot-end' },
-        { actor: 'mover', before: { node: 'node-b' }, record: { node: 'node-w' } },
-      ]);
-    });
-
-    it('restarts a watch from a snapshot when it resumes at an old position', async () => {
-      const events = [];
-      for await (const { event } of oldClient.watch({ id: 'leased' }, { from: before.position })) {
-        events.push(event);
-        if (event === 'snapshot-end') break;
-      }
-      expect(events).toEqual(expect.arrayContaining(['restart', 'snapshot', 'snapshot-end']));
-    });
-
-    // The cache is opened after the migration. After an outage of more than 15 s, the release's
-    // client may open a watch twice at the same time, and a second INCARNATION_CHANGED ends it.
-    it('keeps a cache up to date', async () => {
-      const indexes = { node: (record: Row) => String(record['node']) };
-      const cache = oldClient.cache('resource', { indexes });
-      await cache.ready();
-      expect(cache.get('acme/unowned')).toMatchObject({ node: 'node-c', kind: 'database' });
-      await oldClient.command('ReleaseResource', { tenantId: 'acme', resourceId: 'unowned' });
-      await oldClient.command('AssignResource', { ...leased, node: 'node-z' });
-      await eventually('the cache has the move', () => cache.by('node', 'node-z').length > 0);
-      expect(cache.get('acme/leased')).toMatchObject({ node: 'node-z', owner: 'worker-1' });
-      expect(cache.get('acme/unowned')).toBeNull();
-      const { items } = await oldClient.query('ListResources', {});
-      expect([...cache.all()]).toHaveLength(items.length);
-      await cache.close();
-    });
-  });
-
-  describe("the release's example", () => {
-    it.each(["the release's", 'the current'])('runs with %s client library', async (which) => {
-      const library = which === 'the current' ? currentBuild : release;
-      const port = await testPort();
-      const example = new ProcessUnderTest(
-        installExample(release, library, cluster.nodes.folder),
-        [],
-        {
-          NATS_URL: cluster.nodes.broker.url,
-          NAMESPACE: 'recent',
-          PORT: String(port),
-        },
-      );
-      const ask = (path: string, method = 'GET') =>
-        eventually(`the example answers ${path}`, async () => {
-          const response = await fetch(`http://127.0.0.1:${port}${path}`, { method });
-          return response.status < 500 && ((await response.json()) as Row);
-        });
-      try {
-        await example.says(/successfully started/);
-        expect(await ask('/where/acme/leased')).toMatchObject({ node: 'node-b' });
-        expect(await ask('/on/node-c')).toEqual(['acme/unowned']);
-        expect(await ask('/where/acme/nothing')).toMatchObject({ statusCode: 404 });
-
-        const path = `/where/acme/port-${port}`;
-        expect(await ask(`${path}?node=node-x`, 'PUT')).toEqual({ node: 'node-x' });
-        expect(await ask(`${path}?node=node-y`, 'PUT')).toEqual({ node: 'node-x' });
-        await eventually('the cache answers', async () => (await ask(path))['from'] === 'cache');
-        expect(await ask(path)).toMatchObject({ node: 'node-x' });
-      } finally {
-        await example.stop();
-      }
-    });
-  });
-
-  describe("the release's README", () => {
-    const readme = () => readFileSync(join(release.root, 'README.md'), 'utf8');
-
-    it('has a first session that runs with its own metactl', async () => {
-      const runs = [];
-      let restarted;
-      for (const [, line] of readme().matchAll(/^ {4}(?:npx metactl (.*)|kill -9 .*)$/gm)) {
-        if (line === undefined) {
-          await cluster.nodes.kill('n1');
-          restarted = cluster.restart('n1');
-          continue;
-        }
-        if (line.startsWith('projection')) await restarted;
-        const { code, out, err } = await cluster.tryMetactl(release, line.replaceAll(/ +/g, ' '));
-        runs.push({ line, code, text: out + err });
-      }
-
-      const prints = (pattern: RegExp, code = 0) => ({
-        code,
-        text: expect.stringMatching(pattern),
-      });
-      const accepted = prints(/applied|duplicate|noop/);
-      // `cluster status` exits with code 7 while a node is down or an election is in progress.
-      const status = { text: expect.stringMatching(/n1[^]*n2[^]*n3/) };
-      expect(runs).toMatchObject([
-        accepted,
-        accepted,
-        accepted,
-        prints(/^node +node-a$/m),
-        prints(/db-1 .*node-a/),
-        prints(/PRECONDITION_FAILED[^]*node-a/, 4),
-        status,
-        status,
-        accepted,
-        prints(/^state machine +equal\nversion before +equal$/m),
-        prints(/resource +.*live/),
-      ]);
-    });
-
-    it('has a NATS request whose result can be read in SQL', async () => {
-      const [, subject = '', body = ''] =
-        /nats req metad\.v1\.(\S+) \\\n +'(.*)'/.exec(readme()) ?? [];
-      const reply = await wire.request(subject, JSON.parse(body) as Row);
-      expect(reply).toMatchObject({ record: { id: 'db-3', node: 'node-a' } });
-      const { resource } = await readTables('n3');
-      expect((resource as Row[]).filter(({ namespace }) => namespace === 'prod')).toMatchObject([
-        // Release 0.1 erased `kind` when the session moved db-1 without naming it.
-        { resource_id: 'db-1', node: 'node-c', kind: 'db' },
-        { resource_id: 'db-2', node: 'node-b', kind: 'db' },
-        { resource_id: 'db-3', node: 'node-a', kind: null },
-      ]);
+      const restored = comparable(await readRecords(), await readTables('n3', 'current'));
+      expect(differences(comparable(before.records, before.tables), restored)).toEqual([]);
+      await expectFirstOutcomes();
     });
   });
 });

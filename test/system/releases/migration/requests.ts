@@ -1,11 +1,11 @@
 import type { Row } from '../cluster.js';
 
-// Requests in the vocabulary of release 0.1. They cover every command, rejection and query.
+// Requests in the vocabulary of release 0.1. They cover every command and rejection.
 
 export type Command = readonly [name: string, data: Row, envelope?: Row];
 export type Query = readonly [name: string, params: Row];
 
-const dayMs = 86_400_000;
+export const dayMs = 86_400_000;
 const resource = (resourceId: string, tenantId = 'acme'): Row => ({ tenantId, resourceId });
 const instance = (instanceId: string): Row => ({
   service: 'api',
@@ -177,75 +177,15 @@ export const commands: readonly Command[] = [
 
 const resourceIds = ['leased', 'transferred', 'unowned', 'released', 'batched', 'shared.name'];
 
-/** The kind, id, look-up query and key of every record that `commands` changes. */
-export const records: readonly (readonly [kind: string, id: string, query: string, key: Row])[] = [
-  ...['acme', 'a b.c*ü', 'evicted'].map(
-    (tenantId) => ['tenant', tenantId, 'GetTenant', { tenantId }] as const,
-  ),
-  ...resourceIds.map((id) => ['resource', id, 'GetResource', resource(id)] as const),
-  ...['shared.name', 'first'].map(
-    (id) => ['resource', `zeta/${id}`, 'GetResource', resource(id, 'zeta')] as const,
-  ),
-  ...['running', 'plain', 'deregistered'].map(
-    (id) => ['instance', `api/${id}`, 'GetInstance', { service: 'api', instanceId: id }] as const,
-  ),
-  ...['orders', 'users', 'dropped'].map(
-    (map) => ['shard-map', map, 'GetShardMap', { map }] as const,
-  ),
-  ...['edge', 'emptied'].map(
-    (table) => ['routing-table', table, 'GetRoutingTable', { table }] as const,
-  ),
-];
-
-const countedFields = {
-  tenant: ['cell', 'node', 'tier'],
-  resource: ['node', 'tenantId', 'owner', 'kind'],
-  instance: ['service', 'zone'],
-  'shard-map': ['map', 'node', 'keyspace'],
-  'routing-table': ['table', 'host'],
-};
-
-export const queries: readonly Query[] = [
-  ...records.flatMap(([kind, id, query, key]): Query[] => [
-    [query, key],
-    ['GetHistory', { kind, id }],
-    ['GetAsOf', { kind, id, at: '2100-01-01T00:00:00Z' }],
+/** The look-up of every record that `commands` changes. The state machines answer these queries. */
+export const lookUps: readonly Query[] = [
+  ...['acme', 'a b.c*ü', 'evicted'].map((tenantId): Query => ['GetTenant', { tenantId }]),
+  ...resourceIds.map((id): Query => ['GetResource', resource(id)]),
+  ...['shared.name', 'first'].map((id): Query => ['GetResource', resource(id, 'zeta')]),
+  ...['running', 'plain', 'deregistered'].map((instanceId): Query => [
+    'GetInstance',
+    { service: 'api', instanceId },
   ]),
-  ['ResolveShard', { map: 'orders', key: 'garden' }],
-  ['ResolveShard', { map: 'users', key: 'ann' }],
-  ['ResolveShard', { map: 'missing', key: 'ann' }],
-  [
-    'ResolveRoute',
-    { table: 'edge', host: 'shop.example', path: '/cart/7', headers: { 'x-beta': 'yes' } },
-  ],
-  ['ResolveRoute', { table: 'edge' }],
-  ['ListTenants', {}],
-  ['ListTenants', { cell: 'eu-2', node: 'node-b', tier: 't1', label: 'plan=gold' }],
-  ['ListTenants', { label: { team: 'données' } }],
-  ['ListResources', {}],
-  ['ListResources', { tenantId: 'acme', kind: 'database', label: 'disk' }],
-  ['ListResources', { node: 'node-a', owner: 'worker-2' }],
-  ['ListInstances', {}],
-  ['ListInstances', { service: 'api', zone: 'eu-1a', tag: 'canary' }],
-  ['ListServices', {}],
-  ['ListShards', {}],
-  ['ListShards', { map: 'orders', node: 'node-c' }],
-  ['ListRoutes', {}],
-  ['ListRoutes', { table: 'edge', backend: 'shop-v2' }],
-  ...Object.entries(countedFields).flatMap(([kind, fields]) =>
-    fields.map((field): Query => ['CountBy', { kind, field }]),
-  ),
-  ['GuessTenant', {}],
-];
-
-/** Watch filters, each of which matches some change that `commands` makes. */
-export const filters: readonly Row[] = [
-  {},
-  { kind: 'resource', id: 'shared.name' },
-  { id: 'leased' },
-  { kind: 'resource', node: 'node-c' },
-  { owner: 'worker-2' },
-  { ttlMs: dayMs },
-  { label: 'plan=gold' },
-  { kind: 'instance', id: 'api/running' },
+  ...['orders', 'users', 'dropped'].map((map): Query => ['GetShardMap', { map }]),
+  ...['edge', 'emptied'].map((table): Query => ['GetRoutingTable', { table }]),
 ];

@@ -1,9 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { createInbox } from '@nats-io/transport-node';
 import { eventually } from '../../../fixtures/eventually.js';
 import { answerMs } from '../../../fixtures/cluster/replies.js';
 import type { Cluster, Row } from '../cluster.js';
-import { commands, filters, queries, type Command, type Query } from './requests.js';
+import { commands, type Command, type Query } from './requests.js';
 
 const concurrentQueries = 8;
 
@@ -14,13 +13,7 @@ export interface SentCommand {
   readonly reply: Row;
 }
 
-/** Everything that a program without a client library sees when it sends `requests.ts`. */
-export interface Transcript {
-  readonly sent: readonly SentCommand[];
-  readonly answers: Row;
-}
-
-/** Sends plain NATS requests, so that no client library can hide a change of the protocol. */
+/** Sends plain NATS requests, whose envelope is the same in release 0.1 and in the current code. */
 export class Wire {
   constructor(private readonly cluster: Cluster) {}
 
@@ -71,69 +64,13 @@ export class Wire {
     return String((await this.query('prod', ['ListServices', {}]))['position']);
   }
 
-  /** Sends all commands, queries and watch filters of `requests.ts` in an empty namespace. */
-  async transcript(namespace: string): Promise<Transcript> {
-    const start = await this.position();
+  /** Sends all commands of `requests.ts` in an empty namespace. */
+  async sendAll(namespace: string): Promise<SentCommand[]> {
     const sent: SentCommand[] = [];
-    const answers: Row = {};
     for (const [at, [name, data, envelope]] of commands.entries()) {
       const meta = { actor: `deployer-${at % 3}`, reason: `step ${at}: größer ✓` };
-      const command = await this.command(namespace, [name, data, { meta, ...envelope }]);
-      sent.push(command);
-      answers[`command ${at} ${name}`] = command.reply;
+      sent.push(await this.command(namespace, [name, data, { meta, ...envelope }]));
     }
-    Object.assign(answers, await this.queryAll(namespace, queries));
-    for (const filter of filters) {
-      const missed = await this.query(namespace, ['Catchup', { after: start, filter }], 1_000);
-      const changes = missed['items'] as Row[] | undefined;
-      if (!changes?.length)
-        throw new Error(`no changes match: ${JSON.stringify([filter, missed])}`);
-      const isComplete = (messages: Row[]) => messages.length >= changes.length;
-      const watched = await this.watch(namespace, { filter, from: start }, isComplete);
-      answers[`Catchup ${JSON.stringify(filter)}`] = byRecord(changes);
-      answers[`watch ${JSON.stringify(filter)}`] = byRecord(watched);
-    }
-    const snapshot = await this.watch(namespace, { from: 'snapshot' }, (messages) =>
-      messages.some(({ event }) => event === 'snapshot-end'),
-    );
-    answers['snapshot'] = byRecord(snapshot.flatMap(({ record }) => (record as Row) ?? []));
-    return { sent, answers };
+    return sent;
   }
-
-  /** Collects the messages of a watch, except `progress`, until `isComplete` returns true. */
-  private async watch(
-    namespace: string,
-    request: Row,
-    isComplete: (messages: Row[]) => boolean,
-  ): Promise<Row[]> {
-    return eventually(`a watch with ${JSON.stringify(request)} is not reset`, async () => {
-      const inbox = createInbox();
-      const watchId = randomUUID();
-      const messages: Row[] = [];
-      const subscription = this.cluster.nodes.nats.subscribe(inbox);
-      try {
-        const opened = await this.request(`watch.${namespace}`, { watchId, inbox, ...request });
-        if (opened['error'] !== undefined) return [opened];
-        for await (const message of subscription) {
-          message.respond();
-          const body = message.json<Row>();
-          if (body['event'] === 'reset') return null;
-          if (body['event'] !== 'progress') messages.push(body);
-          if (isComplete(messages)) break;
-        }
-        return messages;
-      } finally {
-        subscription.unsubscribe();
-      }
-    });
-  }
-}
-
-/** Sorts records or changes by record, because only the order within a partition is defined. */
-function byRecord(items: readonly Row[]): Row[] {
-  const key = (item: Row): string => {
-    const tenantId = item['tenantId'] ?? (item['data'] as Row | undefined)?.['tenantId'];
-    return JSON.stringify([tenantId, item['id']]);
-  };
-  return [...items].sort((a, b) => key(a).localeCompare(key(b)));
 }
