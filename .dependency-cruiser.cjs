@@ -6,13 +6,9 @@ const SPEC = '\\.spec\\.ts$';
  * because it would make `metactl` evaluate the code of every subcommand at each start.
  */
 const LIBRARY_ENTRIES = [
-  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests|node-report|status|typeorm)/)?index\\.ts$',
+  '^libs/[^/]+/src/((testing|rules|queries|projections|shards-and-routes|typescript|requests|node-report|status|typeorm)/)?index\\.ts$',
   '^libs/(metactl|setup|backup|terminal|settings|diagnosis)/src/',
 ];
-
-/** The folders of rules that serve every kind. Each other folder holds one built-in kind. */
-const SHARED_RULES =
-  '^libs/kinds/src/rules/(checks|computed|declared-commands|expressions|options|references|dynamic)/';
 
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [
@@ -203,7 +199,7 @@ module.exports = {
       comment: 'The test double may import the service rules, but no log, network or table code.',
       severity: 'error',
       from: { path: lib('client') },
-      to: { path: ['^libs/(raft|projection|kinds/src/(projections|custom))/', '^src/'] },
+      to: { path: ['^libs/(raft|projection|kinds/src/(projections|typescript))/', '^src/'] },
     },
     {
       name: 'libs-through-their-index',
@@ -227,19 +223,26 @@ module.exports = {
     },
     {
       name: 'kinds-stand-alone',
-      comment: 'A kind must not import another kind, so that kinds stay independent.',
+      comment: 'A built-in kind must not import another one, so that kinds stay independent.',
       severity: 'error',
-      from: { path: '^libs/kinds/src/rules/([^/]+)/' },
+      from: { path: '^libs/kinds/src/rules/built-in/([^/.]+)' },
       to: {
-        path: '^libs/kinds/src/rules/([^/]+)/',
-        pathNot: ['^libs/kinds/src/rules/$1/', SHARED_RULES],
+        path: '^libs/kinds/src/rules/built-in/',
+        pathNot: '^libs/kinds/src/rules/built-in/$1[/.]',
       },
+    },
+    {
+      name: 'shared-rules-know-no-decider-of-a-kind',
+      comment: 'The rules that serve every kind must not depend on the decider of one.',
+      severity: 'error',
+      from: { path: '^libs/kinds/src/rules/[^/]+/', pathNot: '^libs/kinds/src/rules/built-in/' },
+      to: { path: '^libs/kinds/src/rules/built-in/[^/]+/' },
     },
     {
       name: 'what-pages-load-stands-alone',
       comment: 'Browsers load these files unbundled (page-files.ts), so they import no other lib.',
       severity: 'error',
-      from: { path: '^libs/kinds/src/(presentation/)?[^/]+\\.ts$', pathNot: SPEC },
+      from: { path: '^libs/kinds/src/(presentation/|built-in/)?[^/]+\\.ts$', pathNot: SPEC },
       to: { path: '^libs/', pathNot: lib('kinds'), dependencyTypesNot: ['type-only'] },
     },
     {

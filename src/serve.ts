@@ -1,4 +1,4 @@
-import type { UntypedCustomProjection, CustomKindWithRules } from '@metad/kinds/custom';
+import type { UntypedCustomProjection, CustomKindWithRules } from '@metad/kinds/typescript';
 import { repairJsonParse } from '@metad/foundation';
 import type { ApplicationNestComponents } from './common/extensions.js';
 import { handleSighup } from '@metad/settings/sighup.js';

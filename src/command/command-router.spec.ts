@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { CommandRouter } from './command-router.js';
 

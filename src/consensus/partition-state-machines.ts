@@ -9,7 +9,7 @@ import {
   type StateMachine,
   type ReportedMembership,
 } from '@metad/raft';
-import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/typescript';
 import { WorkBudget, type KindRegistry, type DynamicKindSet } from '@metad/kinds/rules';
 import {
   diskIdsOfMembers,

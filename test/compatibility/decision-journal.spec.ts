@@ -1,5 +1,5 @@
 import { beforeAll, expect, it } from '@jest/globals';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import { AdminRouter } from '../../src/admin/admin-router.js';
 import { PartitionOperations } from '../../src/admin/partition.operations.js';
 import { DecisionJournal } from '../../src/consensus/rules/decision-journal.js';

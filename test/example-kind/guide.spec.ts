@@ -20,10 +20,10 @@ const CODE = join(import.meta.dirname, 'maintenance.ts');
 
 describe('the example kind in CONTRIBUTING.md', () => {
   it('shows the declaration that is run here, word for word', () => {
-    const shown = /```ts\n\/\/ libs\/kinds\/src\/maintenance.ts\n([\s\S]*?)```/.exec(
+    const shown = /```ts\n\/\/ libs\/kinds\/src\/built-in\/maintenance.ts\n([\s\S]*?)```/.exec(
       readFileSync(GUIDE, 'utf8'),
     );
-    const code = readFileSync(CODE, 'utf8').replace('@metad/kinds', './declaration.js');
+    const code = readFileSync(CODE, 'utf8').replace('@metad/kinds', '../declaration.js');
     expect(shown?.[1]).toBe(code);
   });
 });

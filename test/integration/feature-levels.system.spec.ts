@@ -13,7 +13,7 @@ import {
   NEXT_RELEASE_FEATURE_LEVELS,
 } from '@metad/state-machine/testing';
 import { asPartitionId, type NodeName } from '@metad/foundation';
-import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/typescript';
 import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TransactionDriver, encodeJsonLogEntry, type SystemCommand } from '@metad/state-machine';
 import type { NodeName, PartitionId } from '@metad/foundation';
-import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/typescript';
 import type { MemoryNetwork } from '@metad/raft/testing';
 import { ClusterRecords } from '../../src/admin/cluster-records.js';
 import { KindAdministration } from '../../src/admin/kind-administration.js';

@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { loadKeyHashFunction } from '@metad/contract';
 import { accept } from '@metad/eventsourcing';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import { KindChangeJob } from '@metad/state-machine';
 import { partitionWith, StateMachineHarness } from '@metad/state-machine/testing';
 import { resultOf } from '../../libs/state-machine/src/testing/control-plane.js';

@@ -2,7 +2,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/typescript';
 import { FieldKey, sealRequest } from '@metad/kinds/rules';
 import { FileDiskIdentity } from '@metad/raft';
 import { makeBackup } from '@metad/backup/create/make-backup.js';

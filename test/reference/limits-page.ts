@@ -369,7 +369,7 @@ function placementRows(): Row[] {
 
 function requestRows(): Row[] {
   const depth = sourceConstant('libs/contract/src/requests/request-body.ts', 'depthMax');
-  const renewed = sourceConstant('libs/kinds/src/rules/instance.ts', 'renewedMax');
+  const renewed = sourceConstant('libs/kinds/src/rules/built-in/instance.ts', 'renewedMax');
   return [
     [
       'Request body (`METAD_REQUEST_BYTES_MAX`)',
@@ -458,8 +458,8 @@ function requestRows(): Row[] {
 
 function recordRows(): Row[] {
   const fields = 'libs/kinds/src/rules/fields.ts';
-  const shards = 'libs/kinds/src/rules/shard-map/shard-map.commands.ts';
-  const routes = 'libs/kinds/src/rules/routing-table/routing-table.commands.ts';
+  const shards = 'libs/kinds/src/rules/built-in/shard-map/shard-map.commands.ts';
+  const routes = 'libs/kinds/src/rules/built-in/routing-table/routing-table.commands.ts';
   const ttlMs = MIN_TTL_MS;
   const ttlDays = MAX_TTL_MS / (24 * 3_600_000);
   return [
@@ -489,12 +489,12 @@ function recordRows(): Row[] {
 function kindRows(): Row[] {
   const form = (name: keyof typeof DECLARATION_LIMITS): string => count(DECLARATION_LIMITS[name]);
   const listMax = sourceConstant(
-    'libs/kinds/src/rules/dynamic/declaration-schema.ts',
+    'libs/kinds/src/rules/declaration-parser/declaration-schema.ts',
     'defaultListMax',
   );
   const requestDepth = sourceConstant('src/transport/incoming-request.ts', 'declarationDepthMax');
   const kinds = sourceConstant('libs/state-machine/src/system/kind-rules.ts', 'kindsMax');
-  const rows = sourceConstant('libs/kinds/src/custom/build-projection.ts', 'rowsMax');
+  const rows = sourceConstant('libs/kinds/src/typescript/build-projection.ts', 'rowsMax');
   const ofCascade = (name: string): number =>
     sourceConstant('libs/state-machine/src/cascade/cascade-sweeper.ts', name);
   const handlerMs = sourceConstant('src/events/application-handlers.ts', 'eventHandlerTimeoutMs');

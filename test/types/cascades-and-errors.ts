@@ -1,6 +1,6 @@
 // Tests the types of kinds with `cascade`, `lastError`, `references` and `checks`. This file is only compiled.
 import type { MetadClient } from '@metad/client';
-import { defineKind } from '@metad/kinds/custom';
+import { defineKind } from '@metad/kinds/typescript';
 
 const ProjectKind = defineKind({
   kind: 'project',

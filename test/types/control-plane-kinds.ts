@@ -1,5 +1,5 @@
 // Kinds that are defined in TypeScript, for the tests of kind handles.
-import { defineKind } from '@metad/kinds/custom';
+import { defineKind } from '@metad/kinds/typescript';
 
 export const MachineKind = defineKind({
   kind: 'machine',

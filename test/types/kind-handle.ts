@@ -13,7 +13,7 @@ import {
   type MetadClient,
 } from '@metad/client';
 import { accept } from '@metad/eventsourcing';
-import { defineKind, defineRules } from '@metad/kinds/custom';
+import { defineKind, defineRules } from '@metad/kinds/typescript';
 import { MachineKind, ReservationKind, WorkloadKind } from './control-plane-kinds.js';
 import { certificate } from './nested-kinds.js';
 

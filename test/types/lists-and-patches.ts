@@ -1,6 +1,6 @@
 // Tests the types of filters, partial patches and deletes. This file is only compiled.
 import type { KindPutData, MetadClient } from '@metad/client';
-import { defineKind } from '@metad/kinds/custom';
+import { defineKind } from '@metad/kinds/typescript';
 import { MachineKind, WorkloadKind } from './control-plane-kinds.js';
 
 const MountKind = defineKind({

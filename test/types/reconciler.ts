@@ -7,7 +7,7 @@ import type {
   ReconcileResult,
 } from '@metad/client';
 import { Reconciler } from '@metad/client/nest/coordination';
-import { defineKind } from '@metad/kinds/custom';
+import { defineKind } from '@metad/kinds/typescript';
 import { MachineKind, ReservationKind, WorkloadKind } from './control-plane-kinds.js';
 
 declare const metad: MetadClient;

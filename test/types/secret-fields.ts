@@ -2,7 +2,7 @@
 import { ShardMapKind, type KindRecord, type MetadClient } from '@metad/client';
 import type { RecordRow } from '@metad/client/typeorm';
 import type { DeclarationOf } from '@metad/kinds';
-import { defineKind } from '@metad/kinds/custom';
+import { defineKind } from '@metad/kinds/typescript';
 
 const CustomerKind = defineKind({
   kind: 'customer',

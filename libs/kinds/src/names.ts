@@ -5,7 +5,7 @@ import {
   type KindDeclaration,
 } from './declaration.js';
 import { fieldAtPath, fieldPaths } from './field-paths.js';
-import { isLockKind } from './lock.js';
+import { isLockKind } from './built-in/lock.js';
 
 type Data = Readonly<Record<string, unknown>>;
 

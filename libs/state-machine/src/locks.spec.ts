@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { asRaftTerm } from '@metad/foundation';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import { BUILT_IN_KINDS, parseNewKindDeclaration, validateCommand } from '@metad/kinds/rules';
 import { encodeJsonLogEntry } from './command-codec.js';
 import type { ApplyResult } from './outcome.js';

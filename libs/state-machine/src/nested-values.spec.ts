@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { accept, hashContent, recordHash } from '@metad/eventsourcing';
-import { buildCustomKind } from '@metad/kinds/custom';
+import { buildCustomKind } from '@metad/kinds/typescript';
 import {
   BUILT_IN_KINDS,
   checkValuesAtLevel,

@@ -22,28 +22,33 @@ const PROPERTIES = new Set(
 );
 /** Files that may iterate over properties, whose order the client controls, and why it is safe. */
 const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
-  'libs/kinds/src/rules/declared/standard-command.decider.ts':
+  'libs/kinds/src/rules/standard-commands/standard-command.decider.ts':
     'a declaration is the same text everywhere',
   'libs/kinds/src/rules/capacity-fields.ts': 'a declaration is the same text everywhere',
-  'libs/kinds/src/rules/declared/managed-values.ts':
+  'libs/kinds/src/rules/standard-commands/managed-values.ts':
     'each property is copied or compared on its own',
   'libs/kinds/src/rules/field-values.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/secret-fields.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/field-converter.ts': 'each property is converted on its own',
   'libs/kinds/src/presentation/merge-patch.ts': 'each property is compared on its own',
-  'libs/kinds/src/rules/declared/merge.ts': 'what results has the same content in any order',
+  'libs/kinds/src/rules/standard-commands/merge.ts':
+    'what results has the same content in any order',
   'libs/kinds/src/rules/removed-fields.ts': 'each property is kept or dropped on its own',
-  'libs/kinds/src/resolution/route-match.ts': 'headers are compared as a set, never by place',
-  'libs/kinds/src/rules/computed/computed-field.ts': 'a declaration is the same text everywhere',
-  'libs/kinds/src/rules/computed/convert-record.ts': 'a declaration is the same text everywhere',
-  'libs/kinds/src/rules/computed/computed-write.ts': 'each property is tested on its own',
+  'libs/kinds/src/shards-and-routes/route-match.ts':
+    'headers are compared as a set, never by place',
+  'libs/kinds/src/rules/computed-fields/computed-field.ts':
+    'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/computed-fields/convert-record.ts':
+    'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/computed-fields/computed-write.ts': 'each property is tested on its own',
   'libs/kinds/src/rules/checks/kind-checks.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/rules/checks/run-checks.ts': 'the keys of a map are sorted',
   'libs/kinds/src/rules/expressions/value-types.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/rules/expressions/values.ts': 'the names are sorted',
   'libs/kinds/src/declared-commands.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/field-paths.ts': 'a declaration is the same text everywhere',
-  'libs/kinds/src/rules/commands.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/standard-commands/command-definitions.ts':
+    'a declaration is the same text everywhere',
   'libs/kinds/src/rules/declared-commands/command-definitions.ts':
     'a declaration is the same text everywhere',
   'libs/kinds/src/rules/declared-commands/commands-only.ts':

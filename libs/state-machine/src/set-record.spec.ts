@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { validateSetRecordCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
+import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
 import { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
 import { checkNamespaceRecordQuota } from './checks/quota.js';
 import type { ApplyResult } from './outcome.js';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { reject } from '@metad/eventsourcing';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import { BUILT_IN_KINDS, type RawKindDeclaration } from '@metad/kinds/rules';
 import { decideKindCommand } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';

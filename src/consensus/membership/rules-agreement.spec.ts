@@ -7,7 +7,7 @@ import {
   type SystemCommandResult,
 } from '@metad/state-machine';
 import { asLogIndex, asLogTime, asNodeName, asRaftTerm } from '@metad/foundation';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import type { Logger } from '../../common/logger.js';
 import type { PeerAdminClient } from './peer-admin-client.js';
 import { RulesAgreement, type NodeFingerprintAndZoneReport } from './rules-agreement.js';

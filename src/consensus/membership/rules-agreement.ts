@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { findPermanentOptionChange, type CompiledInKinds } from '@metad/kinds/custom';
+import { findPermanentOptionChange, type CompiledInKinds } from '@metad/kinds/typescript';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { hasSameJsonContent } from '@metad/eventsourcing';
 import {

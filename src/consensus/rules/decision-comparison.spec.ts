@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { accept, reject, rejection } from '@metad/eventsourcing';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import { MemorySnapshotStore } from '@metad/raft/testing';
 import { encodeJsonLogEntry } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';

@@ -3,7 +3,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { hasSameJsonContent } from '@metad/eventsourcing';
 import { parseJson, type PartitionId } from '@metad/foundation';
-import { findPermanentOptionChange } from '@metad/kinds/custom';
+import { findPermanentOptionChange } from '@metad/kinds/typescript';
 import { ActiveKinds, referenceTargetErrors } from '@metad/kinds/rules';
 import { readWholeFile, realFileSystem, writeFileAtomically } from '@metad/raft';
 import type { BusinessRulesFingerprint, SystemState } from '@metad/state-machine';

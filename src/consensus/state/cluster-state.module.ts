@@ -1,5 +1,5 @@
 import { Module } from '@nestjs/common';
-import type { CompiledInKinds } from '@metad/kinds/custom';
+import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { FEATURE_LEVELS } from '@metad/state-machine';
 import { COMPILED_RECORD_KINDS_TOKEN } from '../../common/tokens.js';
 import { KnownKinds, STATIC_KIND_REGISTRY_TOKEN } from '../known-kinds.js';

@@ -1,5 +1,5 @@
 import { Global, Module, type DynamicModule } from '@nestjs/common';
-import type { CompiledInKinds } from '@metad/kinds/custom';
+import type { CompiledInKinds } from '@metad/kinds/typescript';
 import type { Configuration } from '@metad/settings/configuration.js';
 import {
   APPLICATION_NEST_COMPONENTS_TOKEN,

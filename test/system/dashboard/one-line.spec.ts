@@ -14,7 +14,7 @@ import { missingChromium, WatchedPage } from './browser.js';
 
 /** The field declaration that the test adds to the file named by `declaration`. */
 const line = `    region: { type: 'text', optional: true, index: true },`;
-const declaration = 'libs/kinds/src/tenant.ts';
+const declaration = 'libs/kinds/src/built-in/tenant.ts';
 
 const root = packageRoot();
 const parts = ['src', 'libs', 'migrations', 'tools', 'benchmark', 'test/cluster', 'test/run'];

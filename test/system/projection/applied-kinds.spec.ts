@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ReadConsistencyLevel, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
+import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
 import type { DynamicKind, RawKindDeclaration } from '@metad/kinds/rules';
 import { KnownKinds } from '../../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';

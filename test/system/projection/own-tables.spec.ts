@@ -1,5 +1,9 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { defineProjection, compileKinds, type UntypedCustomProjection } from '@metad/kinds/custom';
+import {
+  defineProjection,
+  compileKinds,
+  type UntypedCustomProjection,
+} from '@metad/kinds/typescript';
 import { asPartitionId, seededRandom } from '@metad/foundation';
 import { generateSchemaSetupScript } from '../../../src/projection/schema/schema-script.js';
 import {

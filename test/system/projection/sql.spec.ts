@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { recordView, builtInViewEntitiesForSchema } from '@metad/client/typeorm';
 import { asCumulativeLeaderTimeMs, asLogIndex, asLogTime, asPartitionId } from '@metad/foundation';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
+import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
 import { DataSource } from 'typeorm';
 import { KnownKinds } from '../../../src/consensus/known-kinds.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';

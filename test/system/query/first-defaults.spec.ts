@@ -1,5 +1,5 @@
 // A version that is older than a field shows the field's first default. The tests share one node, and run in order.
-// @covers libs/kinds/src/rules/computed libs/kinds/src/queries/field-sql.ts libs/metactl/src/undo
+// @covers libs/kinds/src/rules/computed-fields libs/kinds/src/queries/field-sql.ts libs/metactl/src/undo
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';

@@ -1,4 +1,4 @@
-// @covers libs/kinds/src/rules/computed
+// @covers libs/kinds/src/rules/computed-fields
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

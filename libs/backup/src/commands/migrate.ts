@@ -1,5 +1,5 @@
 import { systemClock } from '@metad/client';
-import type { CompiledInKinds } from '@metad/kinds/custom';
+import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { DirectoryError, LockedError, toDirectoryError } from '@metad/raft';
 import { BackupFault } from '../manifest.js';
 import { RestoreRefused } from '../restore/restore-time.js';

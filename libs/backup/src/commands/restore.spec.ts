@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/typescript';
 import { makeBackup } from '../create/make-backup.js';
 import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { restoreBackup, parseRestoreArgs } from './restore.js';

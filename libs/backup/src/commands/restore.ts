@@ -6,7 +6,7 @@ import { restoreDataDirectoryFromBackup, type RestoreOptions } from '../restore/
 import { RestoreRefused } from '../restore/restore-time.js';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
-import type { CompiledInKinds } from '@metad/kinds/custom';
+import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
 import { UnknownFlagError } from '@metad/settings/command-line.js';
 import {

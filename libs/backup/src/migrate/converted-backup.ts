@@ -9,7 +9,7 @@ import {
   type Clock,
   type PartitionId,
 } from '@metad/foundation';
-import type { CompiledInKinds } from '@metad/kinds/custom';
+import type { CompiledInKinds } from '@metad/kinds/typescript';
 import type { Entry, SnapshotMeta } from '@metad/raft';
 import {
   encodeJsonLogEntry,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { loadKeyHashFunction, PartitionMap } from '@metad/contract';
 import { hasSameJsonContent } from '@metad/eventsourcing';
 import type { Clock } from '@metad/foundation';
-import type { CompiledInKinds } from '@metad/kinds/custom';
+import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { openArchive, openSnapshotStore } from '@metad/raft';
 import {
   CONVERTED_BACKUP_FOLDER,

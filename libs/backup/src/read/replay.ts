@@ -1,6 +1,6 @@
 import { asLogIndex, asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
 import { PartitionStateMachine, SystemStateMachine } from '@metad/state-machine';
-import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/typescript';
 import { loadKeyHashFunction } from '@metad/contract';
 import { replayLog, ReplayGap, type LogEntryArchive, type SnapshotStore } from '@metad/raft';
 import { BackupFault } from '../manifest.js';

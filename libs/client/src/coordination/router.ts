@@ -6,7 +6,7 @@ import {
   type RequestToRoute,
   type ResolvedRoute,
   type ResolvedShard,
-} from '@metad/kinds/resolution';
+} from '@metad/kinds/shards-and-routes';
 import { copyData, copyRecord, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import type {

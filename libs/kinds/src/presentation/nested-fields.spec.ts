@@ -8,7 +8,7 @@ import {
   recordSchema,
   type FormField,
 } from '../index.js';
-import { parseKindDeclaration } from '../rules/dynamic/read-kind.js';
+import { parseKindDeclaration } from '../rules/declaration-parser/parse-kind.js';
 
 const host = { type: 'text', pattern: '^[a-z.]+$', maxLength: 8 };
 const kind = parseKindDeclaration(

@@ -11,10 +11,10 @@ import {
   type KindDeclaration,
   type ObjectField,
 } from '../index.js';
-import { withFirstDefaults } from '../rules/computed/default-history.js';
-import { fieldHistoryOf } from '../rules/computed/field-history.js';
-import { mayReplaceField, presentPastRecord } from '../rules/computed/past-record.js';
-import { sourcesOf } from '../rules/computed/recover-fields.js';
+import { withFirstDefaults } from '../rules/computed-fields/default-history.js';
+import { fieldHistoryOf } from '../rules/computed-fields/field-history.js';
+import { mayReplaceField, presentPastRecord } from '../rules/computed-fields/past-record.js';
+import { sourcesOf } from '../rules/computed-fields/recover-fields.js';
 import { hasDefaults, withDefaults } from '../rules/field-values.js';
 
 /** Two SQL expressions for one value: `json` has the type `json`, and `text` is its unquoted form. */

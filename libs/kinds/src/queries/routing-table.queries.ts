@@ -11,7 +11,7 @@ import {
 } from './query-definition.js';
 import { copyNonNullColumns } from './record-columns.js';
 import { idSchema, nonEmptyTextSchema } from '../rules/fields.js';
-import { resolveRouteInRecord } from '../resolution/index.js';
+import { resolveRouteInRecord } from '../shards-and-routes/index.js';
 
 const resolveParams = z.strictObject({
   table: idSchema,

@@ -10,7 +10,7 @@ import {
   type SqlRow,
 } from './query-definition.js';
 import { idSchema, nonEmptyTextSchema } from '../rules/fields.js';
-import { resolveShardInRecord } from '../resolution/index.js';
+import { resolveShardInRecord } from '../shards-and-routes/index.js';
 
 const resolve = defineRecordByKeyQuery<
   { readonly map: string; readonly key: string },

@@ -4,7 +4,7 @@ import { createTestRecord } from '@metad/eventsourcing/testing';
 import { PendingTableChange } from '@metad/projection';
 import { createKindProjectionClass } from '../projections/projection.js';
 import { dynamicKindTableDefinition } from './table.js';
-import { parseKindDeclaration } from '../rules/dynamic/read-kind.js';
+import { parseKindDeclaration } from '../rules/declaration-parser/parse-kind.js';
 
 const pool = parseKindDeclaration(
   {

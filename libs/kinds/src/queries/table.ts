@@ -15,7 +15,7 @@ import {
   type RecordFieldViewColumn,
   type KindDeclaration,
 } from '../index.js';
-import { createFieldDefaultsApplier } from '../rules/declared/whole-record.js';
+import { createFieldDefaultsApplier } from '../rules/standard-commands/whole-record.js';
 import { textBytesMax } from '../rules/fields.js';
 import { fieldColumnSql, hasNestedDefaults } from './field-sql.js';
 import { multiColumnIndexesForKind } from './table-indexes.js';

@@ -17,7 +17,7 @@ import {
   type KindDeclaration,
   type RecordPredicate,
 } from '../index.js';
-import { withFirstDefaults } from '../rules/computed/default-history.js';
+import { withFirstDefaults } from '../rules/computed-fields/default-history.js';
 import type { ActiveKinds } from '../rules/index.js';
 import {
   findFilterError,

@@ -4,7 +4,7 @@ import { memoizeByObject } from '@metad/foundation';
 import { z } from 'zod';
 import { keyFieldsOf, partitionKeyOf } from '../index.js';
 import type { CommandDefinition, KindDefinition } from './kind.js';
-import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
+import type { KindRegistry, RegisteredCommand } from './registry/kind-registry.js';
 import { createFastObjectValidator } from './plain-data.js';
 
 /**

@@ -1,5 +1,5 @@
 import type { KindKeys } from '@metad/contract';
-import type { KindRegistry } from './kind-registry.js';
+import type { KindRegistry } from './registry/kind-registry.js';
 
 /** Returns the keys of the kinds that have one of the commands. */
 export function keysOfCommands(registry: KindRegistry, names: readonly string[]): KindKeys[] {

@@ -5,7 +5,7 @@ import { knownFieldsSchema } from '@metad/contract/requests';
 import type { JsonRecordData } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import type { KindDeclaration } from '../declaration.js';
-import type { RegisteredCommand } from './kind-registry.js';
+import type { RegisteredCommand } from './registry/kind-registry.js';
 import { withoutUndeclaredNestedFields } from './removed-fields.js';
 
 /** Adds to a put the stored fields that its writer does not know. Computed fields have their own rules. */

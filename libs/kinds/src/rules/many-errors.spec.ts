@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MAX_FIELD_ERRORS, type FieldError, type MetadError } from '@metad/contract';
-import { validateCommand } from './check-command.js';
-import { parseNewKindDeclaration } from './dynamic/read-kind.js';
+import { validateCommand } from './validate-command.js';
+import { parseNewKindDeclaration } from './declaration-parser/parse-kind.js';
 import { BUILT_IN_KINDS } from './index.js';
 
 /** Returns a list of empty objects, and the set of those that validation has looked into. */

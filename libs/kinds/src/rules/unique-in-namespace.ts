@@ -1,6 +1,6 @@
 import { defineKind, fieldDefaultValue, type KindDeclaration } from '../declaration.js';
 import { fieldAtPath } from '../field-paths.js';
-import { buildKindDefinition } from './define-kind.js';
+import { buildKindDefinition } from './build-kind-definition.js';
 import type { KindDefinition } from './kind.js';
 
 /**

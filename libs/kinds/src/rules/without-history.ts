@@ -4,7 +4,7 @@
  * marks and a rebuilt history table equals the original.
  */
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
-import type { KindRegistry } from './kind-registry.js';
+import type { KindRegistry } from './registry/kind-registry.js';
 
 export function markChangesWithoutHistory(
   changes: readonly RecordChange[],

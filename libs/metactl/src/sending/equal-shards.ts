@@ -1,4 +1,4 @@
-import { HASH_KEYSPACE_END } from '@metad/kinds/resolution';
+import { HASH_KEYSPACE_END } from '@metad/kinds/shards-and-routes';
 import { shardsMax } from '@metad/kinds/rules';
 import { UsageError } from '@metad/terminal/errors.js';
 import { parseIntegerInRange } from '../flags.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { compileKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/typescript';
 import { validateCommand } from '@metad/kinds/rules';
 import { applyResultToError, applyResultToReply } from '../testing/reply-of.js';
 import { StateMachineHarness } from '../testing/state-machine-harness.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { accept, rejection, type JsonRecordData } from '@metad/eventsourcing';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
+import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
 import { machine, reservation, resultOf, workload } from '../testing/control-plane.js';
 import { StateMachineHarness } from '../testing/state-machine-harness.js';
 

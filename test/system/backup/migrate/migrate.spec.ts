@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { systemClock as clock } from '@metad/client';
-import { BUILT_IN_COMPILED_KINDS, compileKinds } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS, compileKinds } from '@metad/kinds/typescript';
 import { loadRestoredNode } from '@metad/backup/testing/index.js';
 import { migrate } from '@metad/backup/migrate/migrate.js';
 import {

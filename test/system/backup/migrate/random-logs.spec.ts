@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock as clock } from '@metad/client';
 import { PartitionMap } from '@metad/contract';
-import { BUILT_IN_COMPILED_KINDS as program } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS as program } from '@metad/kinds/typescript';
 import { migrate } from '@metad/backup/migrate/migrate.js';
 import type { FirstReleaseSource } from '@metad/backup/migrate/source/index.js';
 import type { PartitionHistory } from '@metad/backup/migrate/source/partition-history.js';

@@ -1,7 +1,7 @@
 // @covers libs/projection/src/rebuild
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import { compileKinds, defineProjection } from '@metad/kinds/custom';
+import { compileKinds, defineProjection } from '@metad/kinds/typescript';
 import { ProjectionJobThrottle, ProjectionProcessor } from '@metad/projection';
 import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
 import { KindTableSynchronizer } from '../../../../src/projection/kind-table-synchronizer.js';

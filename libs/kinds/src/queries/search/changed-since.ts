@@ -7,7 +7,7 @@ import {
   secretFieldNames,
   type KindDeclaration,
 } from '../../index.js';
-import { uncertainDefaultsOf } from '../../rules/computed/past-record.js';
+import { uncertainDefaultsOf } from '../../rules/computed-fields/past-record.js';
 import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
   defineListQuery,
@@ -27,7 +27,7 @@ import {
   historyScopeOf,
 } from './history-queries.js';
 import { CHANGES_WITH_ORIGINS, ORIGIN_COLUMN_NAMES, withOrigin } from './origin-columns.js';
-import { IS_REWRITE_SQL } from '../../rules/dynamic/rewrites.js';
+import { IS_REWRITE_SQL } from '../../rules/kind-changes/rewrites.js';
 import { IS_RESEALING_SQL } from '../../rules/secrets/resealing.js';
 
 export interface ChangedParams {

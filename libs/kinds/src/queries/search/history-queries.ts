@@ -2,7 +2,7 @@ import { MetadError, parseLogPosition } from '@metad/contract';
 import { parseIsoTime, type JsonRecordData } from '@metad/eventsourcing';
 import { z } from 'zod';
 import type { KindDeclaration } from '../../index.js';
-import { presentPastRecord } from '../../rules/computed/past-record.js';
+import { presentPastRecord } from '../../rules/computed-fields/past-record.js';
 import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
   defineDelegatingListQuery,

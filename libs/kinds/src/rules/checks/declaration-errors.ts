@@ -1,7 +1,7 @@
 import type { FieldError } from '@metad/contract';
 import type { CheckDeclaration, FieldDeclaration, KindDeclaration } from '../../declaration.js';
-import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
-import { walkFields } from '../dynamic/read-fields.js';
+import { DECLARATION_LIMITS } from '../declaration-parser/declaration-limits.js';
+import { walkFields } from '../declaration-parser/parse-fields.js';
 import { ExpressionError, UnknownInputError } from '../expressions/expression-error.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { compileReferenceCondition, hasConditions } from '../references/conditions.js';

@@ -1,7 +1,10 @@
 import { memoizeByObject } from '@metad/foundation';
 import type { DeclaredCommand, KindDeclaration } from '../../declaration.js';
 import { inputKindOf } from '../../declared-commands.js';
-import { commandRoutingForKind, commandValidators } from '../commands.js';
+import {
+  commandRoutingForKind,
+  commandValidators,
+} from '../standard-commands/command-definitions.js';
 import type { CommandDefinition, RecordValidators } from '../kind.js';
 
 const putValidatorsOf = memoizeByObject((kind: KindDeclaration) => commandValidators(kind, 'put'));

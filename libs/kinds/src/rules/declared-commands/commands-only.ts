@@ -3,7 +3,7 @@ import { isJsonEqual, reject, type Decision, type JsonRecordData } from '@metad/
 import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../../declaration.js';
 import { commandsThatSet } from '../../declared-commands.js';
-import { computedFieldsOf } from '../computed/computed-field.js';
+import { computedFieldsOf } from '../computed-fields/computed-field.js';
 import { normalizeFieldValues } from '../field-values.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { BUILT_IN_DECLARATIONS } from '../../index.js';
-import { loosenedRules } from '../dynamic/kind-changes.js';
-import { parseNewKindDeclaration } from '../dynamic/read-kind.js';
+import { loosenedRules } from '../kind-changes/compare-declarations.js';
+import { parseNewKindDeclaration } from '../declaration-parser/parse-kind.js';
 
 const FIELDS = {
   cell: { type: 'id' },

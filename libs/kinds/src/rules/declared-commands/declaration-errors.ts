@@ -9,10 +9,10 @@ import {
 } from '../../declaration.js';
 import { topLevelNameOf } from '../../declared-commands.js';
 import { isSecretField } from '../../secret-fields.js';
-import { computedFieldsOf } from '../computed/computed-field.js';
-import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
-import { patternAndDefaultErrors } from '../dynamic/patterns-and-defaults.js';
-import { walkFields } from '../dynamic/read-fields.js';
+import { computedFieldsOf } from '../computed-fields/computed-field.js';
+import { DECLARATION_LIMITS } from '../declaration-parser/declaration-limits.js';
+import { patternAndDefaultErrors } from '../declaration-parser/patterns-and-defaults.js';
+import { walkFields } from '../declaration-parser/parse-fields.js';
 import {
   ExpressionError,
   UnknownInputError,

@@ -1,8 +1,8 @@
 import { memoizeByObject } from '@metad/foundation';
 import { findDeclaredCommand } from '../../declared-commands.js';
-import type { ValidatedCommandStep } from '../check-command.js';
+import type { ValidatedCommandStep } from '../validate-command.js';
 import { hasChecks } from '../checks/kind-checks.js';
-import { convertsRecords } from '../computed/convert-record.js';
+import { convertsRecords } from '../computed-fields/convert-record.js';
 import type { KindDefinition } from '../kind.js';
 import { hasConditions } from '../references/conditions.js';
 

@@ -1,5 +1,5 @@
 import { RE2JS } from 're2js';
-import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
+import { DECLARATION_LIMITS } from '../declaration-parser/declaration-limits.js';
 import type { SyntaxNode } from './cel-library.js';
 import {
   ExpressionError,

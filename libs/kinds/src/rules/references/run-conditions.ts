@@ -4,8 +4,8 @@ import { isJsonEqual, type JsonRecordData, type Rejection } from '@metad/eventso
 import type { KindDeclaration } from '../../declaration.js';
 import { isBeingDeleted } from '../../managed-fields.js';
 import { checkRejection } from '../checks/run-checks.js';
-import { ComputationRejected } from '../computed/computed-field.js';
-import { convertRecord } from '../computed/convert-record.js';
+import { ComputationRejected } from '../computed-fields/computed-field.js';
+import { convertRecord } from '../computed-fields/convert-record.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { meteredInput } from '../expressions/metering.js';
 import { WorkBudget } from '../expressions/work-budget.js';

@@ -8,7 +8,7 @@ import {
 } from '../../declaration.js';
 import { fieldAtPath } from '../../field-paths.js';
 import { pathOfUse, usesThroughReferences } from '../capacity-fields.js';
-import { whyNotRemainder } from '../dynamic/capacity-errors.js';
+import { whyNotRemainder } from '../declaration-parser/capacity-errors.js';
 import { whyTargetDoesNotFit } from './conditions.js';
 
 /** Returns a declaration that refers to the given kind, if there is one. */

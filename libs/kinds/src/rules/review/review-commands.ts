@@ -2,9 +2,9 @@
 import { canonicalJson } from '@metad/foundation';
 import type { DeclaredCommand, KindDeclaration } from '../../declaration.js';
 import { commandsThatSet, findDeclaredCommand } from '../../declared-commands.js';
-import { computedFieldsOf } from '../computed/computed-field.js';
+import { computedFieldsOf } from '../computed-fields/computed-field.js';
 import { assignedFieldOf, compiledCommandOf } from '../declared-commands/compile-command.js';
-import { walkFields } from '../dynamic/read-fields.js';
+import { walkFields } from '../declaration-parser/parse-fields.js';
 
 /** `was` and `is` are the kind before and after a change. Returns the warnings. */
 export const reviewCommands = (was: KindDeclaration, is: KindDeclaration): string[] => [

@@ -1,9 +1,9 @@
 // Finds expressions that are valid, but cannot mean what they say. The results are only advice for
 // people: no decider may use them, so they can change between releases.
 import type { FieldDeclaration, KindDeclaration } from '../../declaration.js';
-import type { LoosenedRule } from '../options/declaration-option.js';
-import { someFieldPair } from '../options/field-pairs.js';
-import { commonRules } from '../options/moved-rules.js';
+import type { LoosenedRule } from '../kind-changes/options/declaration-option.js';
+import { someFieldPair } from '../kind-changes/options/field-pairs.js';
+import { commonRules } from '../kind-changes/options/moved-rules.js';
 import {
   conditionsOn,
   ownExpressionsOf,

@@ -3,8 +3,8 @@
 import type { CommandReply, CommandRequest, RecordBody, RemovedSecrets } from '@metad/contract';
 import type { KindDeclaration } from '../../declaration.js';
 import { isSealedText, secretFieldNames } from '../../secret-fields.js';
-import { hasSteps, type RequestStep } from '../check-command.js';
-import type { KindRegistry } from '../kind-registry.js';
+import { hasSteps, type RequestStep } from '../validate-command.js';
+import type { KindRegistry } from '../registry/kind-registry.js';
 
 type Data = RecordBody['data'];
 type Write = Pick<RequestStep, 'command' | 'data'> & Pick<CommandRequest, 'knownFields'>;

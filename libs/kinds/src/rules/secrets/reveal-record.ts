@@ -2,7 +2,7 @@ import { invalidFieldError, MetadError, unknownNameError } from '@metad/contract
 import type { KindDeclaration } from '../../declaration.js';
 import { recordKeyOf } from '../../names.js';
 import { isSealedText, keyIdOfSealedText, secretFieldNames } from '../../secret-fields.js';
-import type { KindRegistry } from '../kind-registry.js';
+import type { KindRegistry } from '../registry/kind-registry.js';
 import type { KeyRing } from './key-ring.js';
 
 type Data = Readonly<Record<string, unknown>>;

@@ -18,12 +18,12 @@ import {
   keyIdOfSealedText,
   SEALED_PREFIX,
 } from '../../secret-fields.js';
-import { hasSteps, SET_RECORD_COMMAND_NAME } from '../check-command.js';
-import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
+import { hasSteps, SET_RECORD_COMMAND_NAME } from '../validate-command.js';
+import { DECLARATION_LIMITS } from '../declaration-parser/declaration-limits.js';
 import { fieldSchema, validationRulesForField } from '../field-rules.js';
 import type { Fields } from '../field-values.js';
 import type { KindDefinition } from '../kind.js';
-import type { KindRegistry } from '../kind-registry.js';
+import type { KindRegistry } from '../registry/kind-registry.js';
 import { MAX_PATTERN_WORK, patternWork, TOO_MUCH_PATTERN_WORK } from '../patterns.js';
 import type { SecretLocation } from './field-key.js';
 import type { KeyRing } from './key-ring.js';
