@@ -42,9 +42,9 @@ function begin(url: string, schema: string, kinds = new KnownKinds()): Projected
 const ofRole = (username = 'metad_node'): string =>
   Object.assign(new URL(postgres.url), { username, password: 'secret' }).href;
 
-async function printed(): Promise<string> {
+async function printed(definitions = allDefinitions()): Promise<string> {
   const schema = schemaName();
-  const script = await generateSchemaSetupScript(allDefinitions(), { schema, role: 'metad_node' });
+  const script = await generateSchemaSetupScript(definitions, { schema, role: 'metad_node' });
   await execute(postgres.url, script);
   return schema;
 }
@@ -188,9 +188,8 @@ describe('a schema that its owner created from the output of `metad schema print
   });
 
   it('serves the other tables while the role may not create the table of locks', async () => {
-    const schema = await printed();
-    const node = new ProjectedNode({ url: ofRole(), schema, server: postgres.url, hasLocks: true });
-    nodes.push(node);
+    const schema = await printed(allDefinitions().filter(({ name }) => name !== '_lock'));
+    const node = begin(ofRole(), schema);
     node.work(1, 100);
     await eventually('the reason', () => node.status('_lock')?.reason?.includes('needs CREATE'));
     await eventually('the other tables are current', () =>
