@@ -96,11 +96,10 @@ export interface CommandOptions {
    */
   readonly commandId?: string;
   readonly expect?: CommandPrecondition;
-  /** Only for a put: the top-level fields that it replaces. The others are kept. Needs feature level 5. */
+  /** Only for a put: the top-level fields that it replaces. The others are kept. */
   readonly knownFields?: readonly string[] | undefined;
   /**
    * Only for a delete. If the record is missing, the outcome is `noop` and `expect` is not tested.
-   * Needs feature level 5.
    */
   readonly ifExists?: boolean | undefined;
   /** The command is rejected if it reaches the partition's log later than this time. */
@@ -109,7 +108,7 @@ export interface CommandOptions {
   readonly dryRun?: boolean;
   /** If true, the reply has no events and no record, which saves time with large records. */
   readonly brief?: boolean;
-  /** If true, the reply has `removedSecrets`. Needs metad 0.9. */
+  /** If true, the reply has `removedSecrets`. */
   readonly listRemovedSecrets?: boolean;
   /** Only for `_AcquireLock`, which `lock` and `elect` send. The wait extends `timeoutMs`. */
   readonly wait?: LockWait;

@@ -24,7 +24,3 @@ export function unsettledOutcomeError(last: MetadError, attempts: number): Metad
   const error = new MetadError('OUTCOME_UNKNOWN', message, { attempts, lastCode: last.code });
   return Object.defineProperty(error, 'cause', { value: last, writable: true, configurable: true });
 }
-
-/** Returns the error of the last attempt, which `unsettledOutcomeError` may have wrapped. */
-export const lastAttemptErrorOf = (error: MetadError): MetadError =>
-  error.cause instanceof MetadError ? error.cause : error;

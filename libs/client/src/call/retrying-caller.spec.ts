@@ -174,19 +174,4 @@ describe('the rejection of a retry after a lost reply', () => {
   ])('is the outcome if it is %s with %j', async (code, details) => {
     expect(await errorAfter([null, new MetadError(code, '', details)])).toMatchObject({ code });
   });
-
-  it('lets a put fall back to an earlier feature level, and remain in doubt', async () => {
-    const kind = {
-      kind: 'site',
-      about: 'A site',
-      key: ['name'],
-      fields: {},
-      commands: { PutSite: 'put' },
-      keepUnknownFields: true,
-    };
-    const unsupported = new MetadError('RULE_VIOLATED', '', { rule: 'feature-level' });
-    const replies = [null, unsupported, new MetadError('TOO_LARGE', '')];
-    const error = await errorAfter(replies, (client) => client.kind(kind).put({ name: 'a' }));
-    expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN', details: { lastCode: 'TOO_LARGE' } });
-  });
 });

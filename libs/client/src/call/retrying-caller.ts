@@ -126,7 +126,7 @@ export class RetryingCaller {
       dueAt: startedAt + call.timeoutMs + (call.parkedMsMax ?? 0),
       attempts: 0,
       partition: null,
-      inDoubt: call.isInDoubt === true,
+      inDoubt: false,
       avoidsLeader: false,
       entry: null,
       place: call.ordered === undefined ? null : this.parts.order.enter(call, call.ordered),

@@ -4,16 +4,14 @@ import { MetadError } from '@metad/contract';
 import { MAX_TTL_MS } from '@metad/kinds';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryMetad } from '../testing/index.js';
-import { acquire, turnMs } from './lock-queue.js';
+import { acquire } from './lock-queue.js';
 import { LeaseRenewer } from './lease-renewer.js';
 import { recheckMs } from './lock-watch.js';
-import { queueRetryMs } from './queue-support.js';
 
 const ttlMs = 900;
 let metad;
 let clock;
 let peers;
-const levelTooLow = new MetadError('RULE_VIOLATED', 'level 3', { rule: 'feature-level' });
 
 beforeEach(() => {
   metad = new MemoryMetad({ gathered: 'none' });
@@ -39,8 +37,7 @@ const settle = () => clock.advance(0);
 /**
  * Creates a client whose network a test controls. `onSend` returns a MetadError to answer a request
  * with, `drop` to lose the request, or a delay. `replyMs` and `eventMs` delay incoming messages,
- * and Infinity loses them. `skew` moves the client's clocks without running its timers. If
- * `noQueue` is an error, it is the answer to every request with `wait`, which is not recorded.
+ * and Infinity loses them. `skew` moves the client's clocks without running its timers.
  */
 async function connect(options = {}) {
   const { connection } = metad.wire;
@@ -53,9 +50,6 @@ async function connect(options = {}) {
     const body = JSON.parse(Buffer.from(payload ?? '').toString() || '{}');
     const name = body.command ?? body.query ?? (body.watchId ? 'watch' : body.close && 'unwatch');
     if (name === undefined) return publish(subject, payload, publishOptions);
-    if (body.wait && peer.noQueue) {
-      return publish(publishOptions.reply, JSON.stringify(peer.noQueue.toBody()));
-    }
     peer.sent.push({ name, ...body });
     const action = peer.onSend({ name, ...body }) ?? 0;
     if (action instanceof MetadError) {
@@ -315,18 +309,6 @@ describe('an acquisition', () => {
   });
 
   it.each([
-    new MetadError('UNKNOWN_COMMAND', 'there is no command _AcquireLock'),
-    new MetadError('RULE_VIOLATED', 'the cluster is at level 2', { rule: 'feature-level' }),
-  ])('explains $code from an older cluster', async (error) => {
-    const peer = await connect();
-    peer.onSend = () => error;
-    const expected = { code: error.code, message: expect.stringContaining('level --raise') };
-    await expect(peer.client.lock('job')).rejects.toMatchObject(expected);
-    await expect(peer.client.tryLock('job')).rejects.toMatchObject(expected);
-    await expect(peer.client.leader('job')).rejects.toMatchObject(expected);
-  });
-
-  it.each([
     ['', {}, 'name must be a non-empty string'],
     ['a/b', {}, 'name must not contain a slash'],
     ['x'.repeat(508), {}, 'name must not exceed 507 bytes'],
@@ -424,6 +406,28 @@ describe("a waiter in the cluster's queue", () => {
     expect(served).toEqual(['heir', 'other', 'last']);
   });
 
+  it('shares one claim with the waiters of its client, which are served in order', async () => {
+    const held = await (await connect()).client.lock('other');
+    const { client, count } = await connect();
+    const served = [];
+    const controllers = Array.from({ length: 20 }, () => new AbortController());
+    const all = Promise.allSettled(
+      controllers.map(async ({ signal }, index) => {
+        const lock = await client.lock('other', { signal });
+        served.push(index);
+        await lock.release();
+      }),
+    );
+    await settle();
+    expect(count('_AcquireLock')).toBe(1);
+    controllers[0].abort();
+    controllers[5].abort();
+    await settle();
+    await held.release();
+    await all;
+    expect(served).toEqual([...controllers.keys()].filter((index) => index !== 0 && index !== 5));
+  });
+
   it('delays the next one by one time to live if it dies', async () => {
     const [dead, other] = [await connect(), await connect()];
     observe(dead.client.lock('job', { ttlMs }));
@@ -433,142 +437,6 @@ describe("a waiter in the cluster's queue", () => {
     await first.release();
     await advance(ttlMs + 30);
     expect(next.value.fence).toBeGreaterThan(first.fence);
-  });
-});
-
-describe('a waiter in a cluster without a queue', () => {
-  let first;
-  let peer;
-  beforeEach(async () => {
-    first = await (await connect()).client.lock('job');
-    peer = await connect();
-    peer.noQueue = levelTooLow;
-  });
-
-  it.each([
-    levelTooLow,
-    new MetadError('INVALID_ARGUMENT', 'unknown', { faults: [{ field: 'wait' }] }),
-  ])('watches after $code, and uses the queue after an upgrade', async (error) => {
-    peer.noQueue = error;
-    expect(await peer.client.tryLock('job')).toBeNull();
-    const lock = observe(peer.client.lock('job'));
-    await settle();
-    peer.noQueue = null;
-    await advance(queueRetryMs, 2_000);
-    await first.release();
-    await advance(300);
-    expect(lock.value.fence).toBeGreaterThan(first.fence);
-    const claims = peer.sent.filter(({ name }) => name === '_AcquireLock');
-    expect(claims.map(({ wait }) => wait?.ms)).toEqual([undefined, undefined, 2_000]);
-    expect(peer.count('unwatch')).toBe(peer.count('watch'));
-  });
-
-  it('gets a turn among queued clients, although a new leader does not know of it', async () => {
-    const lock = observe(peer.client.lock('job'));
-    await settle();
-    const { partitions } = metad;
-    for (const partition of partitions.partitions())
-      partitions.lockQueues.closePartition(partition);
-    for (const { client } of [await connect(), await connect(), await connect()]) {
-      observe(
-        (async () => {
-          for (;;) {
-            const held = await client.lock('job');
-            await new Promise((resolve) => clock.after(10, resolve));
-            await held.release();
-          }
-        })(),
-      );
-    }
-    await settle();
-    await first.release();
-    await advance(300);
-    expect(lock.value.fence).toBeGreaterThan(first.fence);
-  });
-
-  it('notices a release between its rejected claim and its watch', async () => {
-    peer.onSend = ({ name }) => (name === 'watch' ? 30 : 0);
-    const lock = observe(peer.client.lock('job'));
-    await settle();
-    await first.release();
-    await advance(30);
-    expect(lock.value.fence).toBeGreaterThan(first.fence);
-  });
-
-  it('notices a release although its watch delivers nothing, and replaces the watch', async () => {
-    peer.eventMs = Infinity;
-    const lock = observe(peer.client.lock('job'));
-    await settle();
-    await first.release();
-    await advance(recheckMs, 500);
-    expect(peer.count('watch')).toBe(2);
-    expect(lock.value.fence).toBeGreaterThan(first.fence);
-  });
-
-  it('polls with reads at the limit of watches', async () => {
-    const full = new MetadError('OVERLOADED', 'too many watches', { limit: 'watches' });
-    peer.onSend = ({ name }) => (name === 'watch' ? full : 0);
-    const lock = observe(peer.client.lock('job'));
-    await advance(3 * recheckMs, 100);
-    expect(peer.count('_AcquireLock')).toBe(1);
-    await first.release();
-    await advance(recheckMs, 100);
-    expect(lock.value.fence).toBeGreaterThan(first.fence);
-  });
-
-  it('fails if it may not watch', async () => {
-    peer.onSend = ({ name }) => (name === 'watch' ? new MetadError('FORBIDDEN', 'denied') : 0);
-    await expect(peer.client.lock('job')).rejects.toMatchObject({ code: 'FORBIDDEN' });
-  });
-
-  it('shares one watch with the waiters of its client, which are served in order', async () => {
-    const served = [];
-    const controllers = Array.from({ length: 20 }, () => new AbortController());
-    const all = Promise.allSettled(
-      controllers.map(async ({ signal }, index) => {
-        const lock = await peer.client.lock('job', { signal });
-        served.push(index);
-        await lock.release();
-      }),
-    );
-    await settle();
-    expect([peer.count('_AcquireLock'), peer.count('watch')]).toEqual([1, 1]);
-    controllers[0].abort();
-    controllers[5].abort();
-    await settle();
-    await first.release();
-    await all;
-    expect(served).toEqual([...controllers.keys()].filter((index) => index !== 0 && index !== 5));
-    expect([peer.count('watch'), peer.count('unwatch')]).toEqual([1, 1]);
-  });
-
-  it('is not starved by clients that learn of each release earlier', async () => {
-    await first.release();
-    const holders = [];
-    let isRunning = true;
-    const loop = async (name, eventMs) => {
-      const looping = Object.assign(await connect(), { replyMs: 1, eventMs, onSend: () => 1 });
-      looping.noQueue = levelTooLow;
-      while (isRunning) {
-        const lock = await looping.client.lock('job');
-        holders.push(name);
-        await lock.release();
-      }
-    };
-    const loops = [loop('fast', 1)];
-    await advance(50);
-    loops.push(loop('slow', 8));
-    await advance(turnMs + 200);
-    const shared = holders.slice(holders.indexOf('slow'));
-    expect(shared.filter((name) => name === 'slow').length).toBeGreaterThan(shared.length / 3);
-    loops.push(loop('also fast', 1));
-    await advance(turnMs + 100);
-    holders.length = 0;
-    await advance(2 * turnMs);
-    expect(new Set(holders)).toEqual(new Set(['fast', 'also fast', 'slow']));
-    isRunning = false;
-    await advance(300);
-    await Promise.all(loops);
   });
 });
 
@@ -676,13 +544,13 @@ describe('an election', () => {
     expect([election.isLeader, ends.length]).toEqual([true, 2]);
   });
 
-  it('reports an older cluster, and starts when the cluster is upgraded', async () => {
+  it('reports a rejection, and starts when its claim is accepted', async () => {
     const peer = await connect();
     const onError = jest.fn();
-    peer.onSend = () => new MetadError('UNKNOWN_COMMAND', 'unknown');
+    peer.onSend = () => new MetadError('FORBIDDEN', 'denied');
     const election = peer.client.elect('job', { onError }, () => {});
     await settle();
-    expect(onError.mock.calls[0][0].message).toContain('feature level 3');
+    expect(onError.mock.calls[0][0].message).toContain('denied');
     peer.onSend = () => 0;
     await advance(400);
     expect(election.isLeader).toBe(true);
@@ -718,6 +586,53 @@ describe('an election', () => {
       controller.abort();
     }
     expect(peer.count('unwatch')).toBe(1);
+  });
+});
+
+describe('the observer of an election', () => {
+  let lock;
+  let peer;
+  beforeEach(async () => {
+    lock = await (await connect()).client.lock('job');
+    peer = await connect();
+  });
+
+  /** Resolves, once the observer has seen the holder, with the state of its next result. */
+  async function observeRelease() {
+    const leaders = peer.client.observeLeader('job');
+    expect((await leaders.next()).value).toMatchObject({ fence: lock.fence });
+    const next = observe(leaders.next());
+    await settle();
+    await lock.release();
+    return next;
+  }
+
+  it('notices a release between its read and its watch', async () => {
+    peer.onSend = ({ name }) => (name === 'watch' ? 30 : 0);
+    const next = await observeRelease();
+    await advance(30);
+    expect(next.value).toEqual({ done: false, value: null });
+  });
+
+  it('notices a release although its watch delivers nothing, and replaces the watch', async () => {
+    peer.eventMs = Infinity;
+    const next = await observeRelease();
+    await advance(recheckMs, 500);
+    expect(peer.count('watch')).toBe(2);
+    expect(next.value).toEqual({ done: false, value: null });
+  });
+
+  it('polls with reads at the limit of watches', async () => {
+    const full = new MetadError('OVERLOADED', 'too many watches', { limit: 'watches' });
+    peer.onSend = ({ name }) => (name === 'watch' ? full : 0);
+    const next = await observeRelease();
+    await advance(recheckMs, 100);
+    expect(next.value).toEqual({ done: false, value: null });
+  });
+
+  it('fails if it may not watch', async () => {
+    peer.onSend = ({ name }) => (name === 'watch' ? new MetadError('FORBIDDEN', 'denied') : 0);
+    expect((await observeRelease()).error).toMatchObject({ code: 'FORBIDDEN' });
   });
 });
 

@@ -7,7 +7,7 @@ import {
   type ResolvedRoute,
   type ResolvedShard,
 } from '@metad/kinds/shards-and-routes';
-import { copyData, copyRecord, extendOptions } from '../copy.js';
+import { copyData, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import type {
   CacheOptions,
@@ -123,7 +123,7 @@ function cacheOptionsFor(
     // The cache passes its records, which a JavaScript program can read although the type omits them.
     ...(onChange && {
       onChange: (...records: (RecordBody | null)[]) =>
-        onChange(...records.map((record) => record && copyRecord(record))),
+        onChange(...records.map((record) => record && copyData(record))),
     }),
     filter: { id: recordId },
   });

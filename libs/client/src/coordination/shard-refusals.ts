@@ -19,7 +19,7 @@ interface FailingShard {
 /**
  * Decides which shards a worker refuses because their handlers keep failing. A refusal only asks
  * the assigner to move the shard. The worker retries for as long as the map assigns the shard to
- * it, because there may be no other worker, and an assigner of release 0.3 ignores refusals.
+ * it, because there may be no other worker.
  */
 export class ShardRefusals {
   private readonly shards = new Map<string, FailingShard>();

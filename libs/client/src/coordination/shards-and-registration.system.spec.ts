@@ -489,13 +489,13 @@ describe('shard workers', () => {
     expect(a.errors).toEqual([expect.stringMatching(/^cannot assign .* recordBytesMax/)]);
   });
 
-  it('say how to upgrade a cluster without locks', async () => {
+  it('report the rejections of their claims and watches', async () => {
     const peer = await connect();
     peer.reject = ({ command, filter }) =>
-      (command && new MetadError('UNKNOWN_COMMAND', 'no such command')) ??
-      (filter?.kind === '_lock' && new MetadError('UNKNOWN_KIND', 'no such kind'));
+      (command && new MetadError('FORBIDDEN', 'denied')) ??
+      (filter?.kind === '_lock' && new MetadError('FORBIDDEN', 'denied'));
     await startWorker('a', undefined, {}, peer);
-    expect(peer.errors).toEqual(Array(3).fill(expect.stringContaining('need feature level 3')));
+    expect(peer.errors).toEqual(Array(3).fill(expect.stringContaining('denied')));
   });
 
   it.each([

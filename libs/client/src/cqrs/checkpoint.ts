@@ -9,8 +9,7 @@ import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract'
  *     loading:<id> [<replay end>]   An instance is delivering a snapshot, or was interrupted.
  *     rebuild:<id> [<replay end>]   A rebuild was requested.
  *
- * Every id is new, so writing one makes the compare-and-set of all other instances fail. Releases
- * before 0.4 know only the first form; they log an error and retry while they find another.
+ * Every id is new, so writing one makes the compare-and-set of all other instances fail.
  *
  * The instances of a subscription coordinate only through this string, so they need no lock.
  */

@@ -134,7 +134,7 @@ export class SubscriptionRegistry implements OnModuleInit {
 
   /**
    * Returns the subscriptions of other namespaces that use a handler because they have none of their
-   * own. Programs of release 0.3, where every subscription called every handler, depend on this.
+   * own.
    */
   private findBorrowers(
     handler: EventConsumer,

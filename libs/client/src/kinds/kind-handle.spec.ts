@@ -143,7 +143,7 @@ describe('a handle', () => {
       () => workloads().delete(web, { expect: { name: { gt: 'a' } } }),
     ],
     [
-      'only from metad 0.4 on',
+      'compares only number and time fields',
       () => metad.batch([workloads().steps.check(web, { 'status.address': { gt: 'a' } })]),
     ],
     ['kind must be a declaration', () => metad.kind('workload')],

@@ -5,8 +5,8 @@ interface CapacityDetails {
   readonly field: string;
   readonly requested: number;
   readonly available: number;
-  /** The record that has the remainder. A cluster below feature level 7 does not report it. */
-  readonly target?: { readonly kind: string; readonly id: string };
+  /** The record that has the remainder. */
+  readonly target: { readonly kind: string; readonly id: string };
 }
 
 /** The error of a command that violates a rule. In a batch, `at` is the index of the step. */

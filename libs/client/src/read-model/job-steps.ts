@@ -53,7 +53,7 @@ export type JobStep =
   /** Finishing the job would be pointless. */
   | { readonly type: 'end-early'; readonly result: JobResult };
 
-/** What the nodes have reported. A fact is absent if the model does not need it, or the nodes are older than 0.10. */
+/** What the nodes have reported. A fact is absent if the model does not need it. */
 export interface ClusterFacts {
   /** The way from the incarnation of a `history` model's live tables to the present one. */
   readonly lineage?: LineageReply | 'pending';

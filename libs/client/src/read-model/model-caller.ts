@@ -1,5 +1,5 @@
 import { NAMESPACE_ERASURE_KIND } from '@metad/contract/status';
-import { copyData, copyRecord } from '../copy.js';
+import { copyData } from '../copy.js';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import { eventArgumentsOf } from '../cqrs/event-arguments.js';
 import { HandlerFailure } from '../cqrs/handler-failure.js';
@@ -60,7 +60,7 @@ export class ModelCaller {
     const hasOver = this.model.over !== undefined;
     if (kind === null || id === null)
       return hasOver ? this.handler.onNamespaceErased?.(namespace, tables) : undefined;
-    // A model of 0.9 may use the whole object as a row or a condition, which a further column would break.
+    // A model of one namespace may use the whole object as a row or a condition, which a further column would break.
     const property = { value: namespace, enumerable: hasOver };
     return this.handler.onErased?.(
       Object.defineProperty({ kind, id }, 'namespace', property),
@@ -77,9 +77,7 @@ export class ModelCaller {
   private load(message: SnapshotMessage, tables: Tables): Promise<void> | void {
     const { record, position, horizon } = message;
     const { kind, namespace, id, data, updatedAt: time } = record;
-    // Below feature level 9, a snapshot has the records of all kinds.
     const declaration = this.model.kinds.get(kind);
-    if (declaration === undefined) return;
     const type = this.model.needs === 'records' ? this.model.putEvents.get(kind) : undefined;
     if (type !== undefined) {
       const origin = { position, previous: position, time, commandId: null, actor: null };
@@ -88,6 +86,6 @@ export class ModelCaller {
     }
     const copy = copyData(message);
     convertSnapshot(copy, declaration);
-    return this.handler.onBase?.(copyRecord(copy.record), new Date(horizon ?? Date.now()), tables);
+    return this.handler.onBase?.(copyData(copy.record), new Date(horizon ?? Date.now()), tables);
   }
 }

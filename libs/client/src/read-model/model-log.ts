@@ -1,4 +1,3 @@
-import { MetadError } from '@metad/contract';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { hasReached } from '../cqrs/checkpoint.js';
 import type { MetadClient } from '../metad-client.js';
@@ -20,9 +19,6 @@ export interface ErasureSearch {
   readonly end: string;
 }
 
-export const isFeatureLevelError = (error: unknown): error is MetadError =>
-  error instanceof MetadError && error.details['rule'] === 'feature-level';
-
 /** Asks for a progress message that follows every write which has taken effect. The caller repeats a lost request. */
 function requestConfirmation(watch: OpenWatch): boolean {
   const request = watch.requestConfirmation(PROGRESS_TOKEN);
@@ -32,27 +28,22 @@ function requestConfirmation(watch: OpenWatch): boolean {
 
 /** Opens the watches of one feed of a read model. */
 export class ModelLog {
-  /** Set while a `history` model cannot run, because the cluster's feature level is too low. */
-  levelError: MetadError | null = null;
   private open: OpenWatch | null = null;
   private isProgressWanted = false;
 
   constructor(
     private readonly client: Pick<MetadClient, 'watch'>,
-    private readonly model: Pick<ModelDefinition, 'kinds' | 'needs'>,
+    private readonly model: Pick<ModelDefinition, 'kinds'>,
   ) {}
 
   /** Streams the model's records, events and erasures. */
   async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {
     const kinds = [...this.model.kinds.keys()];
-    const options = { from, signal, progress: true, snapshotBatches: true };
-    try {
-      yield* this.follow(this.client.watch({}, { ...options, kinds, erasures: true }));
-    } catch (error) {
-      if (!isFeatureLevelError(error)) throw error;
-      if (this.model.needs === 'history') throw (this.levelError = error);
-      // The rows of such a model depend on no erased record, and it ignores the other kinds by itself.
-      yield* this.follow(this.client.watch({}, options));
+    const options = { from, signal, kinds, erasures: true, progress: true, snapshotBatches: true };
+    const watch = (this.open = this.client.watch({}, options));
+    for await (const message of watch) {
+      if (this.isProgressWanted) this.requestProgress();
+      yield message;
     }
   }
 
@@ -93,30 +84,17 @@ export class ModelLog {
     const options = { from: 'base', kinds: [], erasures: true, progress: true, signal } as const;
     const watch = this.client.watch({}, options);
     const erasures = new Map<string, string>();
-    try {
-      for await (const message of watch) {
-        if (message.event === 'progress' && message.confirmed !== undefined)
-          return { erasures, end: end ?? message.position };
-        if (message.event === 'restart') erasures.clear();
-        if (message.event !== 'erasure') requestConfirmation(watch);
-        else if (end === undefined || hasReached(end, message.position)) {
-          const { namespace, position } = message;
-          erasures.set(namespace, furthestOf(position, erasures.get(namespace) ?? null));
-        }
+    for await (const message of watch) {
+      if (message.event === 'progress' && message.confirmed !== undefined)
+        return { erasures, end: end ?? message.position };
+      if (message.event === 'restart') erasures.clear();
+      if (message.event !== 'erasure') requestConfirmation(watch);
+      else if (end === undefined || hasReached(end, message.position)) {
+        const { namespace, position } = message;
+        erasures.set(namespace, furthestOf(position, erasures.get(namespace) ?? null));
       }
-    } catch (error) {
-      throw isFeatureLevelError(error) ? (this.levelError = error) : error;
     }
     signal.throwIfAborted();
     throw new Error('the client was closed during the search for erasures');
-  }
-
-  private async *follow(watch: OpenWatch): AsyncGenerator<FollowedMessage> {
-    this.open = watch;
-    for await (const message of watch) {
-      this.levelError = null;
-      if (this.isProgressWanted) this.requestProgress();
-      yield message;
-    }
   }
 }

@@ -8,7 +8,6 @@ import {
 } from '@metad/contract';
 import { REGISTERED_MODEL } from '../watch/watch.js';
 import type { AdministratorRequests } from './administrator-requests.js';
-import { isFeatureLevelError } from './model-log.js';
 import type { RunnerDependencies } from './model-runner.js';
 
 type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'backoff' | 'signal'>;
@@ -44,9 +43,7 @@ export async function stayRegistered(
       }
     } catch (error) {
       const text = `administrators cannot see ${model.title}: ${messageOf(error)}${remedy}`;
-      // At level 9, `erase` finds all other models, so nobody expects it to miss one.
-      const isExpected = isFeatureLevelError(error) && model.over === undefined;
-      if (text !== warning && !isExpected && !signal.aborted) logger.warn(text);
+      if (text !== warning && !signal.aborted) logger.warn(text);
       warning = text;
     }
     await after(backoff.capMs, undefined, { signal }).catch(() => undefined);

@@ -83,7 +83,6 @@ export class ModelRequests {
     const position = positionOf(seen.live) ?? '';
     if (shown !== undefined && shown !== position) throw changed();
     const lineage = await runner.inquiries.readLineage(position);
-    if (lineage === null) throw refusal(`${title} cannot resume: that needs nodes of metad 0.10`);
     const plan = planContinuation(seen.live, position, lineage);
     check(seen, plan);
     const names = await store.transaction(async (manager) => store.namespaces?.readLive(manager));

@@ -126,19 +126,15 @@ export class ModelRunner {
     };
   }
 
-  /** Returns what the model waits for, or null. Only this instance knows of a low feature level. */
+  /** Returns what the model waits for, or null. */
   describeWaiting(state: ModelState): string | null {
     const exclusion = this.lease.describeWaiting(state);
     if (exclusion !== null) return exclusion;
-    return describeWaiting(state, this.jobs.planOf(state)) ?? this.levelError?.message ?? null;
+    return describeWaiting(state, this.jobs.planOf(state));
   }
 
   private get feeds(): TableFeed[] {
     return [this.live ?? [], this.build?.feed ?? []].flat();
-  }
-
-  private get levelError(): Error | null {
-    return this.feeds.find(({ log }) => log.levelError)?.log.levelError ?? null;
   }
 
   private get idlePollMs(): number {
@@ -150,7 +146,7 @@ export class ModelRunner {
   ): Pick<ReadModelStatus, 'state' | 'lastError' | 'waitingReason'> {
     const { model, live, build } = state;
     const waitingReason = this.describeWaiting(state);
-    const local = this.levelError ? null : this.feeds.find((feed) => feed.localError)?.localError;
+    const local = this.feeds.find((feed) => feed.localError)?.localError;
     const failure = live.failure ?? build.failure ?? local ?? this.error;
     if (failure !== null) {
       const { message, time, record, position, records, namespace } = failure;

@@ -255,7 +255,7 @@ export class SchemaLease {
     }
   }
 
-  /** A node before 0.10 cannot tell, so the other instance must first notice the restore, or stop. */
+  /** Also returns false if no node answers. */
   private wasRestoredFrom(incarnation: string): Promise<boolean> {
     return this.dependencies.client[WATCH_REQUEST]({ lineage: incarnation }).then(
       (reply) => (reply as LineageReply).restores !== null,

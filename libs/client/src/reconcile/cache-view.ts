@@ -1,5 +1,5 @@
 import type { RecordBody } from '@metad/contract';
-import { copyRecord } from '../copy.js';
+import { copyData } from '../copy.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
 import type { ReconcilerCache } from './reconciler-types.js';
 
@@ -13,7 +13,7 @@ export function createCopier(): Copier {
   const copies = new Map<RecordBody, RecordBody>();
   return (record) => {
     let copy = copies.get(record);
-    if (copy === undefined) copies.set(record, (copy = copyRecord(record)));
+    if (copy === undefined) copies.set(record, (copy = copyData(record)));
     return copy;
   };
 }

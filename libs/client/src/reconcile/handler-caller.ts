@@ -2,7 +2,7 @@ import type { RecordBody } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { checkOptions, optional } from '../coordination/check-options.js';
 import { checkBeforeReading } from '../coordination/lease.js';
-import { copyOptions, copyRecord } from '../copy.js';
+import { copyData, copyOptions } from '../copy.js';
 import type { ReconcileContext, ReconcileHandler, ReconcileResult } from './reconciler-types.js';
 
 const resultChecks = {
@@ -46,8 +46,7 @@ export class HandlerCaller {
     const cancelTimer = timeoutMs === undefined ? null : clock.after(timeoutMs, timeOut);
     this.controllers.add(controller);
     try {
-      const result =
-        (await this.handler[method]?.(copyRecord(record), { ...context, signal })) ?? {};
+      const result = (await this.handler[method]?.(copyData(record), { ...context, signal })) ?? {};
       if (signal.aborted) return null;
       checkOptions(`the result of ${method}`, result, resultChecks);
       return copyOptions(result);

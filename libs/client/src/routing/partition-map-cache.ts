@@ -35,8 +35,6 @@ export class PartitionMapCache {
   private leadersDeniedUntil = 0;
   /** Number of times the partition map was fetched, for statistics. */
   refreshes = 0;
-  /** The cluster's feature level when the map was fetched, or null until then. */
-  featureLevel: number | null = null;
 
   constructor(
     private readonly requester: NatsRequester,
@@ -121,7 +119,6 @@ export class PartitionMapCache {
       const older = this.map !== null && map.generation < this.map.generation;
       if (!older || reply['incarnation'] !== this.incarnation) this.map = map;
       this.incarnation = reply['incarnation'];
-      this.featureLevel = Number(reply['featureLevel'] ?? 0);
       this.fetchedAt = this.clock.monotonic();
       this.refreshes += 1;
       return true;

@@ -15,9 +15,10 @@ import {
   WorkloadKind,
 } from '../../../../test/types/control-plane-kinds.js';
 import { MetadataCqrsModule, Transaction } from '../cqrs/index.js';
-import { commandPoint, MetadClient, ResourceKind, TenantKind, uuidV7 } from '../index.js';
+import { MetadClient, ResourceKind, TenantKind, uuidV7 } from '../index.js';
 import { MetadataClientModule } from '../nest/index.js';
-import { MemoryBroker, MemoryMetad } from '../testing/index.js';
+import { PartitionKeyHashResolver } from '../routing/partition-key-hash-resolver.js';
+import { MemoryMetad } from '../testing/index.js';
 
 const options = {
   namespace: 'prod',
@@ -94,19 +95,9 @@ describe('transaction', () => {
     await expect(metad.in('test').batch([steps.delete('m1')])).rejects.toThrow('would run in test');
   });
 
-  it('names the release that an older node lacks', async () => {
-    const broker = new MemoryBroker();
-    broker.answer('metad.v1.cmd.*.*', () =>
-      unknownNameError('UNKNOWN_COMMAND', 'Transaction', []).toBody(),
-    );
-    const client = await MetadClient.over(broker.connect(), options);
-    await expect(client.transaction([steps.get('m1')])).rejects.toThrow('metad 0.4');
-    await client.close();
-    await expect(metad.transaction([{ command: 'Typo', data: {} }])).rejects.toThrow('Typo');
-  });
-
   it('is routed to the partition that the server chooses', () => {
     const map = PartitionMap.withEqualRanges(8);
+    const resolver = new PartitionKeyHashResolver([TenantKind, ResourceKind]);
     const partitionOf = ({ key }) => map.ownerOf(getPrefixPartitionKey(key));
     const [tenants, resources] = [TenantKind, ResourceKind].map((kind) => metad.kind(kind).steps);
     for (let at = 0; at < 30; at += 1) {
@@ -123,10 +114,10 @@ describe('transaction', () => {
         { data },
         partitionOf,
       );
-      expect(map.ownerOf(commandPoint('prod', 'Transaction', data))).toBe(partition);
+      expect(map.ownerOf(resolver.ofCommand('prod', 'Transaction', data))).toBe(partition);
     }
     expect(
-      commandPoint('prod', 'Transaction', { commands: [tenants.get('a'), steps.get('m1')] }),
+      resolver.ofCommand('prod', 'Transaction', { commands: [tenants.get('a'), steps.get('m1')] }),
     ).toBeNull();
   });
 

@@ -1,8 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
-import { invalidFieldError } from '@metad/contract';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import { MetadClient } from '../metad-client.js';
-import { ManualClock, MemoryBroker, MemoryMetad, type JsonMessageBody } from '../testing/index.js';
+import { MemoryMetad } from '../testing/index.js';
 
 const placement = {
   kind: 'placement',
@@ -92,46 +91,4 @@ it('only a watch with watchDefaults restarts', async () => {
   await place('second');
   expect((await plain.next()).value).toMatchObject({ event: 'change', id: 'second' });
   expect((await asking.next()).value).toEqual({ event: 'restart', reason: 'DEFAULTS_CHANGED' });
-});
-
-/** Requests without a name reach a node of 0.6 and `pinged` in turns. Only `new` runs 0.7. */
-async function startMixedCluster(pinged: 'old' | 'new') {
-  const [clock, broker] = [new ManualClock(), new MemoryBroker()];
-  const cluster = { kindGeneration: 1, opened: [] as JsonMessageBody[] };
-  let unnamed = 0;
-  const nodes = broker.answer('metad.v1.watch.*', (body) => {
-    if (body['close'] !== undefined) return null;
-    if (body['ping'] === true) return { node: pinged };
-    const node = body['node'] ?? ((unnamed += 1) % 2 === 1 ? 'old' : pinged);
-    if (node === 'old' && 'watchDefaults' in body)
-      return invalidFieldError('watchDefaults', 'is not a known field').toBody();
-    cluster.opened.push({ ...body, node });
-    const end = { event: 'snapshot-end', position: 'm1.aa.1.1' };
-    if (body['from'] === 'snapshot') nodes.publish(String(body['inbox']), JSON.stringify(end));
-    return { node, kindGeneration: cluster.kindGeneration };
-  });
-  const connection = broker.connect();
-  const client = await MetadClient.over(connection, { namespace: 'prod', clock });
-  cleanups.push(() => client.close());
-  await client.cache('placement' as never).ready();
-  async function reconnect() {
-    connection.cut();
-    connection.restore();
-    await clock.advance(0);
-  }
-  return { cluster, reconnect };
-}
-
-it('a cache on nodes of 0.6 loads, and reloads when it resumes in another generation', async () => {
-  const { cluster, reconnect } = await startMixedCluster('old');
-  await reconnect();
-  cluster.kindGeneration = 2;
-  await reconnect();
-  const starts = cluster.opened.map(({ from }) => from);
-  expect(starts).toEqual(['snapshot', 'm1.aa.1.1', 'm1.aa.1.1', 'snapshot']);
-});
-
-it('a cache that a node of 0.6 has rejected still asks a newer node for changes of defaults', async () => {
-  const { cluster } = await startMixedCluster('new');
-  expect(cluster.opened).toMatchObject([{ node: 'new', watchDefaults: true }]);
 });

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import {
   existsSync,
   mkdtempSync,
@@ -52,6 +53,15 @@ async function start(options = {}, clientOptions = {}, cluster = metad) {
   const onError = (error) => errors.push(error.message);
   const cache = client.cache('placement' as never, { persist, onError, ...options });
   return { client, cache, connect: () => connection.restore() };
+}
+
+/** Changes the header and the records of the saved file, and gives it a valid checksum. */
+function rewriteFile(changeHeader, changeRecord = (record) => record) {
+  const lines = readFileSync(persist, 'utf8').split('\n').slice(0, -2);
+  const [header, ...records] = lines.map((line) => JSON.parse(line));
+  const values = [changeHeader(header), ...records.map(changeRecord)];
+  const body = values.map((value) => `${JSON.stringify(value)}\n`).join('');
+  writeFileSync(persist, `${body}${createHash('sha256').update(body).digest('hex')}\n`);
 }
 
 beforeEach(async () => {
@@ -197,5 +207,43 @@ describe('a cache with persist', () => {
     expect(cellsOf(cache)['acme']).toBe('eu-3');
     await application.close();
     expect(cellsOf((await start()).cache)).toEqual({ acme: 'eu-3', zeta: 'us-1' });
+  });
+});
+
+describe('a file of an earlier release', () => {
+  it('that lacks the hash of the defaults is reloaded if the kind has changed', async () => {
+    rewriteFile((header) => ({ ...header, defaultsHash: undefined }));
+    await metad.applyKind(withTier);
+    const { cache, connect } = await start();
+    expect(cache.get('acme').data).not.toHaveProperty('tier');
+    connect();
+    await until(() => cache.get('acme').data.tier === 'basic');
+    expect(errors).toEqual([]);
+  });
+
+  it('that has flat resources and a flat position is read in the nested form, and resumes', async () => {
+    persist = join(folder, 'resources');
+    const client = await metad.client('prod');
+    const assign = (tenantId, node) =>
+      client.command('AssignResource', { tenantId, resourceId: 'db-1', node, type: 'db' });
+    await Promise.all([assign('acme', 'a'), assign('globex', 'b')]);
+    const writer = client.cache('resource', { persist });
+    await writer.ready();
+    await writer.close();
+    rewriteFile(
+      (header) => {
+        const [prefix] = /^m1\.\w+\./.exec(header.position);
+        return { ...header, position: header.position.replaceAll(',', `,${prefix}`) };
+      },
+      (record) => ({ ...record, ...record.data, kind: 'db', id: 'db-1' }),
+    );
+    expect(readFileSync(persist, 'utf8')).toContain(',m1.');
+
+    await assign('globex', 'c');
+    const reader = await metad.client('prod');
+    const cache = reader.cache('resource', { persist, onError: (error) => errors.push(error) });
+    expect([...cache.all()]).toEqual([...writer.all()]);
+    await until(() => cache.get('globex/db-1').data.node === 'c');
+    expect([cache.size, errors]).toEqual([2, []]);
   });
 });

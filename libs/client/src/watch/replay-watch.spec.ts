@@ -1,5 +1,4 @@
 import { afterEach, expect, it } from '@jest/globals';
-import { invalidFieldError } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryBroker } from '../testing/index.js';
 
@@ -13,15 +12,15 @@ const erasure = (index: number, previous: number) => ({
 let client: MetadClient;
 afterEach(() => client.close());
 
-/** Opens a watch on a fake node, which answers with `rejection` if there is one. */
-async function open(options, rejection?) {
+/** Opens a watch on a fake node. */
+async function open(options) {
   const [clock, broker] = [new ManualClock(), new MemoryBroker()];
   const opened = [];
   const node = broker.answer('metad.v1.watch.*', (body) => {
     if (body['close'] !== undefined) return null;
     opened.push(body);
     const position = body['from'] === 'base' ? undefined : at(10);
-    return rejection?.toBody() ?? { watchId: body['watchId'], node: 'n1', position };
+    return { watchId: body['watchId'], node: 'n1', position };
   });
   client = await MetadClient.over(broker.connect(), { namespace: 'prod', clock });
   const received = [];
@@ -73,19 +72,6 @@ it('waits twice as long for each attempt at a base', async () => {
     counts.push(opened.length);
   }
   expect(counts).toEqual([1, 2, 2, 3]);
-});
-
-it.each([
-  [{ kinds: [] }, 'kinds', 'is not a known field'],
-  [{ erasures: true }, 'erasures', 'is not a known field'],
-  [{ from: 'base' }, 'from', 'is not of the form m1'],
-])('fails instead of omitting %j for an older node', async (options, field, reason) => {
-  const { opened, failure } = await open(options, invalidFieldError(field, reason));
-  expect(await failure).toMatchObject({
-    code: 'RULE_VIOLATED',
-    details: { rule: 'feature-level' },
-  });
-  expect(opened).toHaveLength(1);
 });
 
 it('sends neither field unless the watch uses it', async () => {

@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { invalidFieldError } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryBroker, type JsonMessageBody } from '../testing/index.js';
 
@@ -14,15 +13,12 @@ const tenant = (id: string) => ({
 let client: MetadClient;
 afterEach(() => client.close());
 
-/** Connects to a fake node that rejects the given fields of a request, as an older release does. */
-async function connect(unknownFields: string[] = []) {
+async function connect() {
   const [clock, broker] = [new ManualClock(), new MemoryBroker()];
   const opened: JsonMessageBody[] = [];
   const answered: string[] = [];
   const node = broker.answer('metad.v1.watch.*', (body) => {
     if (body['close'] !== undefined) return null;
-    const unknown = unknownFields.find((name) => name in body);
-    if (unknown) return invalidFieldError(unknown, 'is not a known field').toBody();
     opened.push(body);
     return { watchId: body['watchId'], node: 'n1' };
   });
@@ -46,7 +42,6 @@ describe('snapshots in batches', () => {
     await cache.ready();
     expect(opened).toMatchObject([{ snapshotBatches: true }]);
     expect([...cache.all()]).toEqual(['a', 'b', 'c'].map(tenant));
-    expect(cache.get('b')).toHaveProperty('cell', 'eu');
   });
 
   it('are acknowledged only after the consumer has processed the last record', async () => {
@@ -76,18 +71,5 @@ describe('snapshots in batches', () => {
     client.watch({}, { from: 'snapshot' });
     await clock.advance(1);
     expect(opened.map((request) => 'snapshotBatches' in request)).toEqual([false]);
-  });
-
-  it.each([
-    [['snapshotBatches'], true],
-    [['heartbeat', 'snapshotBatches'], undefined],
-  ])('are given up on a node that rejects %j', async (unknownFields, heartbeat) => {
-    const { opened, say } = await connect(unknownFields);
-    const cache = client.cache('tenant');
-    await say({ event: 'snapshot', record: tenant('a'), position });
-    await say({ event: 'snapshot-end', position, messages: 1 });
-    await cache.ready();
-    expect(cache.size).toBe(1);
-    expect(opened.map((request) => request['heartbeat'])).toEqual([heartbeat]);
   });
 });

@@ -63,9 +63,9 @@ export class WatchCursor {
     if (known !== undefined && index <= known) return 'repeated';
     if (before === index) {
       // This event is not the first of its log entry, so all earlier events of that entry must have
-      // arrived. Nodes before 0.5 send no ordinal.
+      // arrived.
       const entry = this.open.get(partition);
-      if (entry?.index !== index || entry.received !== (ordinal ?? entry.received)) return 'gap';
+      if (entry?.index !== index || entry.received !== ordinal) return 'gap';
     } else if (known !== undefined && before > known) return 'gap';
     return this.take(partition, index, more);
   }

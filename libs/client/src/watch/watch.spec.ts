@@ -17,7 +17,7 @@ class ScriptedNode {
   readonly answered: string[] = [];
   refuse: MetadError | null = null;
   silent = false;
-  heartbeats: 'ignored' | 'sent' | 'rejected' = 'ignored';
+  heartbeats: 'ignored' | 'sent' = 'ignored';
   readonly pings: JsonMessageBody[] = [];
   pingReply: object = { node: 'n2' };
   /** Further fields of the reply that opens a watch. */
@@ -64,9 +64,6 @@ class ScriptedNode {
       this.pings.push(body);
       if (this.heartbeats === 'sent') return this.pingReply;
       return invalidFieldError('ping', 'is not a known field').toBody();
-    }
-    if (this.heartbeats === 'rejected' && 'heartbeat' in body) {
-      return invalidFieldError('heartbeat', 'is not a known field').toBody();
     }
     this.opened.push(body);
     const snapshot = body['from'] === 'snapshot';
@@ -423,31 +420,6 @@ describe('a watch with heartbeats', () => {
     node.say({ event: 'reset', reason: 'SLOW_CONSUMER', available: null });
     await pass(100);
     expect(node.opened.map((request) => request['node'])).toEqual([undefined, 'n2', 'n2']);
-  });
-
-  it('asks for them again once the nodes have been upgraded', async () => {
-    node.heartbeats = 'rejected';
-    client.watch();
-    const reportProgress = async () => {
-      for (let count = 0; count < 10 && node.opened.length < 2; count += 1) {
-        await pass(4_000);
-        node.say({ event: 'progress', position: 'm1.aa.1.20' });
-        await pass(100);
-      }
-    };
-    await reportProgress();
-    expect(node.opened).toHaveLength(1);
-    node.heartbeats = 'sent';
-    await reportProgress();
-    expect(node.opened[1]).toMatchObject({ from: 'm1.aa.1.20', heartbeat: true, node: 'n2' });
-  });
-
-  it('opens without them on a node of an earlier release', async () => {
-    node.heartbeats = 'rejected';
-    const watch = client.watch();
-    await pass(4_000);
-    expect(node.opened).toHaveLength(1);
-    expect(watch.standing().live).toBe(true);
   });
 });
 

@@ -3,7 +3,9 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '../testing/index.js';
 import { ConnectionStatusTracker } from './connection-status-tracker.js';
 
-describe('the deprecated untilConnected', () => {
+describe('runWhenConnected', () => {
+  const send = async () => 'sent';
+
   function create(isUp: boolean) {
     const clock = new ManualClock();
     const connection = {
@@ -19,19 +21,19 @@ describe('the deprecated untilConnected', () => {
   }
 
   it('does not wait while the connection is up', async () => {
-    await expect(create(true).tracker.untilConnected(1_000)).resolves.toBeUndefined();
+    expect(await create(true).tracker.runWhenConnected(send, 1_000)).toBe('sent');
   });
 
   it.each([
-    ['a reconnect', ({ tracker }) => void tracker.follow()],
-    ['the timeout', ({ clock }) => clock.advance(1_000)],
-    ['an abort', ({ controller }) => controller.abort()],
-    ['a stop', ({ tracker }) => tracker.stop()],
-  ])('waits for %s', async (_title, end) => {
+    ['a reconnect', ({ tracker }) => void tracker.follow(), 'sent'],
+    ['the timeout', ({ clock }) => clock.advance(1_000), null],
+    ['an abort', ({ controller }) => controller.abort(), null],
+    ['a stop', ({ tracker }) => tracker.stop(), null],
+  ])('waits for %s', async (_title, end, result) => {
     const parts = create(false);
-    const waiting = parts.tracker.untilConnected(1_000, parts.controller.signal);
+    const waiting = parts.tracker.runWhenConnected(send, 1_000, parts.controller.signal);
     expect(await Promise.race([waiting, nextTurn('pending')])).toBe('pending');
     await end(parts);
-    await expect(waiting).resolves.toBeUndefined();
+    expect(await waiting).toBe(result);
   });
 });

@@ -89,9 +89,8 @@ const probeAfterMs = 300;
 const transitAllowanceMs = 100;
 /**
  * A frozen former leader receives half of the requests and probes until its peers change their queue
- * group, which they never do below feature level 6. For `forMs` after a probe has gone unanswered,
- * the client therefore probes sooner and sends several copies, of which one is likely to reach the
- * new leader.
+ * group. For `forMs` after a probe has gone unanswered, the client therefore probes sooner and sends
+ * several copies, of which one is likely to reach the new leader.
  */
 const eagerProbing = { forMs: 2_000, afterMs: 150, copies: 4 };
 const normalProbing = { afterMs: probeAfterMs, copies: 1 };

@@ -21,8 +21,8 @@ const LOGIN = {
 let nodes: SimulatedNodes;
 let client, direct;
 
-async function start({ mapLevel = undefined, gathered = 'none' } = {}) {
-  nodes = new SimulatedNodes(mapLevel, { kinds: [NOTE, LOGIN, ...CAPACITY_KINDS], gathered });
+async function start({ hasMap = false, gathered = 'none' } = {}) {
+  nodes = new SimulatedNodes({ hasMap, kinds: [NOTE, LOGIN, ...CAPACITY_KINDS], gathered });
   nodes.handle = async (body, execute) => {
     await nodes.sleep(oneWayMs);
     const reply = await execute(body);
@@ -51,12 +51,12 @@ async function expectNoneHeld(calls) {
 }
 
 describe.each([
-  ['without the partition map', undefined],
-  ['with the partition map', 10],
-])('a client %s', (_, mapLevel) => {
+  ['without the partition map', false],
+  ['with the partition map', true],
+])('a client %s', (_, hasMap) => {
   describe.each(Object.entries(IDS))('and with %s', (_ids, options) => {
     it('completes 150 transactions that check a shared record, whose kind it does not know', async () => {
-      await start({ mapLevel });
+      await start({ hasMap });
       await direct.command('PutNote', { name: 'shared', text: 'open' });
       const check = {
         command: 'check',
@@ -71,7 +71,7 @@ describe.each([
     });
 
     it('orders transactions and single commands that each need the one before', async () => {
-      await start({ mapLevel });
+      await start({ hasMap });
       await direct.command('PutNote', { name: 'shared', text: '0' });
       const calls = range(150).map((at) => {
         const step = { ...putNote('shared', String(at + 1)), expect: { text: String(at) } };
@@ -82,7 +82,7 @@ describe.each([
     });
 
     it('sends a placement behind the 40 puts of the cell that it needs', async () => {
-      await start({ mapLevel, gathered: '*' });
+      await start({ hasMap, gathered: '*' });
       await expectNoneHeld([
         ...range(40).map((at) =>
           client.command('PutCell', { cell: 'c', slots: at + 1 }, options()),
@@ -94,7 +94,7 @@ describe.each([
     it.each(['*', 'none'])(
       'sends a transaction behind the puts of its 100 records, gathered: %s',
       async (gathered) => {
-        await start({ mapLevel, gathered });
+        await start({ hasMap, gathered });
         const steps = range(100).map((at) => putNote(`n${at}`));
         const expecting = steps.map((step) => ({ ...step, expect: { exists: true } }));
         await expectNoneHeld([
@@ -130,16 +130,4 @@ it('keeps the order if the ids in the middle of a series have outcomes, and the 
   await nodes.run(Promise.all(range(60).map((at) => put(client, at))));
   expect(commands().some(({ barrierId }) => barrierId !== undefined)).toBe(true);
   expect((await direct.find('GetNote', { name: 'a' })).item.data.text).toBe('59');
-});
-
-it('uses only the field after below level 10, with at most 32 ids', async () => {
-  await start({ mapLevel: 9 });
-  const calls = [
-    ...range(40).map(() => send(putNote('a'), { commandId: randomUUID() })),
-    ...range(8).map((at) => client.transaction([putNote('a'), placeTenant(`t${at}`)])),
-  ];
-  await nodes.run(Promise.all(calls));
-  expect(commands()).toHaveLength(calls.length);
-  expect(JSON.stringify(commands())).not.toMatch(/afterInPartitions|barrierId/);
-  expect(Math.max(...commands().map(({ after = [] }) => after.length))).toBe(32);
 });

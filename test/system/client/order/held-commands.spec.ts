@@ -232,10 +232,10 @@ describe('the question for keys', () => {
     expect(await nodes.run(Promise.all(calls))).toEqual(['OUTCOME_UNKNOWN', 'NO_LEADER']);
   });
 
-  it('makes the client send as before to a node of 0.8, until the cluster is upgraded', async () => {
-    const invalid = new MetadError('INVALID_ARGUMENT', 'commandId is required').toBody();
+  it('makes the client send at once while a guard rejects it', async () => {
+    const rejection = new MetadError('FORBIDDEN', 'the request has no data').toBody();
     const slowly = async (body, execute) => (await nodes.sleep(50), execute(body));
-    nodes.handle = (body, execute) => (body.keysOf ? invalid : slowly(body, execute));
+    nodes.handle = (body, execute) => (body.keysOf ? rejection : slowly(body, execute));
     const burst = () => Promise.all(range(20).map((at) => put(`r${at % 2}`, String(at))));
     const sent = burst();
     await nodes.clock.advance(1);

@@ -17,7 +17,7 @@ const KINDS = [
 const RECORDS = KINDS.flatMap((kind) => ['a', 'b', 'c'].map((id) => ({ ...kind, id })));
 
 /** What the client learns from the partition map, if it may read one. The last map is outdated. */
-const CLIENTS = [{}, { mapLevel: 9 }, { mapLevel: 10 }, { mapLevel: 10, mapPartitions: 3 }];
+const CLIENTS = [{}, { hasMap: true }, { hasMap: true, mapPartitions: 3 }];
 
 function createRandom(seed) {
   let state = Math.imul(seed, 0x9e3779b1) | 1;
@@ -120,8 +120,7 @@ async function readRecord(client, { kind, key, id }) {
 async function simulate(seed, plantBug = (body) => body) {
   const random = createRandom(seed);
   const calls = randomCalls(random, seed % 3 === 0);
-  const { mapLevel, mapPartitions } = CLIENTS[seed % CLIENTS.length];
-  const nodes = new SimulatedNodes(mapLevel, { mapPartitions });
+  const nodes = new SimulatedNodes(CLIENTS[seed % CLIENTS.length]);
   misbehave(nodes, random, plantBug);
   const client = await nodes.connect({ random, timeoutMs: 3_600_000 });
   const pending = [];

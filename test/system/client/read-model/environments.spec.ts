@@ -2,8 +2,6 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { TypeOrmModule } from '@nestjs/typeorm';
-import { MetadError } from '@metad/contract';
-import { MemoryWatchHandler } from '../../../../libs/client/src/testing/double/memory-watch-handler.js';
 import { describeWith, missingPostgres } from '../../../fixtures/needs.js';
 import { OwnPglite } from '../../../fixtures/own-pglite.js';
 import { patch } from '../../../fixtures/patch.js';
@@ -95,59 +93,6 @@ describeWith(isPglite ?? (await missingPostgres()), 'a read model on PostgreSQL 
   describeWith(missingPgBouncer(), 'behind PgBouncer', () => {
     it('in transaction mode, under that role', () =>
       withRole((url) => withDatabase(PgBouncer.before(url), runWholeModel)));
-  });
-});
-
-describe('below feature level 9', () => {
-  const message = 'this watch requires feature level 9';
-
-  /** Returns a function that raises the level again. */
-  function lowerLevel(): () => void {
-    patch(MemoryWatchHandler, 'take', (_handler, take, names, data) => {
-      const { kinds, erasures, from } = JSON.parse(Buffer.from(data).toString());
-      if (kinds === undefined && erasures === undefined && from !== 'base')
-        return take(names, data);
-      throw new MetadError('RULE_VIOLATED', message, { rule: 'feature-level', featureLevel: 8 });
-    });
-    return () => void jest.restoreAllMocks();
-  }
-
-  it('a records model is built, follows and is rebuilt', async () => {
-    lowerLevel();
-    await rig.assign('a@1', 'b@1');
-    await rig.client.command('PlaceTenant', { tenantId: 't', cell: 'c' });
-    const current = await rig.start(recordsModel());
-    await current.ready();
-    await rig.release('b');
-    await current.waitFor(await rig.assign('a@2'));
-    expect(await rowsOf(current)).toEqual(['a@2*1']);
-    expect(await current.rebuild()).toMatchObject({ differingRows: 0, notCompared: null });
-    expect([rig.warnings, rig.errors]).toEqual([[], []]);
-  });
-
-  it('a history model waits and says why, until the level is raised', async () => {
-    const raiseLevel = lowerLevel();
-    await rig.assign('a@1');
-    const moves = await rig.start(historyModel());
-    const status = await untilState(moves, 'waiting');
-    expect(status).toMatchObject({ waitingReason: message, lastError: null });
-    expect(moves.isReady()).toBe(false);
-    raiseLevel();
-    await moves.ready();
-    await untilState(moves, 'following');
-    expect(await rowsOf(moves)).toEqual(['a@1*1']);
-  });
-
-  it('a history model that has tables is ready, and rejects a rebuild', async () => {
-    const earlier = await rig.start(historyModel());
-    await earlier.waitFor(await rig.assign('a@1'));
-    await rig.stop(earlier);
-    await rig.assign('a@2');
-    lowerLevel();
-    const moves = await rig.start(historyModel());
-    await moves.ready();
-    expect([await rowsOf(moves), (await moves.status()).state]).toEqual([['a@1*1'], 'waiting']);
-    await expect(moves.rebuild()).rejects.toThrow(`is waiting: ${message}`);
   });
 });
 

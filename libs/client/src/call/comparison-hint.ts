@@ -10,8 +10,8 @@ interface Request {
 const CONDITION_PATH = /^(?:data\.commands\.(\d+)\.)?expect\.(.+)$/;
 
 /**
- * Explains the rejection of a comparison in `expect`, which a node before release 0.4 reports as a
- * value of the wrong type. Returns any other error unchanged.
+ * Explains the rejection of a comparison in `expect`, which a node reports as a value of the wrong
+ * type unless the field is a number or a time. Returns any other error unchanged.
  */
 export function withComparisonHint(error: unknown, payload: string): unknown {
   if (!(error instanceof MetadError) || !Array.isArray(error.details['faults'])) return error;
@@ -22,6 +22,6 @@ export function withComparisonHint(error: unknown, payload: string): unknown {
     return isComparison(step?.expect?.[path]);
   });
   if (!namesComparison) return error;
-  const hint = 'expect compares only number and time fields, and only from metad 0.4 on';
+  const hint = 'expect compares only number and time fields';
   return new MetadError(error.code, `${error.message} (${hint})`, error.details);
 }
