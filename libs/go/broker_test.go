@@ -235,31 +235,6 @@ func TestDeniedRequestFailsAndReachesTheProgramsHandler(t *testing.T) {
 	mentions(t, <-handled, "GetSecret")
 }
 
-func TestCacheOmitsTheFieldsThatAnEarlierReleaseRejects(t *testing.T) {
-	b := startBroker(t, routerRole)
-	b.serve("watch.prod.site", func(request Fields) string {
-		for _, field := range []string{"watchDefaults", "snapshotBatches", "reader", "unregister", "wait"} {
-			if request[field] != nil {
-				return rejection(field)
-			}
-		}
-		return b.serveWatch(request)
-	})
-	c := runCacheWith(t, b.client(WatchKinds()), CacheConfig[site]{Reader: "gateway"})
-	must(t, c.Ready(testContext(t)))
-	equal(t, describeRecords(t, c.Cache), "a=eu")
-	_, err := c.client.WaitForReaders(testContext(t), "site", WaitConfig{})
-	is(t, err, ErrRuleViolated)
-	equal(t, asReply(err).Rule(), "feature-level")
-	c.client.Close()
-	equal(t, countMatches(c.reports, errNotRegistered), 1)
-	equal(t, countMatches(c.reports, ErrInvalidArgument), 0)
-}
-
-func rejection(field string) string {
-	return `{"error":{"code":"INVALID_ARGUMENT","details":{"faults":[{"field":"` + field + `"}]}}}`
-}
-
 func countMatches(errs []error, want error) (count int) {
 	for _, err := range errs {
 		if errors.Is(err, want) {
@@ -400,14 +375,12 @@ func TestWaitForOnChangeOutlastsTheCallsOfALoad(t *testing.T) {
 func TestResumingCacheAcceptsASnapshotUnlessItNeedsEveryChange(t *testing.T) {
 	onChange := func(Change[site]) {}
 	for name, test := range map[string]struct {
-		config    CacheConfig[site]
-		isOldNode bool
-		want      string
+		config CacheConfig[site]
+		want   string
 	}{
 		"no OnChange": {want: "a=reloaded"},
 		"OnChange":    {config: CacheConfig[site]{OnChange: onChange}, want: "a=replayed b=eu"},
 		"SkipChanges": {config: CacheConfig[site]{OnChange: onChange, SkipChanges: true}, want: "a=reloaded"},
-		"release 0.7": {isOldNode: true, want: "a=replayed b=eu"},
 	} {
 		test := test
 		t.Run(name, func(t *testing.T) {
@@ -430,8 +403,6 @@ func TestResumingCacheAcceptsASnapshotUnlessItNeedsEveryChange(t *testing.T) {
 					return send(false, batch(record("a", "eu"), record("b", "eu")), snapshotEnd(1), reset)
 				case request["orSnapshot"] == nil:
 					return send(false, change("a", "replayed", 10, 11, ""))
-				case test.isOldNode:
-					return rejection("orSnapshot")
 				case !wasInterrupted:
 					wasInterrupted = true
 					return send(true, batch(record("a", "incomplete")), reset)

@@ -34,8 +34,8 @@ type CacheConfig[T any] struct {
 
 	// Reader is the name of the service, under which the cluster registers the cache. WaitForReaders then
 	// waits until the cache has a write and OnChange has returned for it, or else until MaxStale has passed.
-	// Below feature level 8, the cache works without its name, and reports that to OnError. So does a
-	// cache without MaxStale at a limit on registrations. One with MaxStale is not ready until there is room.
+	// At a limit on registrations, a cache without MaxStale works without its name, and reports that to
+	// OnError. One with MaxStale is not ready until there is room.
 	//
 	// When Run ends, reads begin to fail with ErrStale, and Run tries for 3 s to remove the registration.
 	// Call Client.Close before the program closes its connection or exits.

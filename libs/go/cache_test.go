@@ -72,18 +72,13 @@ func TestMissingWatchIsNotAMissingRecord(t *testing.T) {
 }
 
 func TestLastingFailureToConfirmIsReportedOnce(t *testing.T) {
-	for text, err := range map[string]error{
-		"needs metad 0.6":   &Error{Code: "INVALID_ARGUMENT"},
-		"denies publishing": &publishDeniedError{"metad.v1.watch.prod"},
-	} {
-		c := newBoundedCache(t)
-		w := newWatcher(c.Cache)
-		for _, err := range []error{noLeader, err, err} {
-			w.recordConfirmationFailure("n1", err)
-		}
-		equal(t, len(c.reports), 1)
-		mentions(t, c.reports[0], text)
+	c := newBoundedCache(t)
+	w, denied := newWatcher(c.Cache), &publishDeniedError{"metad.v1.watch.prod"}
+	for _, err := range []error{noLeader, denied, denied} {
+		w.recordConfirmationFailure("n1", err)
 	}
+	equal(t, len(c.reports), 1)
+	mentions(t, c.reports[0], "denies publishing")
 }
 
 func TestReadyWaitsForTheFirstConfirmation(t *testing.T) {

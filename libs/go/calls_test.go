@@ -84,27 +84,22 @@ func TestFailureLastsUntilItsRecordSucceeds(t *testing.T) {
 	is(t, err, ErrInvalidArgument)
 }
 
-func TestFailureIsReportedOnlyToANodeThatAcceptsIt(t *testing.T) {
-	for accepts, want := range map[bool]any{true: "a: reload failed", false: nil} {
-		accepts, want := accepts, want
-		t.Run(fmt.Sprint(accepts), func(t *testing.T) {
-			b, failures := startBroker(t, routerRole), make(chan any, 1)
-			b.serve("watch.prod.site", func(request Fields) string {
-				if request["report"] != nil {
-					failures <- request["failure"]
-				}
-				if request["watchId"] != nil {
-					for _, message := range []string{batch(record("a", "eu")), snapshotEnd(1), progress(2, `,"report":true`)} {
-						b.node.Publish(request["inbox"].(string), []byte(message))
-					}
-				}
-				return fmt.Sprintf(`{"node":"n1","heartbeatMs":60000,"acceptsFailures":%t}`, accepts)
-			})
-			fail := func(Change[site]) error { return errors.New("reload failed") }
-			runCacheWith(t, b.client(WatchKinds()), CacheConfig[site]{Reader: "gateway", OnChangeWithError: fail})
-			equal(t, <-failures, want)
-		})
-	}
+func TestFailureIsReportedToTheNode(t *testing.T) {
+	b, failures := startBroker(t, routerRole), make(chan any, 1)
+	b.serve("watch.prod.site", func(request Fields) string {
+		if request["report"] != nil {
+			failures <- request["failure"]
+		}
+		if request["watchId"] != nil {
+			for _, message := range []string{batch(record("a", "eu")), snapshotEnd(1), progress(2, `,"report":true`)} {
+				b.node.Publish(request["inbox"].(string), []byte(message))
+			}
+		}
+		return `{"node":"n1","heartbeatMs":60000}`
+	})
+	fail := func(Change[site]) error { return errors.New("reload failed") }
+	runCacheWith(t, b.client(WatchKinds()), CacheConfig[site]{Reader: "gateway", OnChangeWithError: fail})
+	equal(t, <-failures, any("a: reload failed"))
 }
 
 // A program for release 0.9 may write a Change without field names, and compare it.

@@ -20,8 +20,8 @@ type kindDefaults struct {
 	Generation int64  `json:"kindGeneration,omitempty"`
 }
 
-// equals compares the hashes if it can. Nodes before 0.7 send only the generation of the kind, which
-// also grows with changes that leave the defaults alone.
+// equals compares the hashes if it can. A file that was saved before release 0.7 has only the generation
+// of the kind, which also grows with changes that leave the defaults alone.
 func (d kindDefaults) equals(other kindDefaults) bool {
 	if d.Hash != "" && other.Hash != "" {
 		return d.Hash == other.Hash

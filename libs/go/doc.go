@@ -22,8 +22,5 @@
 //
 // # Releases
 //
-// The package needs metad 0.5 or later. [CacheConfig].MaxStale needs 0.6, and [Reveal] needs 0.7. If a
-// kind gains a default, a cache reloads at once with metad 0.7, and otherwise when it next opens its watch.
-// [Update] of a custom kind needs feature level 5, and [Client.WaitForReaders] needs level 8.
-// Declared commands and the [Origin] of a change need level 10.
+// The package needs nodes of metad 0.10 or later, at feature level 10 or higher.
 package metad

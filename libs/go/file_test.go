@@ -71,6 +71,21 @@ func TestGoldenFileIsWrittenAndRead(t *testing.T) {
 	})
 }
 
+func TestFileOfAFlatClusterKeepsItsTenantsAndPosition(t *testing.T) {
+	flat := func(tenant string) string {
+		return `{"id":"db","tenantId":"` + tenant + `","resourceId":"db","data":{"cell":"eu"}}`
+	}
+	path := filepath.Join(t.TempDir(), "resources.cache")
+	newTestCache(t, CacheConfig[site]{File: path, Filter: goldenFilter}).loadAndSave(flat("acme"), flat("bolt"))
+	c, _ := startFrom(t, readFile(t, path), CacheConfig[site]{})
+	must(t, c.fileErr)
+	c.wantRecords("acme/db=eu bolt/db=eu")
+
+	var saved position
+	must(t, saved.UnmarshalText([]byte("m1.aa.1.10,m1.aa.2.7")))
+	equal(t, saved.String(), "m1.aa.1.10,2.7")
+}
+
 func TestFileSurvivesAWindowsEditor(t *testing.T) {
 	golden := readFile(t, goldenFile)
 	crlf := strings.ReplaceAll(golden, "\n", "\r\n")

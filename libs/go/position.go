@@ -21,7 +21,7 @@ func (p *position) UnmarshalText(text []byte) error {
 	}
 	*p = position{parts[1], map[uint64]uint64{}}
 	for _, pair := range strings.Split(parts[2], ",") {
-		// With METAD_FORM=flat, each pair repeats the beginning of the position.
+		// In a position that was stored with METAD_FORM=flat, each pair repeats the beginning.
 		left, right, _ := strings.Cut(strings.TrimPrefix(pair, "m1."+p.incarnation+"."), ".")
 		partition, partitionErr := strconv.ParseUint(left, 10, 64)
 		index, indexErr := strconv.ParseUint(right, 10, 64)

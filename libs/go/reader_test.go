@@ -72,24 +72,6 @@ func TestReadsFailBeforeTheRegistrationIsRemoved(t *testing.T) {
 	is(t, <-reads, ErrStale)
 }
 
-func TestNewerNodeReceivesTheNameThatAnotherHasRejected(t *testing.T) {
-	b := startBroker(t, routerRole)
-	var isNamed atomic.Bool
-	b.serve("watch.prod.site", func(request Fields) string {
-		if request["reader"] == nil {
-			return b.serveWatch(request)
-		}
-		if request["node"] != "n1" {
-			return rejection("reader")
-		}
-		isNamed.Store(true)
-		return strings.Replace(b.serveWatch(request), "{", `{"unnamed":true,`, 1)
-	})
-	c := runCacheWith(t, b.client(WatchKinds()), CacheConfig[site]{Reader: "gateway"})
-	c.awaitReport(t, errNotRegistered)
-	equal(t, isNamed.Load(), true)
-}
-
 func TestWaitKeepsItsPositionAndNamesThePendingReaders(t *testing.T) {
 	b := startBroker(t, routerRole)
 	ctx, cancel := context.WithCancel(testContext(t))
@@ -140,11 +122,11 @@ func TestLimitOnRegistrationsIsReportedOnce(t *testing.T) {
 	mentions(t, c.reports[1], "cannot be read until there is room")
 }
 
-func TestWaitListsFailuresAndExplainsAnOldNode(t *testing.T) {
+func TestWaitListsFailuresAndCanRequireSuccess(t *testing.T) {
 	b := startBroker(t, routerRole)
 	b.serve("watch.prod.site", func(request Fields) string {
 		if request["requireSuccess"] != nil {
-			return rejection("requireSuccess")
+			return `{"done":true}`
 		}
 		return `{"done":true,"failed":[{"reader":"gateway","instance":"pod/1","failure":"a: no"}]}`
 	})
@@ -152,6 +134,7 @@ func TestWaitListsFailuresAndExplainsAnOldNode(t *testing.T) {
 	result, err := client.WaitForReaders(testContext(t), "site", WaitConfig{})
 	must(t, err)
 	equal(t, result.Failed, []FailedReader{{"gateway", "pod/1", "a: no"}})
-	_, err = client.WaitForReaders(testContext(t), "site", WaitConfig{RequireSuccess: true})
-	mentions(t, err, "RequireSuccess needs metad 0.9")
+	result, err = client.WaitForReaders(testContext(t), "site", WaitConfig{RequireSuccess: true})
+	must(t, err)
+	equal(t, len(result.Failed), 0)
 }

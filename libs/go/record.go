@@ -27,7 +27,7 @@ type Record[T any] struct {
 // recordKey is the part of a record's JSON that identifies the record.
 type recordKey struct {
 	ID string `json:"id"`
-	// With METAD_FORM=flat, a resource has these two fields, and its id lacks the tenant.
+	// In a file that was saved with METAD_FORM=flat, a resource has these two fields, and its id lacks the tenant.
 	TenantID   string `json:"tenantId,omitempty"`
 	ResourceID string `json:"resourceId,omitempty"`
 }

@@ -166,16 +166,3 @@ func TestRecordThatDoesNotFitItsTypeIsNotAbsent(t *testing.T) {
 	must(t, c.send(change("a", "us", 12, 13, ""), change("b", nil, 13, 14, "")))
 	c.wantChanges("a:eu>us")
 }
-
-func TestFlatResourcesKeepTheirTenant(t *testing.T) {
-	flat := func(tenant string) string {
-		return `{"id":"db","tenantId":"` + tenant + `","resourceId":"db","data":{"cell":"eu"}}`
-	}
-	c := newTestCache(t, CacheConfig[site]{})
-	must(t, c.open(true, ""))
-	must(t, c.send(batch(flat("acme"), flat("bolt")), `{"event":"snapshot-end","position":"m1.aa.1.10,m1.aa.2.7"}`))
-	c.wantRecords("acme/db=eu bolt/db=eu")
-	must(t, c.send(change("db", nil, 10, 11, `,"before":`+flat("acme"))))
-	c.wantRecords("bolt/db=eu")
-	equal(t, c.content.position.String(), "m1.aa.1.11,2.7")
-}
