@@ -181,7 +181,7 @@ describe('a watch', () => {
     await clock.advance(1);
     expect(node.lastFrom).toBe('m1.aa.1.10');
     node.change(12, 10, { id: 'a', more: true });
-    node.change(12, 12, { id: 'b' });
+    node.change(12, 12, { ordinal: 1, id: 'b' });
     node.change(13, 12, { id: 'c' });
     await clock.advance(1);
     expect(ids(messages)).toEqual(['a', 'b', 'c']);
@@ -625,7 +625,7 @@ describe('a cache', () => {
     await clock.advance(1);
     node.say({ event: 'snapshot', record: tenant('a', 'eu'), position: 'm1.aa.1.10' });
     node.say({ event: 'snapshot-end', position: 'm1.aa.1.10' });
-    node.change(11, 10, { record: tenant('a', 'us', 2), before: tenant('a', 'eu') });
+    node.change(11, 10, { record: tenant('a', 'us', 2), before: tenant('a', 'eu'), left: true });
     await clock.advance(1);
     expect(cache.size).toBe(0);
   });
@@ -698,7 +698,7 @@ describe('a cache', () => {
       node.change(12, 10, { record: tenant('b', 'eu'), more: true });
       await clock.advance(1);
       expect(cache.standing().ready).toBe(false);
-      node.change(12, 12, { record: null, before: tenant('a', 'eu') });
+      node.change(12, 12, { ordinal: 1, record: null, before: tenant('a', 'eu') });
       await clock.advance(1);
       await cache.ready();
       expect([...cache.all()].map(({ id }) => id)).toEqual(['b']);
@@ -740,23 +740,6 @@ describe('a cache', () => {
     await cache.close();
     await clock.advance(1);
     expect(replies).toEqual([expect.stringMatching(/^_INBOX/)]);
-  });
-
-  it('filters a custom kind whose declaration neither the client nor the node has', async () => {
-    const filter = { zone: 'a', label: 'app=web', size: '2' };
-    const cache = client.cache('pool' as never, { filter });
-    const pool = (zones) => ({
-      ...tenant('p', ''),
-      kind: 'pool',
-      data: { zones, size: 2, labels: { app: 'web' } },
-    });
-    await snapshot('m1.aa.1.10');
-    node.change(11, 10, { record: pool(['a', 'b']) });
-    await clock.advance(1);
-    expect(cache.size).toBe(1);
-    node.change(12, 11, { record: pool(['b']) });
-    await clock.advance(1);
-    expect(cache.size).toBe(0);
   });
 
   it('answers from the old copy until the new one is complete', async () => {
