@@ -426,7 +426,7 @@ describe.each([MemoryCheckpointStore, AtomicStore])('with %p', (Store) => {
   it('a handler or saga that changes its event affects nobody else', async () => {
     const nodes: unknown[] = [];
     const spoil = ({ data, change }: ResourceAssigned) => {
-      nodes.push(data.node, change.record?.['node']);
+      nodes.push(data.node, change.record?.data.node);
       Object.assign(data, { node: 'spoiled' });
       Object.assign(change, { id: 'spoiled', type: 'spoiled', position: 'spoiled', record: null });
       if (nodes.length === 2) throw new Error('once');

@@ -183,9 +183,9 @@ describe('while a leader is silent', () => {
     await clock.advance(1);
     expect(lengths()).toEqual([1, 3]);
     leader.isUp = false;
-    const later = assignAll(4);
+    const later = Promise.all([4, 5, 6, 7].map((at) => assign(at)));
     await clock.advance(100);
-    expect(await later).toEqual(by('any node', 4));
+    expect(await later).toEqual(by('any node', 8).slice(4));
     isSilent = false;
     await clock.advance(5_000);
     expect(await stuck).toEqual(by('any node', 4));
