@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { parseWithSchema } from '@metad/contract';
-import { commandEnvelopeSchema } from '@metad/contract/requests';
+import { MetadError } from '@metad/contract';
 import { canonicalJson } from '@metad/foundation';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { MirrorTarget } from '../../../test/fixtures/mirror-target.js';
@@ -275,7 +274,6 @@ it('salts the hash of a mirrored batch, and still recognizes the hash of release
 describe('an import', () => {
   const put = (data) => ({ command: 'PutCustomer', data: { ...first, ...data } });
   const plain = { command: 'PatchCustomer', data: { name, plan: 'paid' } };
-  const envelopeOf08 = commandEnvelopeSchema.omit({ listRemovedSecrets: true });
   const textOf = (line) => (typeof line === 'string' ? line : JSON.stringify(line));
 
   async function runImport(
@@ -285,7 +283,7 @@ describe('an import', () => {
       isDenied = false,
       saved = null,
       keepSecrets = false,
-      isOld = false,
+      isAtSizeLimit = false,
       dryRun = false,
     } = {},
   ) {
@@ -295,7 +293,8 @@ describe('an import', () => {
     });
     const [requests, ids, rejected, states, warnings] = [[], [], [], [], []];
     const command = async (_namespace, command, { data, ...request }) => {
-      if (isOld) parseWithSchema(envelopeOf08, { data, ...request });
+      if (isAtSizeLimit && request.listRemovedSecrets)
+        throw new MetadError('TOO_LARGE', 'too large', { limit: 'requestBytesMax' });
       // The detector of secret lines asks once about each field, without a key.
       if (data.name === name || data.commands) requests.push(request);
       if (!request.dryRun) ids.push(request.commandId);
@@ -366,8 +365,10 @@ describe('an import', () => {
       expect([requests.length, warnings]).toEqual([2, [removal]]);
     });
 
-    it('finds a removal by a dry run on release 0.8, and recognizes the line later', async () => {
-      expect((await runImport([omitting], { isDenied, isOld: true })).warnings).toEqual([removal]);
+    it('finds a removal by a dry run if the request has no room for another field, and recognizes the line later', async () => {
+      expect((await runImport([omitting], { isDenied, isAtSizeLimit: true })).warnings).toEqual([
+        removal,
+      ]);
       const { counts, warnings } = await runImport([omitting], { isDenied });
       expect([counts.duplicate, warnings]).toEqual([1, []]);
     });

@@ -100,9 +100,9 @@ describe('metactl projection rebuild --all', () => {
     });
   });
 
-  it('starts the jobs in turn on an older node', async () => {
+  it('starts the jobs in turn if the node cannot start them together', async () => {
     const { requests, jobs } = await rebuild('--current', () => {
-      throw new MetadError('INVALID_ARGUMENT', 'with is not a known field');
+      throw new MetadError('INVALID_ARGUMENT', 'with cannot be used here');
     });
     expect(requests.slice(1)).toEqual(
       ['a', 'b', 'c'].map((name) => ({ name, source: 'snapshot' })),

@@ -2,7 +2,6 @@
 import { rmSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { featureLevelError } from '@metad/state-machine';
 import { hideRetries } from '../../fixtures/cluster/replies.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
@@ -95,28 +94,11 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     await rig.client.close();
   });
 
-  it('are not mentioned if there are none, or below feature level 9', async () => {
+  it('are not mentioned if there are none', async () => {
     const listed = () => page.waitForResponse(LIST_URL);
     await Promise.all([listed(), desk.show('projections')]);
     await listed();
     expect([await section().count(), desk.faults]).toEqual([0, []]);
-
-    const { code, message, details } = featureLevelError('the list', 9, 8);
-    let requests = 0;
-    await page.route(LIST_URL, (route) => {
-      requests += 1;
-      return route.fulfill({ status: 422, json: { error: { code, message, details } } });
-    });
-    await eventually('the list is refused', () => requests > 0);
-    // The statuses that show these writes would each have repeated a failed request.
-    for (const rows of [1, 2, 3]) {
-      await cluster.client.command('PlaceTenant', { tenantId: `t${rows}`, cell: 'c' });
-      await page
-        .locator('tr', { has: page.getByLabel('Actions for tenant of') })
-        .locator('[data-label=Rows]', { hasText: String(rows) })
-        .waitFor();
-    }
-    expect([await section().count(), requests]).toEqual([0, 1]);
   });
 
   it('return after the list has failed', async () => {

@@ -49,10 +49,10 @@ beforeEach(async () => {
 });
 
 describe('reading a cluster through the admin API', () => {
-  it('fails over when a node is unreachable or runs an older release', async () => {
+  it('fails over when a node is unreachable or is still starting', async () => {
     nodes['n1'] = () => null;
     nodes['n2'] = () => {
-      throw new MetadError('UNKNOWN_COMMAND', 'there is no backup.mark');
+      throw new MetadError('NO_LEADER', 'the node is starting');
     };
     await expect(cluster.mark(one)).resolves.toMatchObject({ index: 7 });
     await cluster.mark(one);

@@ -192,10 +192,7 @@ export class AdminApiBackupSource implements BackupSource {
     return this.options.survivors?.get(partition) ?? this.markedBy.get(partition) ?? this.node;
   }
 
-  /**
-   * Request field that asks a node to include uncommitted log entries. Older releases do not know
-   * the field, so it is sent only when recovering a cluster that has lost its majority.
-   */
+  /** Asks a node to include uncommitted log entries, when recovering a cluster that has lost its majority. */
   private get uncommittedOption(): object {
     return this.options.survivors === undefined ? {} : { unconfirmed: true };
   }
@@ -228,7 +225,7 @@ export class AdminApiBackupSource implements BackupSource {
       if (reply !== null) return schema.parse(reply);
       this.lastFailure = `node ${node} does not respond`;
     } catch (error) {
-      if (!(error instanceof MetadError) || !isNodeSpecificError(error)) throw error;
+      if (!(error instanceof MetadError) || !ERROR_CODES[error.code].retryable) throw error;
       this.lastFailure = `${node}: ${error.message}`;
     }
     return null;
@@ -253,10 +250,3 @@ export class AdminApiBackupSource implements BackupSource {
     return members[(members.indexOf(node) + 1) % members.length] ?? '_any';
   }
 }
-
-/**
- * True if a failed request may succeed on another node, or on the same node later. For example, the
- * node is still starting or runs an older release.
- */
-const isNodeSpecificError = ({ code }: MetadError): boolean =>
-  ERROR_CODES[code].retryable || code === 'UNKNOWN_COMMAND';

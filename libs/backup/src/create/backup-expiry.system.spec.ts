@@ -143,16 +143,6 @@ describe('a backup with a retention period', () => {
       expect(storedFiles()).toEqual(Object.keys(made.files).sort());
     }
   });
-
-  it('expires nothing, and says so, if the node reports no age', async () => {
-    const mark = cluster.mark.bind(cluster);
-    cluster.mark = async (partition) => ({ ...(await mark(partition)), age: undefined });
-    cluster.write(10);
-    await cluster.snapshot();
-    cluster.write(60);
-    expect(rangeOf(await make({ keepMs })).after).toBe(0);
-    expect(warnings).toEqual([expect.stringContaining('older release')]);
-  });
 });
 
 describe('a backup of a trimmed cluster', () => {

@@ -101,9 +101,6 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
           `so the backup cannot restore the times between its earlier ranges and ${restorableTimeRange(made).from}: back up more often`,
       );
     }
-    if (expiry !== null && [...marks.values()].every(({ age }) => age === undefined)) {
-      onWarning?.('nothing has expired from the backup, because the node runs an older release');
-    }
     return made;
   } finally {
     folder.close();

@@ -33,11 +33,10 @@ describe('the health check of buckets', () => {
     });
   });
 
-  it('warns if the request fails, unless the node is of an earlier release', async () => {
-    const failWith = (code) => check(() => Promise.reject(new MetadError(code, 'the cause')));
-    expect(await failWith('UNKNOWN_COMMAND')).toEqual({ faults: [], warnings: [] });
-    expect((await failWith('NO_LEADER')).warnings).toEqual([
-      'the buckets were not checked: the cause',
-    ]);
+  it('warns if the request fails', async () => {
+    expect(await check(() => Promise.reject(new MetadError('NO_LEADER', 'the cause')))).toEqual({
+      faults: [],
+      warnings: ['the buckets were not checked: the cause'],
+    });
   });
 });

@@ -1,4 +1,4 @@
-import { MetadError, type BucketReply } from '@metad/contract';
+import type { BucketReply } from '@metad/contract';
 import { formatDuration } from '@metad/foundation';
 import type { AdminRequester, Findings } from './findings.js';
 
@@ -33,8 +33,7 @@ export async function checkBuckets(
     const visible = requester.isForReaders ? items.map((one) => ({ ...one, reason: null })) : items;
     return { faults: findBucketProblems(visible), warnings: findBucketWarnings(items) };
   } catch (error) {
-    const isEarlierRelease = error instanceof MetadError && error.code === 'UNKNOWN_COMMAND';
     const warning = `the buckets were not checked: ${(error as Error).message}`;
-    return { faults: [], warnings: isEarlierRelease ? [] : [warning] };
+    return { faults: [], warnings: [warning] };
   }
 }

@@ -54,7 +54,7 @@ export async function fetchFindings(
 ): Promise<Findings> {
   const nodes = reports.map(({ node }) => node);
   // The health check ignores failed requests for table status, which `check tables` reports. A node's
-  // report says if it cannot use its database, and older releases do not report verifications.
+  // report says if it cannot use its database.
   const listJobs = (node: string): Promise<JobList> =>
     requester.admin(node, 'job', 'list').catch(() => ({}));
   const withDatabase = reports.filter(({ facts }) => facts.withdrawal === null);

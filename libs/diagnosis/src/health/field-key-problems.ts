@@ -1,4 +1,4 @@
-import { MetadError, type SecretStatusReply } from '@metad/contract';
+import type { SecretStatusReply } from '@metad/contract';
 import type { AdminRequester, Findings } from './findings.js';
 
 /** The number of current values that each key seals, by the key's id. */
@@ -64,8 +64,7 @@ export async function checkFieldKeys(
       warnings: [...findKeyFileErrors(status), ...findUnreadableValues(status, keysInUse)],
     };
   } catch (error) {
-    const isEarlierRelease = error instanceof MetadError && error.code === 'UNKNOWN_COMMAND';
     const warning = `the field keys were not checked: ${(error as Error).message}`;
-    return { faults: [], warnings: isEarlierRelease ? [] : [warning] };
+    return { faults: [], warnings: [warning] };
   }
 }

@@ -148,9 +148,7 @@ export const rebuildBucket = subcommandWithRequestTimeout(
   },
   async (session, { purgeMarkers }, name) => {
     const { printer } = session;
-    // A node of release 0.7 rejects the option even if it is false.
-    const request = { name, ...(purgeMarkers && { purgeMarkers }) };
-    const bucket = await session.admin('_any', 'bucket', 'rebuild', request);
+    const bucket = await session.admin('_any', 'bucket', 'rebuild', { name, purgeMarkers });
     if (printer.format === 'table') printer.rows([bucket], COLUMNS);
     else printer.value(bucket);
   },

@@ -2,7 +2,6 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   BACKUP_TEXT_CHARS_MAX,
-  MetadError,
   type BackupFailure,
   type BackupVerification,
   type BackupVerificationResult,
@@ -26,7 +25,7 @@ interface Cluster {
 
 /**
  * The cluster's record of one backup's verification and failures. Each request goes to every member,
- * because below some feature levels each keeps its own record, and a node of an earlier release keeps none.
+ * because each keeps its own record while the cluster has no majority.
  */
 export class ClusterVerificationRecord implements VerificationRecord {
   private readonly place: string;
@@ -63,10 +62,10 @@ export class ClusterVerificationRecord implements VerificationRecord {
       if (incarnation !== undefined && incarnation !== cluster.incarnation) return;
       const { failures } = await readKnown(cluster);
       // A continuous backup would otherwise add to the log and to the audit log every few seconds.
-      const isKnown = failures?.some(
+      const isKnown = failures.some(
         (one) => one.place === place && one.step === step && one.error === error,
       );
-      if (isKnown === false) await askMembers(cluster, 'note-run', { place, step, error });
+      if (!isKnown) await askMembers(cluster, 'note-run', { place, step, error });
     });
   }
 
@@ -75,7 +74,7 @@ export class ClusterVerificationRecord implements VerificationRecord {
     return this.withCluster(async (cluster) => {
       // A login that may not read the record has reported no failure either.
       const known = await readKnown(cluster).catch(() => null);
-      if (!known?.failures) return;
+      if (known === null) return;
       const run = { place, step: 'create', error: null } as const;
       const remaining = withBackupRun(known.failures, { ...run, at: 0 }, known.verifications);
       if (remaining.length < known.failures.length) await askMembers(cluster, 'note-run', run);
@@ -86,7 +85,7 @@ export class ClusterVerificationRecord implements VerificationRecord {
     const { place } = this;
     return this.withCluster(async (cluster) => {
       const { verifications, failures } = await readKnown(cluster);
-      if (![...verifications, ...(failures ?? [])].some((one) => one.place === place))
+      if (![...verifications, ...failures].some((one) => one.place === place))
         throw new CliRejectedError(`the cluster knows no verification of ${place}`);
       await askMembers(cluster, 'note-verification', { place, result: null });
     });
@@ -105,19 +104,18 @@ export class ClusterVerificationRecord implements VerificationRecord {
   }
 }
 
-/** `failures` is null if the nodes run a release that records none. */
 async function readKnown(cluster: Cluster) {
   const replies = (await askMembers(cluster, 'verifications', {})) as {
     items: BackupVerification[];
-    failures?: BackupFailure[];
+    failures: BackupFailure[];
   }[];
-  const nodes = replies.map(({ items, failures = [] }) => ({
+  const nodes = replies.map(({ items, failures }) => ({
     backupVerifications: items,
     backupFailures: failures,
   }));
   return {
     verifications: latestBackupVerifications(nodes),
-    failures: replies.some(({ failures }) => failures) ? latestBackupFailures(nodes) : null,
+    failures: latestBackupFailures(nodes),
   };
 }
 
@@ -137,8 +135,5 @@ async function askMembers(
   );
   await Promise.race([Promise.allSettled(requests), sleep(otherRepliesMs, null, { ref: false })]);
   if (replies.length > 0) return replies;
-  throw (
-    errors.find((error) => !(error instanceof MetadError && error.code === 'UNKNOWN_COMMAND')) ??
-    new CliRejectedError('the nodes run a release that records no verifications')
-  );
+  throw errors[0] ?? new CliRejectedError('the cluster has no members');
 }

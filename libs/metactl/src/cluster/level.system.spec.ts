@@ -3,19 +3,22 @@ import { MetactlSession } from '../session/metactl-session.js';
 import { showOrRaiseFeatureLevel } from './level.js';
 
 it.each([
-  [2, 4, false, ['warning', 'raise']],
-  [3, 5, false, ['warning', 'raise']],
-  [3, 4, true, ['warning']],
-  [2, 3, false, ['raise']],
-  [4, 5, false, ['raise']],
+  [11, false, ['warning', 'raise']],
+  [11, true, ['warning']],
+  [10, false, []],
 ])(
-  'warns only before it enables Transaction: level %i to %i, dry run %s',
-  async (before, featureLevel, dryRun, expected) => {
+  'names the tools to upgrade only before a raise: level 10 to %i, dry run %s',
+  async (featureLevel, dryRun, expected) => {
     const steps: string[] = [];
-    const note = (text: string) => /denies Batch.*Transaction/.test(text) && steps.push('warning');
+    const note = (text: string) => /upgrade every program/.test(text) && steps.push('warning');
     const admin = async (_node, _noun, operation, body) => {
       if (!body.dryRun) steps.push(operation);
-      return { outcome: 'raised', before, featureLevel, brings: [] };
+      return {
+        outcome: featureLevel > 10 ? 'raised' : 'unchanged',
+        before: 10,
+        featureLevel,
+        brings: [],
+      };
     };
     const session = { admin, printer: { format: 'json', note, value: () => undefined } };
     jest.spyOn(MetactlSession, 'run').mockImplementationOnce(async (_flags, use) => use(session));

@@ -14,8 +14,7 @@ const FLAGS = {
 };
 
 const OLDER_TOOLS_NOTE =
-  'upgrade these tools before the level is raised: metactl 0.3 or older wherever it creates backups, ' +
-  'and every older program that runs "metactl backup verify --replay" or "metad restore"';
+  'before the level is raised, upgrade every program that runs "metactl backup verify --replay" or "metad restore"';
 
 const COLUMNS = [
   ...fieldColumns('node', 'version'),

@@ -50,7 +50,7 @@ export async function findModelJob(
   return null;
 }
 
-/** Nodes before 0.9 lack the operation, and later ones refuse it below feature level 9. */
+/** A user who may see the jobs of projections need not have the permission to list read models. */
 function ignoreRefusal(error: unknown): null {
   const isRefused =
     error instanceof MetadError ? error.status < 500 : error instanceof NotPermitted;

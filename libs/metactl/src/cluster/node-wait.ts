@@ -20,7 +20,7 @@ const FLAGS = {
 
 /**
  * `metactl node wait n1` opens its own connection, because the broker may start later than the
- * command. It uses only operations that the role `jobs` and the nodes of release 0.8 have.
+ * command. It uses only operations that the role `jobs` has.
  */
 export const waitForNodes = offlineSubcommand(FLAGS, async (printer, values, ...named) => {
   const { timeout = defaultTimeoutMs, quiet, context } = values;

@@ -65,8 +65,7 @@ export function buildClusterOverview(answers: readonly ReportAnswer[]): ClusterO
 }
 
 /**
- * Asks the nodes in turn to count the copies of the history. Returns null if none of them can, as
- * in a cluster that runs an older release.
+ * Asks the nodes in turn to count the copies of the history. Returns null if none of them can.
  */
 export async function fetchHistoryCopies(
   session: MetactlSession,

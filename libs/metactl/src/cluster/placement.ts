@@ -25,7 +25,7 @@ export const requestPlacement = (session: MetactlSession): Promise<ClusterReplic
 
 /**
  * Returns the placement as one node last saw it, or null if every node holds every partition. The
- * request needs no quorum, and nodes of older releases answer it too.
+ * request needs no quorum.
  */
 export async function requestReportedPlacement(
   session: MetactlSession,

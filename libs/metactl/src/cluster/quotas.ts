@@ -1,4 +1,4 @@
-import { ALL_NAMESPACES, MetadError } from '@metad/contract';
+import { ALL_NAMESPACES } from '@metad/contract';
 import { formatByteSize } from '@metad/foundation';
 import type { NamespaceQuota, NodeNamespaceUsage } from '@metad/state-machine';
 import { UsageError } from '@metad/terminal/errors.js';
@@ -96,17 +96,11 @@ async function fetchAllQuotas(session: MetactlSession): Promise<OutputTableRow> 
   const largest = await session.admin('_any', 'quota', 'list');
   if (largest['left'] === 0) return largest;
   const items: OutputTableRow[] = [];
-  try {
-    for (let hasMore = true; hasMore;) {
-      const after = items.at(-1)?.['namespace'] ?? '';
-      const page = await session.admin('_any', 'quota', 'list', { after });
-      items.push(...replyItemsToTableRows(page));
-      hasMore = page['left'] !== 0;
-    }
-  } catch (error) {
-    // A node before release 0.10 has no pages.
-    if (error instanceof MetadError && error.code === 'INVALID_ARGUMENT') return largest;
-    throw error;
+  for (let hasMore = true; hasMore;) {
+    const after = items.at(-1)?.['namespace'] ?? '';
+    const page = await session.admin('_any', 'quota', 'list', { after });
+    items.push(...replyItemsToTableRows(page));
+    hasMore = page['left'] !== 0;
   }
   const sizeOf = ({ bytes }: OutputTableRow): number => Number(bytes ?? Number.MAX_VALUE);
   return { items: items.sort((a, b) => sizeOf(b) - sizeOf(a)), left: 0 };

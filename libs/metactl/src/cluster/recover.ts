@@ -3,7 +3,7 @@
 // copy. If a majority of the old disks is restarted, it can answer for up to 2 s before it learns
 // of the new incarnation.
 import { systemClock } from '@metad/client';
-import { LEVEL_OF, MetadError } from '@metad/contract';
+import { MetadError } from '@metad/contract';
 import { BackupFault } from '@metad/backup/manifest.js';
 import {
   describeMissingReplicas,
@@ -57,7 +57,6 @@ async function describeCluster(session: MetactlSession, by = '_any') {
   const reply = await session.admin(by, 'backup', 'cluster', { unconfirmed: true });
   return {
     about: { cluster: String(reply['cluster']), incarnation: String(reply['incarnation']) },
-    featureLevel: Number(reply['featureLevel']),
     members: reply['members'] as readonly string[],
     partitions: reply['partitions'] as readonly ClusterPartition[],
   };
@@ -123,9 +122,8 @@ async function planFor(
 ): Promise<{
   plan: RecoveryPlan;
   reports: readonly SurvivingReplicaStatus[];
-  featureLevel: number;
 }> {
-  const { about, featureLevel, members, partitions } = await describeCluster(session, by);
+  const { about, members, partitions } = await describeCluster(session, by);
   try {
     const reports = await survey(session, by);
     const known = new Set([...members, ...reports.flatMap(({ voters }) => voters)]);
@@ -152,7 +150,7 @@ async function planFor(
           'Those replicas lack all commands since the move, so a backup may be more recent.',
       );
     }
-    return { plan, reports, featureLevel };
+    return { plan, reports };
   } catch (error) {
     if (error instanceof NoRecovery) throw new UsageError(error.message);
     throw error;
@@ -164,14 +162,12 @@ export const printRecoveryPlan = subcommandWithRequestTimeout(
   PLANNING,
   async (session, { dead = '', ...values }) => {
     const names = dead.split(',').filter((name) => name !== '');
-    const { plan, featureLevel } = await planFor(session, names, values.node);
+    const { plan } = await planFor(session, names, values.node);
     session.printer.value(plan);
-    if (featureLevel >= LEVEL_OF.transactions) {
-      session.printer.note(
-        'If a surviving log lacks part of a transaction, the other partitions also lose all commands from that ' +
-          'transaction on, even if they have a majority. recover apply prints those losses and does not change the cluster.',
-      );
-    }
+    session.printer.note(
+      'If a surviving log lacks part of a transaction, the other partitions also lose all commands from that ' +
+        'transaction on, even if they have a majority. recover apply prints those losses and does not change the cluster.',
+    );
     session.printer.note(
       'Acknowledged commands that only the lost nodes had stored will be lost. The plan shows the last ' +
         'surviving entry of each partition. To proceed, run: metactl recover apply <plan> <folder> --i-accept-loss',

@@ -16,7 +16,6 @@ const member = (number, changes = {}, node = 'n1') => {
 
 it.each([
   ['is down', { node: 'n1', version: null, setup: null }, 'n1 is down'],
-  ['runs 0.9', { node: 'n1', version: '0.9.0', setup: null }, 'n1 runs release 0.9.0'],
   ['has no stamp', { node: 'n1', version: '0.10.0', setup: null }, 'n1 reports no revision'],
   ['lacks files', member(1), 'n1 is behind: it uses revision 1 and needs revision 3'],
   [

@@ -31,9 +31,7 @@ function findMemberProblem(
   const { node, version, setup } = member;
   if (version === null) return `${node} is down or does not answer`;
   if (setup === null)
-    return /^0\.\d\./.test(version)
-      ? `${node} runs release ${version}, which reports no revision`
-      : `${node} reports no revision: install its files from a folder that this release has updated`;
+    return `${node} reports no revision: install its files from a folder that this release has updated`;
   const ofCopy = folder && findCopyProblem(member, folder);
   if (ofCopy !== null) return ofCopy;
   const { installed, used, needs, differing } = setup;

@@ -37,7 +37,7 @@ export async function* startJobs(
     } catch (error) {
       const isRejected = error instanceof MetadError && error.code === 'INVALID_ARGUMENT';
       if (!isRejected || others.length === 0) return [{ name, error: error as Error }];
-      // Older releases reject the field `with`, and so does a rebuild of several schemas in turn.
+      // A rebuild of several schemas in turn rejects the field `with`.
       groupSize = 1;
       return start(name);
     }

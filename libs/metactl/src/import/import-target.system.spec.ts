@@ -4,11 +4,7 @@ import type { MetactlSession } from '../session/metactl-session.js';
 import { connectTarget } from './import-target.js';
 
 /** Sends one command, and returns for each request whether it asked for a brief reply. */
-async function send(
-  featureLevel: number | undefined,
-  errorIfBrief?: MetadError,
-  wantsBrief = true,
-) {
+async function send(errorIfBrief?: MetadError, wantsBrief = true) {
   const requests: boolean[] = [];
   const command = async (_name: string, _data: unknown, { brief = false }: CommandOptions) => {
     requests.push(brief);
@@ -20,31 +16,26 @@ async function send(
     requireInboxes: async () => undefined,
     kinds: { ofCommand: async () => null },
   } as unknown as MetactlSession;
-  const target = await connectTarget(session, { timeoutMs: 1_000, wantsBrief, featureLevel });
+  const target = await connectTarget(session, { timeoutMs: 1_000, wantsBrief });
   await target.command('prod', 'PutItem', { commandId: 'id', data: {} });
   return requests;
 }
 
 describe('the target of an import', () => {
   it('asks for full replies without --brief, because an interceptor may read them', async () => {
-    expect(await send(4, undefined, false)).toEqual([false]);
+    expect(await send(undefined, false)).toEqual([false]);
   });
 
-  it('asks for brief replies only if every node supports them', async () => {
-    expect(await send(3)).toEqual([true]);
-    expect(await send(2)).toEqual([false]);
-    expect(await send(undefined)).toEqual([false]);
+  it('asks for brief replies with --brief', async () => {
+    expect(await send()).toEqual([true]);
   });
 
   it.each(['requestBytesMax', 'max_payload'])('omits brief to stay within %s', async (limit) => {
-    expect(await send(3, new MetadError('TOO_LARGE', 'too large', { limit }))).toEqual([
-      true,
-      false,
-    ]);
+    expect(await send(new MetadError('TOO_LARGE', 'too large', { limit }))).toEqual([true, false]);
   });
 
   it('does not repeat a command after any other rejection', async () => {
     const error = new MetadError('TOO_LARGE', 'too large', { limit: 'recordBytesMax' });
-    await expect(send(3, error)).rejects.toBe(error);
+    await expect(send(error)).rejects.toBe(error);
   });
 });

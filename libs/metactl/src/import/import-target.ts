@@ -26,9 +26,7 @@ export interface ImportTarget {
 
 interface TargetOptions {
   readonly timeoutMs: number;
-  /** Asks for brief replies, if the cluster's feature level is known to allow them. */
   readonly wantsBrief: boolean;
-  readonly featureLevel: number | undefined;
 }
 
 export async function connectTarget(
@@ -39,7 +37,6 @@ export async function connectTarget(
   const connect = (kinds: readonly KindDeclaration[]): Promise<MetadClient> =>
     session.client({ namespace: ALL_NAMESPACES, routing: 'leader', kinds });
   const general = await connect([]);
-  const isBrief = wantsBrief;
   // A client can send commands to the leaders in batches only if it has their kind's declaration.
   const clientsByKind = new Map<KindDeclaration, Promise<MetadClient>>();
   const clientsByCommand = new Map<string, MetadClient>();
@@ -57,7 +54,7 @@ export async function connectTarget(
       await session.requireInboxes(namespace);
       const { data: given, ...envelope } = request;
       const data = await withTypedInputs(session.kinds, { command, data: given });
-      for (let brief = isBrief; ; brief = false) {
+      for (let brief = wantsBrief; ; brief = false) {
         try {
           return await client.command(command, data, { timeoutMs, brief, ...envelope });
         } catch (error) {

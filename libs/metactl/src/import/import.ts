@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
-import { LEVEL_OF } from '@metad/contract';
 import { subcommandWithClusterConnection } from '../action.js';
 import { PinnedValueReport } from '../declarative/pinned-values.js';
 import { readStoredRecord } from '../declarative/stored-record.js';
@@ -39,7 +38,7 @@ import { createNamespaceCheck, findNamespaceFault } from './line-namespace.js';
 import { LineSender } from './line-sender.js';
 import { RepeatedKeyReport } from './repeated-key-report.js';
 import { SecretGuard } from './secret-guard.js';
-import { SecretLineDetector, NO_SECRET_LINES } from './secret-lines.js';
+import { SecretLineDetector } from './secret-lines.js';
 
 const patienceMsDefault = 60_000;
 
@@ -107,11 +106,11 @@ export const importFile = subcommandWithClusterConnection(
     setFlagsFromString('--no-allocation-site-pretenuring');
     const input = await prepareInput(session, values, path);
     const files = filesOf(path, values);
-    const { incarnation, featureLevel } = await describeCluster(session);
+    const incarnation = await fetchIncarnation(session);
     const saved = await loadSavedState(files, values);
     // The salt outlives a restart, so that lines with secret values are deduplicated like all others.
     const salt = saved?.salt ?? randomUUID();
-    const job = { session, values, input, files, incarnation, featureLevel, salt };
+    const job = { session, values, input, files, incarnation, salt };
     if (saved === null || values.restart || saved.lines === 0) return runImport(job, null);
     let difference = findDifference(saved, values.label ?? '', incarnation);
     if (difference === null) {
@@ -144,12 +143,8 @@ interface ImportFiles {
   readonly rejected: string | null;
 }
 
-interface ClusterDescription {
+interface ImportJob {
   readonly incarnation: string | undefined;
-  readonly featureLevel: number | undefined;
-}
-
-interface ImportJob extends ClusterDescription {
   readonly session: MetactlSession;
   readonly values: Values;
   readonly input: ImportInput;
@@ -209,7 +204,7 @@ async function prepareInput(
 }
 
 async function runImport(job: ImportJob, before: ImportState | null): Promise<void> {
-  const { session, values, input, files, incarnation, featureLevel, salt } = job;
+  const { session, values, input, files, incarnation, salt } = job;
   const { patience = patienceMsDefault, label = '' } = values;
   const { brief = false, dryRun = false, failFast = false, keepSecrets = false } = values;
   // With --fail-fast, few lines should be in flight when one is rejected.
@@ -217,7 +212,6 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   const target = await connectTarget(session, {
     timeoutMs: patience,
     wantsBrief: brief,
-    featureLevel,
   });
   const progress = new ProgressBar(`import ${input.path}`, 'lines');
   const warn = (text: string): void => {
@@ -254,10 +248,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
       concurrency,
       failFast,
       readRecord: readerUntilDenied(session),
-      secrets:
-        (featureLevel ?? Infinity) < LEVEL_OF.secretFields
-          ? NO_SECRET_LINES
-          : new SecretLineDetector(session.kinds, target),
+      secrets: new SecretLineDetector(session.kinds, target),
       salt,
     },
     {
@@ -304,17 +295,13 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
 }
 
 /**
- * An import does not depend on the description of the cluster, so any error leaves its properties
- * undefined: the user may lack the permission, and commands are retried while no node is running.
+ * An import does not depend on the incarnation, so any error leaves it undefined:
+ * the user may lack the permission, and commands are retried while no node is running.
  */
-async function describeCluster(session: MetactlSession): Promise<ClusterDescription> {
+async function fetchIncarnation(session: MetactlSession): Promise<string | undefined> {
   const reply = await session.admin('_any', 'cluster', 'map').catch(() => null);
   const incarnation = reply?.['incarnation'];
-  const featureLevel = reply?.['featureLevel'];
-  return {
-    incarnation: typeof incarnation === 'string' ? incarnation : undefined,
-    featureLevel: typeof featureLevel === 'number' ? featureLevel : undefined,
-  };
+  return typeof incarnation === 'string' ? incarnation : undefined;
 }
 
 /** Describes how the saved import is known to differ from this one, or returns null. */

@@ -32,9 +32,6 @@ const hasSecretFields = (kind: KindDeclaration): boolean => secretFieldsOf(kind)
 export const isPlainKind = (kind: KindDeclaration): boolean =>
   !hasSecretFields(kind) && kind.dropped === undefined;
 
-/** The detector for a cluster whose feature level allows no secret field. */
-export const NO_SECRET_LINES = { mayHoldSecret: (): Promise<boolean> => Promise.resolve(false) };
-
 export class SecretLineDetector {
   /** By command and field, whether the cluster seals the field. */
   private readonly probes = new Map<string, Promise<boolean>>();

@@ -124,7 +124,7 @@ export function findPrerequisites(
   source: KindSource,
   earlier: readonly KindSource[],
 ): KindSource[] {
-  // A kind that needs only its parent is validated without assumptions, which older nodes reject.
+  // A kind that needs only its parent is validated without assumptions.
   if (!source.follows?.length && membersOf(source.written, 'references').length === 0) return [];
   const needed = new Set([source]);
   for (const { parent, follows = [] } of needed) {

@@ -249,7 +249,7 @@ export async function fetchClusterRules(
   session: MetactlSession,
 ): Promise<Pick<KindChange, 'level' | 'layout'>> {
   try {
-    const { featureLevel = 1, map } = await session.admin('_any', 'cluster', 'map');
+    const { featureLevel, map } = await session.admin('_any', 'cluster', 'map');
     return { level: Number(featureLevel), layout: PartitionMap.from(map as PartitionMapData) };
   } catch (error) {
     if (!isPermissionDeniedError(error)) throw error;

@@ -40,7 +40,7 @@ export function formatProgress({
   return `${counts}; waiting for partitions ${awaited.slice(0, partitionsShownMax).join(', ')}${more}`;
 }
 
-/** Displays one progress bar for each step of a change. Nodes of release 0.4 report no progress. */
+/** Displays one progress bar for each step of a change. */
 export class ChangeProgress {
   hasEnded = false;
   private isPaused = false;

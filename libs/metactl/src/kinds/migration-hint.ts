@@ -1,5 +1,5 @@
 // Explains a refused change of a kind, and how to achieve it.
-import { LEVEL_OF, MetadError } from '@metad/contract';
+import { MetadError } from '@metad/contract';
 import type { RawKindDeclaration } from '@metad/kinds/rules';
 import { CliError } from '@metad/terminal/errors.js';
 import { formatCliError } from '../output/error-text.js';
@@ -33,7 +33,6 @@ export async function fetchMigrationHint(
     const replacements = findReplacements(before.declaration, declaration);
     if (cause === 'declaration' && !replacements.some(({ older, given }) => older === given))
       return [];
-    const level = `feature level ${LEVEL_OF.computedFields}`;
     if (replacements.length === 0) {
       const names = removedFields(before.declaration, declaration).filter(
         (name) => !declaration.dropped?.includes(name),
@@ -41,7 +40,7 @@ export async function fetchMigrationHint(
       return names.length === 0
         ? []
         : [
-            `Hint: to remove fields together with their values, add "dropped: [${names.join(', ')}]" (${level})`,
+            `Hint: to remove fields together with their values, add "dropped: [${names.join(', ')}]"`,
           ];
     }
     const olderNames = replacements.map(({ older }) => older).join(', ');
@@ -52,12 +51,12 @@ export async function fetchMigrationHint(
     );
     if (written === null) {
       return [
-        `Hint: to replace ${olderNames}, add a field with another name, and compute each from the other with "from" (${level})`,
+        `Hint: to replace ${olderNames}, add a field with another name, and compute each from the other with "from"`,
       ];
     }
     await parseKindSource(session, { ...source, written }, []);
     return [
-      `Hint: to replace ${replacements.map(({ older, newer }) => `${older} with ${newer}`).join(' and ')}, apply the declaration below (${level}).`,
+      `Hint: to replace ${replacements.map(({ older, newer }) => `${older} with ${newer}`).join(' and ')}, apply the declaration below.`,
       'It keeps the old and the new values in step; adjust "from" if their meaning or unit differs.',
       `When no application uses ${olderNames}, remove "from" and replace the old fields with "dropped: [${olderNames}]".`,
       '---',

@@ -1,5 +1,5 @@
-import { type KindOutcome } from '@metad/contract';
-import { type LoosenedRule } from '@metad/kinds/rules';
+import type { KindOutcome } from '@metad/contract';
+import type { LoosenedRule } from '@metad/kinds/rules';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { findPrerequisites } from './declaration-order.js';
 import { fetchMigrationHint } from './migration-hint.js';
@@ -67,7 +67,6 @@ export async function planKinds(
   return plans;
 }
 
-/** `from-crd` does not know the cluster, so its `apiGroup` is left out where it cannot be stored. */
 async function dryRun(
   session: MetactlSession,
   source: KindSource,

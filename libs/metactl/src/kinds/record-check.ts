@@ -33,7 +33,6 @@ import {
   RecordStore,
   type NamespaceLayout,
 } from '@metad/state-machine';
-import { LEVEL_OF } from '@metad/contract';
 import { UsageError } from '@metad/terminal/errors.js';
 import { valueDemands } from '../planner/demands.js';
 import { convertedData, droppedFieldsIn } from '../declarative/computed-data.js';
@@ -273,13 +272,11 @@ const toStoredRecord = (
 
 function* findUnclaimableRecords(
   records: RecordStore,
-  { before, after, level }: KindChange,
+  { before, after }: KindChange,
 ): Generator<RecordBlockingKindChange> {
-  const claimsExistingValues = level >= LEVEL_OF.claimHolders;
   const kind = { ...after.declaration, unique: [] };
   const mustBeEmpty =
-    !(claimsExistingValues && canSyncClaims(before.declaration, kind)) &&
-    changesUniqueInNamespace(before.declaration, kind);
+    !canSyncClaims(before.declaration, kind) && changesUniqueInNamespace(before.declaration, kind);
   if (!mustBeEmpty && kind.uniqueInNamespace === undefined) return;
   const holders = new Map<string, string>();
   for (const { namespace, key: id, value } of records.records(kind.kind)) {
@@ -287,7 +284,8 @@ function* findUnclaimableRecords(
       yield {
         namespace,
         id,
-        reason: `uniqueInNamespace can change only while the kind has no records, because ${claimsExistingValues ? 'a declaration has ttl or a default for a unique field' : 'the feature level is too low'}`,
+        reason:
+          'uniqueInNamespace can change only while the kind has no records, because a declaration has ttl or a default for a unique field',
       };
     }
     for (const { resource, fields } of valueDemands({

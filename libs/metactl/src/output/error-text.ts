@@ -55,7 +55,7 @@ export function formatCliError(error: unknown): string {
   }
   for (const [key, value] of Object.entries(rest)) {
     if (HIDDEN_DETAILS.has(key) || value === null) continue;
-    // The message names the record that lacks room, and release 0.6 printed no line for it.
+    // The message already names the record that lacks room.
     if (key === 'target' && rest['rule'] === 'capacity') continue;
     if (key === 'records' && Array.isArray(value))
       lines.push(...(value as Offending[]).map(formatOffendingRecord));

@@ -1,4 +1,4 @@
-import { LEVEL_OF, MetadError, type CommandMeta } from '@metad/contract';
+import type { CommandMeta } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { writesOf } from '../planner/write-planner.js';
 import { describeBypassedConditions } from '../undo/bypassed-conditions.js';
@@ -104,7 +104,7 @@ export const undoChanges = subcommandWithRequestTimeout(
     if (isTable) show(session, buildUndoReport(plan));
     if (plan.separateCount > 0) {
       printer.note(
-        `warning: ${plan.separateCount} records that changed together are reverted one at a time, because they exceed the limits of a transaction or the feature level is below ${LEVEL_OF.setRecordSteps}`,
+        `warning: ${plan.separateCount} records that changed together are reverted one at a time, because they exceed the limits of a transaction`,
       );
     }
     for (const warning of await describeBypassedConditions(plan, checks.readTarget))
@@ -178,7 +178,7 @@ function warnAboutPartialBatches(
   for (const batch of batches) printer.note(formatTableCell(formatPartialBatch(batch)));
 }
 
-/** Nodes before release 0.4 lack the query, and a user's permissions may predate it. */
+/** Only warns if the user may not run the query. */
 async function fetchBatches(
   session: MetactlSession,
   request: Parameters<typeof fetchQueryPages>[2],
@@ -194,9 +194,8 @@ async function fetchBatches(
     }
     if (batches.length >= recordsMax) warn(`only the first ${recordsMax} were checked`);
   } catch (error) {
-    const isUnknown = error instanceof MetadError && error.code === 'UNKNOWN_QUERY';
-    if (!isUnknown && !isPermissionDeniedError(error)) throw error;
-    warn(`the query BatchesSince is not ${isUnknown ? 'supported by the node' : 'permitted'}`);
+    if (!isPermissionDeniedError(error)) throw error;
+    warn('the query BatchesSince is not permitted');
   }
   return batches;
 }

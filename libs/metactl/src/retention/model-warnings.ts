@@ -1,9 +1,4 @@
-import {
-  MetadError,
-  type FieldError,
-  type ReadModelListRequest,
-  type ReadModelSummary,
-} from '@metad/contract';
+import type { ReadModelListRequest, ReadModelSummary } from '@metad/contract';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 /**
@@ -23,17 +18,6 @@ export async function describeReadModels(
     if (list.left > 0) warnings.push(unchecked(`${list.left} more do not fit into the list`));
     return warnings;
   } catch (error) {
-    return isTooOld(error) ? [] : [unchecked((error as Error).message)];
+    return [unchecked((error as Error).message)];
   }
-}
-
-/** Returns true if the node or the feature level is too old to have the selected models. */
-function isTooOld(error: unknown): boolean {
-  if (!(error instanceof MetadError)) return false;
-  const faults = (error.details['faults'] ?? []) as readonly FieldError[];
-  return (
-    error.code === 'UNKNOWN_COMMAND' ||
-    error.details['rule'] === 'feature-level' ||
-    faults.some(({ field }) => field === 'over')
-  );
 }

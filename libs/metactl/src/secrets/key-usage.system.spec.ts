@@ -50,11 +50,8 @@ describe('metactl check health', () => {
     });
   });
 
-  it('passes without an active key, and with a node of an earlier release', async () => {
+  it('passes without an active key', async () => {
     expect(await check(async () => ({ active: null, members }))).toEqual(PASSED);
-    expect(await check(() => Promise.reject(new MetadError('UNKNOWN_COMMAND', 'no')))).toEqual(
-      PASSED,
-    );
   });
 
   it('only warns if the user may not ask for the keys', async () => {

@@ -1,7 +1,6 @@
 // Ordinary commands cannot reach every earlier state, so an undo sends `SetRecord` with the version
 // or generation that it saw. `SetRecord` checks a record's invariants but not its transitions, and
 // ownership is never undone. An undo of several commands is not atomic, but it can be repeated.
-import type { MetadError } from '@metad/contract';
 import { demandsOf, type RemainderReader } from '../planner/demands.js';
 import {
   causeOf,
@@ -103,7 +102,7 @@ export async function planUndo(
       };
     }
     const separable = failures
-      .flatMap((failure) => (rulesOutTransaction(failure.error) ? failure.writes : []))
+      .flatMap((failure) => (failure.error.code === 'TOO_LARGE' ? failure.writes : []))
       .filter((write) => groupOf(write) !== write);
     for (const write of separable) separate.add(write);
     if (separable.length === 0) exclude(failures.flatMap(conflictsOf));
@@ -152,10 +151,6 @@ async function findRejections(
   }
   return rejections;
 }
-
-/** A node of release 0.4 or earlier rejects a request with steps as an invalid argument. */
-const rulesOutTransaction = ({ code, details }: MetadError): boolean =>
-  code === 'TOO_LARGE' || code === 'INVALID_ARGUMENT' || details['rule'] === 'feature-level';
 
 function memoize<A, R>(
   compute: (argument: A) => Promise<R>,

@@ -14,8 +14,6 @@ export class ApiError extends Error {
     readonly status: number,
     message: string,
     readonly faults: readonly RequestFieldError[] = [],
-    /** The name of the violated rule, such as `feature-level`. */
-    readonly rule?: string,
   ) {
     super(message);
   }
@@ -123,7 +121,7 @@ export const runAdminOperation = <Reply>(node: string, noun: string, verb: strin
 
 interface ErrorReply {
   readonly message: string;
-  readonly details?: { readonly faults?: readonly RequestFieldError[]; readonly rule?: string };
+  readonly details?: { readonly faults?: readonly RequestFieldError[] };
 }
 
 async function errorOf(response: Response): Promise<ApiError> {
@@ -131,7 +129,7 @@ async function errorOf(response: Response): Promise<ApiError> {
     const { error } = (await response.json()) as { error: ErrorReply };
     const { message, details } = error;
     const text = wordsFor(response.status) ?? message;
-    return new ApiError(response.status, text, details?.faults, details?.rule);
+    return new ApiError(response.status, text, details?.faults);
   } catch {
     return new ApiError(response.status, `the node returned HTTP ${response.status}`);
   }

@@ -31,17 +31,9 @@ export function ReadModelSection({ nodes, at }: Pick<DashboardState, 'nodes' | '
 }
 
 function ModelList({ at }: Pick<DashboardState, 'at'>) {
-  const [isSupported, setSupported] = useState(true);
   const [actionCount, setActionCount] = useState(0);
-  const list = () =>
-    runAdminOperation<ReadModelListReply>('_any', 'read-model', 'list', {}).catch(
-      (error: unknown) => {
-        if (!(error instanceof ApiError) || error.rule !== 'feature-level') throw error;
-        setSupported(false);
-        return undefined;
-      },
-    );
-  const { answer, fault, isWaiting, retry } = usePolledResult(list, [actionCount], isSupported);
+  const list = () => runAdminOperation<ReadModelListReply>('_any', 'read-model', 'list', {});
+  const { answer, fault, isWaiting, retry } = usePolledResult(list, [actionCount]);
   // A new status shows that the node answers again and accepts the token.
   useEffect(() => void (fault !== undefined && !isWaiting && retry()), [at]);
   if (fault !== undefined) {

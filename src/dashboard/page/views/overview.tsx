@@ -156,7 +156,7 @@ function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Ti
   const until = latestReportedBackupTime(nodes.map(({ figures }) => figures));
   const [value, words] =
     until === null
-      ? [UNKNOWN_VALUE_TEXT, 'Backup times are recorded only at feature level 2 or higher.']
+      ? [UNKNOWN_VALUE_TEXT, 'No node has reported the time of the newest backup yet.']
       : until === 0
         ? ['none', 'There is no backup yet.']
         : [
