@@ -2,12 +2,7 @@ import 'reflect-metadata';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { CommandBus, CqrsModule } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
-import {
-  getPrefixPartitionKey,
-  parseLogPosition,
-  PartitionMap,
-  unknownNameError,
-} from '@metad/contract';
+import { getPrefixPartitionKey, parseLogPosition, PartitionMap } from '@metad/contract';
 import { BUILT_IN_KINDS, validateCommand } from '@metad/kinds/rules';
 import {
   MachineKind,
@@ -15,7 +10,7 @@ import {
   WorkloadKind,
 } from '../../../../test/types/control-plane-kinds.js';
 import { MetadataCqrsModule, Transaction } from '../cqrs/index.js';
-import { MetadClient, ResourceKind, TenantKind, uuidV7 } from '../index.js';
+import { ResourceKind, TenantKind, uuidV7 } from '../index.js';
 import { MetadataClientModule } from '../nest/index.js';
 import { PartitionKeyHashResolver } from '../routing/partition-key-hash-resolver.js';
 import { MemoryMetad } from '../testing/index.js';

@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { MetadError } from '@metad/contract';
 import { NotPermitted } from '@metad/terminal/errors.js';
 import { checkFieldKeys, findMissingKeys } from '@metad/diagnosis/health/field-key-problems.js';
 import { countValues } from './key-usage.js';

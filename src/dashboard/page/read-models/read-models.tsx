@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ReadModelListReply } from '@metad/contract';
-import { ApiError, runAdminOperation } from '../data/api.js';
+import { runAdminOperation } from '../data/api.js';
 import { adminDeniedReason } from '../data/rights.js';
 import type { DashboardState } from '../data/store.js';
 import { formatCount, formatDuration, pluralize } from '../parts/format.js';

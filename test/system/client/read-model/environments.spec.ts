@@ -1,18 +1,15 @@
 // Runs whole read models on the clusters and databases that differ from the usual ones.
 import { randomBytes } from 'node:crypto';
-import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { TypeOrmModule } from '@nestjs/typeorm';
 import { describeWith, missingPostgres } from '../../../fixtures/needs.js';
 import { OwnPglite } from '../../../fixtures/own-pglite.js';
-import { patch } from '../../../fixtures/patch.js';
 import { missingPgBouncer, PgBouncer } from '../../../fixtures/projection/pg-bouncer.js';
 import { execute, openTestDatabase } from '../../../fixtures/test-database.js';
-import { historyModel, recordsModel, rowsOf, untilState, useModelRig } from './model-rig.js';
+import { historyModel, rowsOf, useModelRig } from './model-rig.js';
 
 const rig = useModelRig({ gathered: 'prod' });
 const isPglite = process.env['METAD_TEST_DATABASE'] === 'pglite' ? 'PGlite has one session' : null;
-
-afterEach(() => void jest.restoreAllMocks());
 
 /** Takes two instances through a first build, following and a rebuild, in the database of `url`. */
 async function runWholeModel(url: string, options: object = { typeOrm: { url } }): Promise<void> {
