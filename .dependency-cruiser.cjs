@@ -8,6 +8,8 @@ const SPEC = '\\.spec\\.ts$';
 const LIBRARY_ENTRIES = [
   '^libs/[^/]+/src/((testing|rules|queries|projections|shards-and-routes|typescript|requests|node-report|status|typeorm)/)?index\\.ts$',
   '^libs/(metactl|setup|backup|terminal|settings|diagnosis)/src/',
+  // The node and the tools share the client's transport, which its package does not export.
+  '^libs/client/src/wire/',
 ];
 
 /** The folders of `src`, from the top layer down. */

@@ -3,7 +3,7 @@ import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mock } from 'node:test';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { realFileSystem, type FileSystem } from '@metad/raft';
 import { ManualClock } from '../../libs/client/src/testing/manual-clock.js';
 import { SimulatedDisk } from '../../libs/raft/src/testing/simulated-disk.js';

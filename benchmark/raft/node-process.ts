@@ -1,5 +1,5 @@
 import { createNatsSubjectBuilders } from '@metad/contract';
-import { systemClock as clock } from '@metad/client';
+import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import {
   asNodeName,
   asPartitionId,

@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { NatsRequester, readReply } from '@metad/client';
+import { NatsRequester } from '@metad/client/wire/nats-requester.js';
+import { readReply } from '@metad/client/wire/reply.js';
 import {
   RESERVED_IDENTITY_PREFIX_MESSAGE,
   invalidFieldError,

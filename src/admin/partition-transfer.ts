@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { NatsRequester, readReply } from '@metad/client';
+import { NatsRequester } from '@metad/client/wire/nats-requester.js';
+import { readReply } from '@metad/client/wire/reply.js';
 import { invalidFieldError, MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import { asNodeName, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';

@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { LostEventCounter } from '../events/lost-event-counter.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';

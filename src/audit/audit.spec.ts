@@ -8,7 +8,7 @@ import { FileAuditStore } from './file-audit-store.js';
 import { Unstorable, type AuditStore } from './audit-store.js';
 import type { AuditEvent, StoredAuditEvent } from '@metad/diagnosis/audit/audit-event.js';
 import { AdminRouter } from '../admin/admin-router.js';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   act,
   actionsOf,

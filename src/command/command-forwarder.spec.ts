@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { NatsRequester, RequestOutcome } from '@metad/client';
+import type { NatsRequester, RequestOutcome } from '@metad/client/wire/nats-requester.js';
 import { MetadError, createNatsSubjectBuilders, type ErrorCode } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
 import { ManualClock } from '../../libs/client/src/testing/index.js';

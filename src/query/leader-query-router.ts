@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { readReply } from '@metad/client';
+import { readReply } from '@metad/client/wire/reply.js';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { CommandForwarder } from '../command/command-forwarder.js';

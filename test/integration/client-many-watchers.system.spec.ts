@@ -1,7 +1,8 @@
 // @covers libs/client/src/watch src/watch
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { MetadClient, systemClock } from '@metad/client';
+import { MetadClient } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';

@@ -1,4 +1,4 @@
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { decodeStateMachineEntry } from '@metad/state-machine';
 import type { BackupManifest } from '@metad/backup/manifest.js';
 import { openBackedUpLog } from '@metad/backup/read/backup-cut.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { loadRestoredNode } from '@metad/backup/testing/restored-node.js';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { answerMs } from '../fixtures/cluster/replies.js';

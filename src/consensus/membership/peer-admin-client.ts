@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { MetadError, type ErrorBody } from '@metad/contract';
-import { NatsRequester } from '@metad/client';
+import { NatsRequester } from '@metad/client/wire/nats-requester.js';
 import { parseJson } from '@metad/foundation';
 import { NATS_SUBJECTS_TOKEN } from '../../common/tokens.js';
 

@@ -1,4 +1,4 @@
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import type { Clock } from '@metad/foundation';
 import { setImmediateScheduler } from '@metad/raft';
 import type { EventLoopScheduler } from '@metad/raft';

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { BucketConnector } from '../../../src/bucket/bucket-connector.js';
 import type { BucketFeed } from '../../../src/bucket/bucket-feed.js';
 import {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asLogTime, asNodeName, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { FileDiskIdentity, openNodeLog, type Entry } from '@metad/raft';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { encodeCommandLogEntry } from '@metad/state-machine';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 

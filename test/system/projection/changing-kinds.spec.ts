@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { asPartitionId } from '@metad/foundation';
 import { PgDatabase } from '@metad/projection';
 import { Client } from 'pg';

@@ -1,7 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { isRuleViolation, systemClock } from '@metad/client';
+import { isRuleViolation } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { restorableTimeRange } from '@metad/backup/manifest.js';
 import { readManifest } from '@metad/backup/read/open-backup.js';
 import { loadRestoredNode } from '@metad/backup/testing/restored-node.js';

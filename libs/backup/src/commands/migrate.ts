@@ -1,4 +1,4 @@
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { DirectoryError, LockedError, toDirectoryError } from '@metad/raft';
 import { BackupFault } from '../manifest.js';

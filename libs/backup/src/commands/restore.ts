@@ -13,7 +13,7 @@ import {
   readNonEmptyEnvVariable,
   NEW_CLUSTER_PARTITIONS_MAX,
 } from '@metad/settings/configuration.js';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { ProgressBar } from '@metad/terminal/progress-bar.js';
 import type { LayoutChange } from '../restore/layout/change-layout.js';
 import { readKeyFile } from '@metad/settings/field-key-file.js';

@@ -9,7 +9,7 @@ import { backUpContinuously } from '@metad/backup/create/continuous-backup.js';
 import { resolveStagingDirectory } from '@metad/backup/s3/s3-backup-location.js';
 import { TrackedBackup, type BackupStatus } from '@metad/backup/tracked-backup.js';
 import { durationSchema } from '@metad/settings/configuration.js';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   CheckFailedError,
   CliTimeoutError,

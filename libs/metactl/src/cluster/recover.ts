@@ -2,7 +2,7 @@
 // restore. This reuses tested code and leaves the survivors' disks untouched, but needs space for a
 // copy. If a majority of the old disks is restarted, it can answer for up to 2 s before it learns
 // of the new incarnation.
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { MetadError } from '@metad/contract';
 import { BackupFault } from '@metad/backup/manifest.js';
 import {

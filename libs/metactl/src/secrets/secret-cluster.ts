@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemClock, type MetadClient } from '@metad/client';
+import type { MetadClient } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   ALL_NAMESPACES,
   MetadError,

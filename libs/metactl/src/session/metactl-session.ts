@@ -1,4 +1,5 @@
-import { MetadError, systemClock, type ClientOptions, type MetadClient } from '@metad/client';
+import { MetadError, type ClientOptions, type MetadClient } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   ALL_NAMESPACES,
   NAME_PATTERN,

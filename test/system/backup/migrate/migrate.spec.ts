@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@metad/client';
+import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import { BUILT_IN_COMPILED_KINDS, compileKinds } from '@metad/kinds/typescript';
 import { loadRestoredNode } from '@metad/backup/testing/index.js';
 import { migrate } from '@metad/backup/migrate/migrate.js';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@metad/client';
+import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import { PartitionMap } from '@metad/contract';
 import { BUILT_IN_COMPILED_KINDS as program } from '@metad/kinds/typescript';
 import { migrate } from '@metad/backup/migrate/migrate.js';

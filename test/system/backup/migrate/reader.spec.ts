@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@metad/client';
+import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import { seededRandom } from '@metad/foundation';
 import { applyEntry } from '@metad/backup/migrate/source/state/apply-entry.js';
 import {

@@ -22,7 +22,7 @@ import {
   type SqlDatabase,
   verifyProjectionVersion,
 } from '@metad/projection';
-import { systemClock } from '@metad/client';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { Client } from 'pg';
 import { loadProjectionCursors } from '../../../../libs/projection/src/checkpoint/checkpoint-store.js';
 import { LocalEntrySource } from '../../../../src/events/local-entry-source.js';
