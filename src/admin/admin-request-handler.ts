@@ -12,9 +12,9 @@ import {
 } from '@metad/contract';
 import { NODE_NAME, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
-import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
-import { ANY_NODE } from '../consensus/membership/peer-admin-client.js';
-import { ADDRESSEE_FIELD, addresseeSchema } from '../consensus/placement/replica-requests.js';
+import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';
+import { ANY_NODE } from '../transport/nats/peer-admin-client.js';
+import { ADDRESSEE_FIELD, addresseeSchema } from '../consensus/replicas/replica-requests.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { AdminRouter, type AdminCaller } from './admin-router.js';
 

@@ -4,7 +4,9 @@ import { CommandModule } from '../command/command.module.js';
 import { CommonModule } from '../common/common.module.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { EntriesModule } from '../consensus/entries/entries.module.js';
+import { FeatureLevelModule } from '../consensus/feature-level/feature-level.module.js';
 import { InternalWritesModule } from '../consensus/internal-writes/internal-writes.module.js';
+import { JoiningModule } from '../consensus/joining/joining.module.js';
 import { KindChangesModule } from '../consensus/kind-changes/kind-changes.module.js';
 import { KindsModule } from '../consensus/kinds/kinds.module.js';
 import { LogModule } from '../consensus/log/log.module.js';
@@ -13,6 +15,7 @@ import { PlacementModule } from '../consensus/placement/placement.module.js';
 import { ProposersModule } from '../consensus/proposers/proposers.module.js';
 import { QuotasModule } from '../consensus/quotas/quotas.module.js';
 import { RaftModule } from '../consensus/raft/raft.module.js';
+import { ReplicasModule } from '../consensus/replicas/replicas.module.js';
 import { RetentionModule } from '../consensus/retention/retention.module.js';
 import { RulesModule } from '../consensus/rules/rules.module.js';
 import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
@@ -80,9 +83,11 @@ import { TransactionOperations } from './transaction.operations.js';
     ConsensusModule,
     DiscoveryModule,
     EntriesModule,
+    FeatureLevelModule,
     FieldKeysModule,
     FindingsModule,
     InternalWritesModule,
+    JoiningModule,
     KindChangesModule,
     KindsModule,
     LogModule,
@@ -93,6 +98,7 @@ import { TransactionOperations } from './transaction.operations.js';
     ProposersModule,
     QuotasModule,
     RaftModule,
+    ReplicasModule,
     RetentionModule,
     RulesModule,
     TransactionsModule,

@@ -3,10 +3,10 @@ import { asPartitionId, type PartitionId, mapInGroups } from '@metad/foundation'
 import type { NamespaceRecordUsage } from '@metad/state-machine';
 import { z } from 'zod';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../consensus/placement/local-machine.js';
-import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { PartitionDirectory } from '../consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
+import { requireLocalMachine } from '../consensus/replicas/local-machine.js';
+import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
 import { PeerOperation } from './admin-operation.js';
 import { partitionNumberSchema } from './schemas.js';

@@ -1,8 +1,8 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { KindCancelOutcome, KindList, KindOutcome } from '@metad/contract';
-import { HeadroomMeter, type Headroom } from '../consensus/kinds/headroom-meter.js';
-import { KindChangeJobRunner } from '../consensus/kinds/kind-change-job-runner.js';
+import { HeadroomMeter, type Headroom } from '../consensus/internal-writes/headroom-meter.js';
+import { KindChangeJobRunner } from '../consensus/kind-changes/kind-change-job-runner.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,

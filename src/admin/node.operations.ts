@@ -7,10 +7,10 @@ import { CLOCK } from '../common/tokens.js';
 import {
   FeatureLevelRaiser,
   type LevelObstacleReport,
-} from '../consensus/membership/feature-level-raiser.js';
-import { RulesAgreement } from '../consensus/membership/rules-agreement.js';
+} from '../consensus/feature-level/feature-level-raiser.js';
+import { RulesAgreement } from '../consensus/rules/rules-agreement.js';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
-import { PeerHandshake } from '../consensus/membership/peer-handshake.js';
+import { PeerHandshake } from '../consensus/joining/peer-handshake.js';
 import { ProjectionService } from '../projection/projection.service.js';
 import {
   MutatingAdminOperation,

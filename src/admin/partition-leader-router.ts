@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { type PartitionId, mapInGroups } from '@metad/foundation';
 import { LeaderRouter } from '../command/leader-router.js';
-import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
+import { PeerAdminClient } from '../transport/nats/peer-admin-client.js';
 
 /** Runs an operation on the leaders of user partitions, whichever node received the request. */
 @Injectable()

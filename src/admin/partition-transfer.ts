@@ -7,8 +7,8 @@ import { NoLeaderError, type RaftNode } from '@metad/raft';
 import { placementOf } from '@metad/state-machine';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
-import { RAFT_NODE } from '../consensus/raft-node-resources.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { RAFT_NODE } from '../consensus/raft/raft-node-resources.js';
+import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 import { PlacementStatusService } from './placement/placement-status.service.js';
 

@@ -10,7 +10,7 @@ import {
 } from '../../test/fixtures/transacting-nodes.js';
 import { LeaderRouter } from '../command/leader-router.js';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
-import { PauseProposer } from '../consensus/log/pause-proposer.js';
+import { PauseProposer } from '../consensus/proposers/pause-proposer.js';
 import { findPauseWarnings } from '@metad/diagnosis/health/pause-status.js';
 import { PartitionLeaderRouter } from './partition-leader-router.js';
 import { PauseOperations } from './pause.operations.js';

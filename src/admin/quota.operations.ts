@@ -11,12 +11,12 @@ import {
 } from '@metad/state-machine';
 import { z } from 'zod';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
-import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
-import { QuotaCache } from '../consensus/quota-cache.js';
+import { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
+import { QuotaCache } from '../consensus/quotas/quota-cache.js';
 import { MutatingAdminOperation, ReadOnlyAdminOperation } from './admin-operation.js';
 import { ClusterRecords } from './cluster-records.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 
 const changeMs = 5_000;
 /**

@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { LeaderRouter } from '../command/leader-router.js';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
-import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
+import { PeerAdminClient } from '../transport/nats/peer-admin-client.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 

@@ -1,7 +1,7 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import { fieldAtPath, fieldPaths, selectorFieldOf, type KindDeclaration } from '@metad/kinds';
 import type { ActiveKinds } from '@metad/kinds/rules';
-import type { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
+import type { PeerAdminClient } from '../transport/nats/peer-admin-client.js';
 
 /** Maximum wait for a node, on which a change to a kind must not depend. */
 const replyMsMax = 1_000;

@@ -7,7 +7,7 @@ import type { CallHandler, CanActivate, ExecutionContext, NestInterceptor } from
 import type { Reflector } from '@nestjs/core';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
 import { InFlightCommand } from '../command/in-flight-command.js';
-import type { KnownKinds } from '../consensus/known-kinds.js';
+import type { KnownKinds } from '../consensus/state/known-kinds.js';
 import { incomingRequestOf } from './incoming-request-of.js';
 
 /**

@@ -4,7 +4,7 @@ import { CommandRejectionEmitter } from '../command/command-rejection-emitter.js
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { AuditFeed } from './audit-feed.js';
 import { AuditLog } from './audit-log.js';

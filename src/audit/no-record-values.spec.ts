@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { invalidFieldError, MetadError } from '@metad/contract';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { adminOperationToAuditEvent, commandRejectionToAuditEvent } from './audit-event-mappers.js';
 import { RecordWriteSummarizer } from './record-write-summarizer.js';
 

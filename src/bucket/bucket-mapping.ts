@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { invalidFieldError, type BucketSettings, type RecordBody } from '@metad/contract';
 import { canonicalJson, parseJson } from '@metad/foundation';
 import { isSecretField, valueAtPath, type KindDeclaration } from '@metad/kinds';
-import { isDataField } from '../consensus/kinds/bucket-dependencies.js';
+import { isDataField } from '../consensus/kind-changes/bucket-dependencies.js';
 
 const PLACEHOLDER = /\{([^{}]*)\}/g;
 /** A part of a template between separators. Two fields in one part could give two ids the same key. */

@@ -7,7 +7,7 @@ import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createTemporaryKeyRing } from '@metad/kinds/rules';
-import { findBucketFieldErrors } from '../consensus/kinds/bucket-dependencies.js';
+import { findBucketFieldErrors } from '../consensus/kind-changes/bucket-dependencies.js';
 import { requireValidTemplate } from './bucket-mapping.js';
 import { FakeSites, SITE_KIND } from './testing/fake-sites.js';
 

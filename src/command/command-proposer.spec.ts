@@ -5,7 +5,7 @@ import { isExplicitRenewal, type MetadError } from '@metad/contract';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { DEFAULT_NAMESPACE_QUOTA, replyOutcomeName, TransactionDriver } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { StorageGuard } from './admission/storage-guard.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';

@@ -17,7 +17,7 @@ import { CLOCK } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
 import { KindsPropagator } from '../consensus/kinds/kinds-propagator.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { StorageGuard } from './admission/storage-guard.js';
 import { CommandRouter, toDrivenCommand, type RoutedCommand } from './command-router.js';
 import type { InFlightCommand } from './in-flight-command.js';

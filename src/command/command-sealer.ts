@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { writesSecrets } from '@metad/kinds/rules';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { CommandSealing } from '../secrets/command-sealing.js';
 import { FieldKeyStore } from '../secrets/field-key-store.js';
 import type { InFlightCommand } from './in-flight-command.js';

@@ -3,8 +3,8 @@ import type { KeysReply } from '@metad/contract';
 import { parseKeysRequest } from '@metad/contract/requests';
 import { keysOfCommands } from '@metad/kinds/rules';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
+import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import type { NatsRequest } from '../transport/nats/nats-request.js';
 
 /**

@@ -7,7 +7,7 @@ import {
   PartitionStateMachine,
   rejectionToError,
 } from '@metad/state-machine';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import { AdmissionTicket } from './admission/admission-ticket.js';
 import { CommandRouter } from './command-router.js';

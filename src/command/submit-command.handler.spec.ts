@@ -5,7 +5,7 @@ import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
 import { DEFAULT_NAMESPACE_QUOTA } from '@metad/state-machine';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { NodeLoad } from '../limits/node-load.js';
 import { TestRequest } from '../transport/testing/test-request.js';

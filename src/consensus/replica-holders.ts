@@ -5,7 +5,7 @@ import {
   replicaHolders,
   settledReplicas,
 } from '@metad/state-machine';
-import type { ClusterState } from './partition-directory.js';
+import type { ClusterState } from './state/partition-directory.js';
 
 /** Returns the nodes that must keep a replica of a partition, or null if every node must. */
 export function placedHolders(

@@ -16,7 +16,7 @@ import { AdminRequestHandler } from '../admin/admin-request-handler.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import type { SubmitCommand } from '../command/submit-command.js';
 import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import type { NatsRequester } from '@metad/client/wire/nats-requester.js';
 import { LocalNodeInfo } from '../common/local-node-info.js';
 import { FakeWatchLog } from '../watch/testing/fake-watch-log.js';

@@ -5,7 +5,7 @@ import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
-import { RAFT_NODE } from '../consensus/raft-node-resources.js';
+import { RAFT_NODE } from '../consensus/raft/raft-node-resources.js';
 import { NodeLifecycle } from './node-lifecycle.js';
 
 const checkEveryMs = 1_000;

@@ -1,6 +1,6 @@
 import { asNodeName } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
-import type { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import type { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
 import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 /**

@@ -6,7 +6,7 @@ import type { Configuration } from '@metad/settings/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
-import { ConsensusLifecycle } from '../consensus/consensus-lifecycle.js';
+import { ConsensusLifecycle } from '../consensus/lifecycle/consensus-lifecycle.js';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { LocalNodeInfo, type NodeLifecycleState } from '../common/local-node-info.js';

@@ -2,7 +2,7 @@ import { asNodeName, asPartitionId, type PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { isMoving, placementOf } from '@metad/state-machine';
 import type { ReplicaCompleteness } from '../consensus/log/replica-completeness.js';
-import type { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import type { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
 import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 /** Maximum number of moving partitions that get their own time series. */

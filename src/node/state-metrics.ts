@@ -7,8 +7,8 @@ import {
 import { backupAgeMs } from '../admin/health/backup-age.js';
 import type { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
 import type { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
-import type { LeaseExpiryProposer } from '../consensus/log/lease-expiry-proposer.js';
-import type { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import type { LeaseExpiryProposer } from '../consensus/proposers/lease-expiry-proposer.js';
+import type { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
 import type { ProjectionStatus } from '../projection/projection-status.js';
 import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 

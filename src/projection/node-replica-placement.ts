@@ -3,8 +3,8 @@ import { asNodeName, type PartitionId } from '@metad/foundation';
 import { desiredReplicas, isMoving, settledReplicas } from '@metad/state-machine';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
-import { PartitionDirectory, type ClusterState } from '../consensus/partition-directory.js';
-import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { PartitionDirectory, type ClusterState } from '../consensus/state/partition-directory.js';
+import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';
 import { LocalEntrySource } from '../events/local-entry-source.js';
 import type { ReplicaPlacementView } from './projection-ports.js';
 

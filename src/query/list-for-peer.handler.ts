@@ -1,6 +1,6 @@
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
-import { ListForPeerQuery } from '../projection/list-for-peer.query.js';
+import { ListForPeerQuery } from '../transport/list-for-peer.query.js';
 import type { QueryAnswer } from './queries.js';
 import { QueryService } from './query-service.js';
 

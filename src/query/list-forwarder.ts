@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type QueryReply, type QueryRequest } from '@metad/contract';
 import { asNodeName } from '@metad/foundation';
-import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';
 import { DatabaseLinkMonitor } from '../projection/database-link-monitor.js';
 import { tablesUnreadableError } from '../projection/projection-table-reader.js';
 import type { QueryAnswer } from './queries.js';

@@ -1,5 +1,5 @@
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
-import { LookUpForPeerQuery } from '../consensus/placement/look-up-for-peer.query.js';
+import { LookUpForPeerQuery } from '../transport/look-up-for-peer.query.js';
 import type { QueryAnswer } from './queries.js';
 import { QueryService } from './query-service.js';
 

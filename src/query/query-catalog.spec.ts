@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { createQueryService } from './testing/create-query-service.js';
 import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.js';

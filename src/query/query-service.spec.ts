@@ -2,7 +2,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { MetadError, type QueryReply, type QueryRequest } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { hashQueryForPageCursor } from '@metad/kinds/queries';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { encodeJson } from '../transport/pre-encoded-json-reply.js';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
 import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.js';

@@ -4,8 +4,8 @@ import { CommonModule } from '../common/common.module.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { EntriesModule } from '../consensus/entries/entries.module.js';
 import { KindsModule } from '../consensus/kinds/kinds.module.js';
-import { PlacementModule } from '../consensus/placement/placement.module.js';
 import { QuotasModule } from '../consensus/quotas/quotas.module.js';
+import { ReplicasModule } from '../consensus/replicas/replicas.module.js';
 import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
 import { TransactionsModule } from '../consensus/transactions/transactions.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
@@ -37,9 +37,9 @@ const consistencyWaitMs = 5_000;
     FieldKeysModule,
     KindsModule,
     NatsModule,
-    PlacementModule,
     ProjectionModule,
     QuotasModule,
+    ReplicasModule,
     TransactionsModule,
   ],
   controllers: [QueryController],

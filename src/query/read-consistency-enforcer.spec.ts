@@ -3,7 +3,7 @@ import type { MetadError } from '@metad/contract';
 import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import { asLogIndex, asPartitionId, type Clock } from '@metad/foundation';
 import type { ConsensusService } from '../consensus/consensus.service.js';
-import type { PartitionDirectory } from '../consensus/partition-directory.js';
+import type { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { ReadConsistencyEnforcer } from './read-consistency-enforcer.js';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
 import type { ProjectionTables } from './query-ports.js';

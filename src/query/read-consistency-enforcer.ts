@@ -12,7 +12,7 @@ import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
 import type { ListScope } from '@metad/state-machine';
-import { noLocalReplicaError } from '../consensus/placement/replica-requests.js';
+import { noLocalReplicaError } from '../consensus/replicas/replica-requests.js';
 import type { PartSelector } from '../consensus/transactions/transaction-barrier.js';
 import type { ChangeTest, UnwrittenChanges } from './local/unwritten-changes.js';
 import type {

@@ -4,11 +4,11 @@ import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import { leaderSearchTimeoutMs } from '../command/leader-wait-queue.js';
 import { CLOCK } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
-import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';
 import {
   noReplicaAnswersError,
   type TablesReport,
-} from '../consensus/placement/replica-requests.js';
+} from '../consensus/replicas/replica-requests.js';
 
 /** Time limit for a replica's reply, in addition to the time for which the query may wait there. */
 const replyMs = 1_000;

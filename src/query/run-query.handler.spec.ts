@@ -3,7 +3,7 @@ import { ManualClock } from '@metad/client/testing';
 import { MetadError, type ErrorBody } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { openApiDocument } from '../http/openapi/openapi-document.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import type { LeaderQueryRouter } from './leader-query-router.js';

@@ -4,7 +4,7 @@ import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
 import { pollFileForChanges } from '@metad/settings/poll-file.js';
-import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { readKeyFile } from '@metad/settings/field-key-file.js';
 
 const NO_FILE = 'METAD_FIELD_KEYS_FILE is not set';

@@ -1,8 +1,8 @@
 import { Module } from '@nestjs/common';
 import { LimitsModule } from '../limits/limits.module.js';
+import { LinkMonitor } from './nats/link-monitor.js';
 import { NatsServerStrategy } from './nats/nats-server.strategy.js';
 import { NatsModule } from './nats/nats.module.js';
-import { LinkMonitor } from './nats/queue-group/link-monitor.js';
 
 /** Receives requests over NATS and passes them to the `@MessagePattern` controllers. */
 @Module({

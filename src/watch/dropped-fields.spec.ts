@@ -5,7 +5,7 @@ import { AdminRouter } from '../admin/admin-router.js';
 import { findWatchFilterWarnings } from '../admin/watch-filter-warnings.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { applyTestKind, createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { KindChangeOperations } from './kind-change.operations.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { TestWatchConsumer, WatchTestNode } from './testing/watched-node.js';

@@ -5,9 +5,9 @@ import { CommonModule } from '../common/common.module.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { EntriesModule } from '../consensus/entries/entries.module.js';
 import { KindsModule } from '../consensus/kinds/kinds.module.js';
-import { PlacementModule } from '../consensus/placement/placement.module.js';
 import { ProposersModule } from '../consensus/proposers/proposers.module.js';
 import { QuotasModule } from '../consensus/quotas/quotas.module.js';
+import { ReplicasModule } from '../consensus/replicas/replicas.module.js';
 import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
 import { TransactionsModule } from '../consensus/transactions/transactions.module.js';
 import { NatsModule } from '../transport/nats/nats.module.js';
@@ -52,9 +52,9 @@ import { WatchService } from './watch.service.js';
     EntriesModule,
     KindsModule,
     NatsModule,
-    PlacementModule,
     ProposersModule,
     QuotasModule,
+    ReplicasModule,
     TransactionsModule,
   ],
   controllers: [WatchController],

@@ -4,7 +4,7 @@ import {
   isRemovedColumn,
   keepRemovedColumns,
 } from '../../libs/projection/src/table/view-columns.js';
-import { KnownKinds } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/state/known-kinds.js';
 import { listProjectionDefinitions } from '../../src/projection/projection-definition-provider.js';
 import { CASCADING_KINDS } from './level-5-scenarios.js';
 import { readGoldenJson } from './released-files.js';

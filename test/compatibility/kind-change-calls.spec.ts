@@ -5,10 +5,10 @@ import { AdminRouter } from '../../src/admin/admin-router.js';
 import { KindAdministration } from '../../src/admin/kind-administration.js';
 import { KindOperations } from '../../src/admin/kind.operations.js';
 import { PendingTableOperations } from '../../src/admin/projections/pending-table.operations.js';
-import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-change-coordinator.js';
-import { KindChangeJobRunner } from '../../src/consensus/kinds/kind-change-job-runner.js';
-import { arePendingTablesReady } from '../../src/consensus/kinds/pending-tables.js';
-import { KnownKinds } from '../../src/consensus/known-kinds.js';
+import { KindChangeCoordinator } from '../../src/consensus/kind-changes/kind-change-coordinator.js';
+import { KindChangeJobRunner } from '../../src/consensus/kind-changes/kind-change-job-runner.js';
+import { arePendingTablesReady } from '../../src/consensus/kind-changes/pending-tables.js';
+import { KnownKinds } from '../../src/consensus/state/known-kinds.js';
 import { ChangingSites, text } from '../fixtures/changing-constraints.js';
 import { readGoldenJson } from './released-files.js';
 

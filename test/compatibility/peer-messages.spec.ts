@@ -13,7 +13,7 @@ import { readFrameHeader, writeFrameHeader } from '../../libs/raft/src/node/fram
 import { AdminRouter } from '../../src/admin/admin-router.js';
 import { KindOperations } from '../../src/admin/kind.operations.js';
 import { TableAccessOperations } from '../../src/admin/projections/table-access.operations.js';
-import { HeadroomMeter } from '../../src/consensus/kinds/headroom-meter.js';
+import { HeadroomMeter } from '../../src/consensus/internal-writes/headroom-meter.js';
 import { HoldBroadcaster } from '../../src/consensus/transactions/hold-broadcaster.js';
 import { readGoldenJson } from './released-files.js';
 

@@ -12,18 +12,18 @@ import { LeaderWaitQueue } from '../../src/command/leader-wait-queue.js';
 import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
-import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin-client.js';
-import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-change-coordinator.js';
+import type { PeerAdminClient } from '../../src/transport/nats/peer-admin-client.js';
+import { KindChangeCoordinator } from '../../src/consensus/kind-changes/kind-change-coordinator.js';
 import {
   KindChangeJobRunner,
   type KindCheckRequest,
-} from '../../src/consensus/kinds/kind-change-job-runner.js';
+} from '../../src/consensus/kind-changes/kind-change-job-runner.js';
 import { NodeTransactionPorts } from '../../src/consensus/transactions/node-transaction-ports.js';
 import { KindsPropagator } from '../../src/consensus/kinds/kinds-propagator.js';
 import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js';
-import { KnownKinds } from '../../src/consensus/known-kinds.js';
-import { PartitionDirectory } from '../../src/consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../src/consensus/partition-state-machines.js';
+import { KnownKinds } from '../../src/consensus/state/known-kinds.js';
+import { PartitionDirectory } from '../../src/consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../../src/consensus/state/partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';
 import { BusyLoop } from './raft/busy-loop.js';

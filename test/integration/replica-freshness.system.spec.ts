@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId, type NodeName } from '@metad/foundation';
 import type { MemoryNetwork } from '@metad/raft/testing';
-import { ReplicaFreshnessMonitor } from '../../src/consensus/placement/replica-freshness-monitor.js';
+import { ReplicaFreshnessMonitor } from '../../src/consensus/replicas/replica-freshness-monitor.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 

@@ -7,7 +7,7 @@ import { FieldKey, sealRequest } from '@metad/kinds/rules';
 import { FileDiskIdentity } from '@metad/raft';
 import { makeBackup } from '@metad/backup/create/make-backup.js';
 import { InMemoryBackupSource } from '@metad/backup/testing/in-memory-backup-source.js';
-import { rejectFoundingNearRestore } from '../../src/consensus/membership/nearby-restore.js';
+import { rejectFoundingNearRestore } from '../../src/consensus/joining/nearby-restore.js';
 import { parseMigrateArgs } from '@metad/backup/commands/migrate.js';
 import { parseRestoreArgs, restoreBackup } from '@metad/backup/commands/restore.js';
 

@@ -6,10 +6,10 @@ import type { Logger } from '../../src/common/logger.js';
 import { ReplicaDivergenceDetector } from '../../src/consensus/comparison/replica-divergence-detector.js';
 import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
-import type { PartitionDirectory } from '../../src/consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../src/consensus/partition-state-machines.js';
+import type { PartitionDirectory } from '../../src/consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../../src/consensus/state/partition-state-machines.js';
 import { encodeCommandLogEntry, type ApplyResult } from '@metad/state-machine';
-import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin-client.js';
+import type { PeerAdminClient } from '../../src/transport/nats/peer-admin-client.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 

@@ -6,8 +6,8 @@ import {
   encodeJsonLogEntry,
   LEASE_GRACE_MS,
 } from '@metad/state-machine';
-import { KindChangeJobRunner } from '../../src/consensus/kinds/kind-change-job-runner.js';
-import { LeaseExpiryProposer } from '../../src/consensus/log/lease-expiry-proposer.js';
+import { KindChangeJobRunner } from '../../src/consensus/kind-changes/kind-change-job-runner.js';
+import { LeaseExpiryProposer } from '../../src/consensus/proposers/lease-expiry-proposer.js';
 import { RetentionProposer } from '../../src/consensus/retention/retention-proposer.js';
 import { createSinglePartitionDriver } from '../../src/consensus/testing/create-single-partition-driver.js';
 import { HOME, PartitionWithParts } from '../fixtures/open-parts.js';

@@ -3,8 +3,8 @@ import { ManualClock } from '@metad/client/testing';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { AdminRouter } from '../../src/admin/admin-router.js';
 import { ReplicaOperations } from '../../src/admin/replica.operations.js';
-import { KnownKinds } from '../../src/consensus/known-kinds.js';
-import { RemotePartitions } from '../../src/consensus/placement/remote-partitions.js';
+import { KnownKinds } from '../../src/consensus/state/known-kinds.js';
+import { RemotePartitions } from '../../src/consensus/replicas/remote-partitions.js';
 import {
   TransactionBarrier,
   transactionReadWaitMs,

@@ -5,7 +5,7 @@ import { seededRandom } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { CommandRunner } from '../../libs/state-machine/src/command-runner.js';
-import { ManagedFieldRules } from '../../libs/state-machine/src/managed/managed-field-rules.js';
+import { ManagedFieldRules } from '../../libs/state-machine/src/managed-fields/managed-field-rules.js';
 import { ConsumedTotals } from '../../libs/state-machine/src/records/consumed-totals.js';
 import { RequestExecutor } from '../../libs/state-machine/src/request-executor.js';
 import { cell, org, withBrokers } from '../../libs/state-machine/src/testing/control-plane.js';

@@ -325,7 +325,7 @@ function applicationRows(): Row[] {
 
 function placementRows(): Row[] {
   const planner = (name: string): number =>
-    sourceConstant('src/consensus/membership/placement-planner.ts', name);
+    sourceConstant('src/consensus/placement/placement-planner.ts', name);
   const remote = (file: string, name: string): number =>
     sourceConstant(`src/events/remote/${file}.ts`, name);
   return [
@@ -502,7 +502,7 @@ function kindRows(): Row[] {
     ['Kinds applied at run time', count(kinds), error('TOO_LARGE', 'kindsMax')],
     [
       'Commands in flight for a change to a kind, per node',
-      `${count(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'commandsPerSliceMax'))}, or ${bytes(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'bytesPerSliceMax'))} of records; ${sourceConstant('src/consensus/kinds/kind-change-job-runner.ts', 'slicesAtOnceMax')} times that if idle`,
+      `${count(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'commandsPerSliceMax'))}, or ${bytes(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'bytesPerSliceMax'))} of records; ${sourceConstant('src/consensus/kind-changes/kind-change-job-runner.ts', 'slicesAtOnceMax')} times that if idle`,
       'The job waits for them, and then pauses if the cluster is busy',
     ],
     ['Name of a kind', '40 characters', INVALID],
@@ -693,7 +693,7 @@ function readRows(): Row[] {
     ],
     [
       "Time for which a watch's node cannot confirm that it is current",
-      `${sourceConstant('src/consensus/placement/replica-freshness-monitor.ts', 'staleElections')} election timeouts, each counted as at least ${seconds(sourceConstant('src/consensus/placement/replica-freshness-monitor.ts', 'electionMsMin'))}`,
+      `${sourceConstant('src/consensus/replicas/replica-freshness-monitor.ts', 'staleElections')} election timeouts, each counted as at least ${seconds(sourceConstant('src/consensus/replicas/replica-freshness-monitor.ts', 'electionMsMin'))}`,
       `The watch is stale. The client looks for a current node, with pauses that double up to ${seconds(sourceConstant('libs/client/src/watch/staleness-tracker.ts', 'searchPauseMsMax'))}`,
     ],
     [

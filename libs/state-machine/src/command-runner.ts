@@ -36,8 +36,8 @@ import {
 import { applyUnchecked } from './apply-unchecked.js';
 import { DeclaredStepWork } from './checks/declared-step-work.js';
 import { checkCommandPreconditions } from './checks/expectation.js';
-import { checkDeletionMayBegin } from './managed/lifecycle.js';
-import { ManagedFieldRules, unmanagedBytesOf } from './managed/managed-field-rules.js';
+import { checkDeletionMayBegin } from './managed-fields/lifecycle.js';
+import { ManagedFieldRules, unmanagedBytesOf } from './managed-fields/managed-field-rules.js';
 import { recordAfterEvent, renewedLease, type RecordAddress } from './next-record.js';
 import type { AcceptedCommandOutcome, CommandOutcome, RejectedCommandOutcome } from './outcome.js';
 import type { StateMachineSettings } from './machine-settings.js';

@@ -4,7 +4,7 @@ import type { CommandReply, EventBody, RecordBody } from '@metad/contract';
 import { formatIsoTime } from '@metad/eventsourcing';
 import type { RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
 import type { ReferenceEffects } from './references/reference-effects.js';
-import type { ClaimChange } from './transactions/claims.js';
+import type { ClaimChange } from './unique-values/claims.js';
 
 /** The result of applying a command, which is the same on every replica. */
 export type CommandOutcome = AcceptedCommandOutcome | RejectedCommandOutcome;

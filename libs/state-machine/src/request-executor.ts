@@ -19,7 +19,7 @@ import {
   stepsOfRewrite,
   type RewriteData,
 } from './kind-change/rewrite-command.js';
-import { managedGrowthOf, withParentFirst } from './managed/dry-run.js';
+import { managedGrowthOf, withParentFirst } from './managed-fields/dry-run.js';
 import type {
   AcceptedCommandOutcome,
   ApplyResult,
@@ -43,7 +43,7 @@ import {
   type ClaimChange,
   type SyncClaimsData,
   netClaimCount,
-} from './transactions/claims.js';
+} from './unique-values/claims.js';
 import { lockKeysOfCommand, lockKeysOfPrepare } from './transactions/lock-keys.js';
 import type { PrepareEntryPayload } from './transactions/transaction-entries.js';
 import type {

@@ -3,7 +3,7 @@ import { PeriodicTask, type Clock } from '@metad/foundation';
 import type { SqlSession } from '@metad/projection';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
-import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
+import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { GrowthRate } from './growth-rate.js';
 

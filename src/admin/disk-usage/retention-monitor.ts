@@ -2,8 +2,8 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
 import { retentionPolicyOf, type RetentionPolicy } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
-import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { TrimLag, type TrimProgress } from './trim-lag.js';
 

@@ -6,7 +6,7 @@ import {
   withBackupVerification,
   withoutVerifiedFailures,
 } from '@metad/state-machine';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
 
 export const backupVerificationMetrics = (

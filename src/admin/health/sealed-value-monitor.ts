@@ -3,8 +3,8 @@ import { PeriodicTask, type Clock } from '@metad/foundation';
 import { keyIdsOfFields, secretFieldNames, type KindDeclaration } from '@metad/kinds';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
-import { KnownKinds } from '../../consensus/known-kinds.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { FieldKeyStore } from '../../secrets/field-key-store.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
 

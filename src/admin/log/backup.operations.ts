@@ -12,12 +12,15 @@ import { PartitionMap } from '@metad/contract';
 import { replayLog, type Entry, type StoredSnapshot } from '@metad/raft';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
-import { LeaseExpiryProposer } from '../../consensus/log/lease-expiry-proposer.js';
-import { FeatureLevelRaiser } from '../../consensus/membership/feature-level-raiser.js';
-import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
-import { PartitionDirectory, type ClusterState } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
-import { noLocalReplicaError } from '../../consensus/placement/replica-requests.js';
+import { LeaseExpiryProposer } from '../../consensus/proposers/lease-expiry-proposer.js';
+import { FeatureLevelRaiser } from '../../consensus/feature-level/feature-level-raiser.js';
+import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
+import {
+  PartitionDirectory,
+  type ClusterState,
+} from '../../consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
+import { noLocalReplicaError } from '../../consensus/replicas/replica-requests.js';
 import { placedHolders } from '../../consensus/replica-holders.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';

@@ -3,9 +3,9 @@ import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { placementOf, settledReplicas } from '@metad/state-machine';
 import { NODE_NAME } from '../../common/tokens.js';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
-import { noReplicaAnswersError } from '../../consensus/placement/replica-requests.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
+import { ReplicaLocator } from '../../consensus/replicas/replica-locator.js';
+import { noReplicaAnswersError } from '../../consensus/replicas/replica-requests.js';
 
 /** Time limit for one replica's reply. It includes the time in which the replica confirms a read. */
 const askMs = 6_000;

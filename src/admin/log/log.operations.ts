@@ -6,7 +6,7 @@ import { asLogIndex, asPartitionId, parseJson, type PartitionId } from '@metad/f
 import { entryPartToJson, entryToJson, type Entry } from '@metad/raft';
 import { NATS_CONNECTION } from '../../common/tokens.js';
 import { readHistory } from '../../consensus/log/archive-backfill.js';
-import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
+import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
 import {
   decodeStateMachineEntry,
   type CarriedEntry,
@@ -15,7 +15,7 @@ import {
   type ResolveEntryPayload,
   type TranscribedEntryPayload,
 } from '@metad/state-machine';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
 import { isHolder } from '../../consensus/replica-holders.js';
 import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';
 import { partitionNumberSchema } from '../schemas.js';

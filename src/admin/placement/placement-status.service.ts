@@ -20,11 +20,11 @@ import {
   planPlacement,
   without,
   type PlacementPlan,
-} from '../../consensus/membership/placement-plan.js';
-import { PlacementPlanner } from '../../consensus/membership/placement-planner.js';
-import { ReplicaMover, type LeaderReport } from '../../consensus/membership/replica-mover.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
-import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
+} from '../../consensus/placement/placement-plan.js';
+import { PlacementPlanner } from '../../consensus/placement/placement-planner.js';
+import { ReplicaMover, type LeaderReport } from '../../consensus/placement/replica-mover.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
+import { ReplicaLocator } from '../../consensus/replicas/replica-locator.js';
 import { SystemLeaderRouter } from '../system-leader-router.js';
 
 /** Time limit for one node's report on the partitions that it leads. */

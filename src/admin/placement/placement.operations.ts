@@ -2,11 +2,11 @@ import { Injectable } from '@nestjs/common';
 import type { ClusterReplicasReply } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
 import { z } from 'zod';
-import { ReplicaMover, type LeaderReport } from '../../consensus/membership/replica-mover.js';
+import { ReplicaMover, type LeaderReport } from '../../consensus/placement/replica-mover.js';
 import {
   partitionsPerRequestMax,
   type PartitionsReply,
-} from '../../consensus/placement/replica-requests.js';
+} from '../../consensus/replicas/replica-requests.js';
 import {
   EMPTY_BODY_SCHEMA,
   MutatingAdminOperation,

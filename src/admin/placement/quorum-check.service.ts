@@ -10,8 +10,8 @@ import {
   settledReplicas,
   type SystemState,
 } from '@metad/state-machine';
-import { planPlacement } from '../../consensus/membership/placement-plan.js';
-import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
+import { planPlacement } from '../../consensus/placement/placement-plan.js';
+import { RAFT_NODE } from '../../consensus/raft/raft-node-resources.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { PlacementStatusService, userPartitionsOf } from './placement-status.service.js';
 

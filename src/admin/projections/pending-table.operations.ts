@@ -4,8 +4,8 @@ import { delay, type Clock } from '@metad/foundation';
 import { viewNameForKind } from '@metad/kinds';
 import { addsComputedField } from '@metad/kinds/projections';
 import { CLOCK } from '../../common/tokens.js';
-import type { PendingTableStatus } from '../../consensus/kinds/pending-tables.js';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import type { PendingTableStatus } from '../../consensus/kind-changes/pending-tables.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { PeerOperation } from '../admin-operation.js';
 

@@ -4,7 +4,7 @@ import type { ErasureScope } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER } from '../../common/tokens.js';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { ProjectionTableReader } from '../../projection/projection-table-reader.js';
 
 /** Maximum number of children that a reply names. */

@@ -12,9 +12,9 @@ import {
 import { LeaderWaitQueue } from '../../command/leader-wait-queue.js';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
-import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/replicas/local-machine.js';
+import { ReplicaLocator } from '../../consensus/replicas/replica-locator.js';
 import { HorizonSearch } from '../../consensus/retention/horizon-search.js';
 import { PeerOperation } from '../admin-operation.js';
 import {

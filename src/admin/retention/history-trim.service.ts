@@ -4,7 +4,7 @@ import { formatIsoTime, parseRfc3339Time } from '@metad/eventsourcing';
 import { type Clock, type PartitionId, mapInGroups } from '@metad/foundation';
 import type { Horizon } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
 import { HistoryInspector, type HorizonMove } from './history-inspector.js';
 import {
   HistoryRowCounter,

@@ -8,10 +8,10 @@ import {
 } from '@metad/contract';
 import { asLogIndex, asPartitionId, type PartitionId, mapInGroups } from '@metad/foundation';
 import { replicaHolders, retentionPolicyOf } from '@metad/state-machine';
-import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
-import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { HistoryInspector } from './history-inspector.js';
 import { timeOfHorizon } from './history-trim.service.js';

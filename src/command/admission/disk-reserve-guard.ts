@@ -5,7 +5,7 @@ import type { ValidatedCommand } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
 import type { ApplyResult } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
-import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
+import { RAFT_NODE } from '../../consensus/raft/raft-node-resources.js';
 import { ByteAllowance } from '../../limits/byte-allowance.js';
 import { StorageGuard } from './storage-guard.js';
 import { addsNoData } from './command-effect.js';

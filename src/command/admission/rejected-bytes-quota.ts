@@ -4,7 +4,7 @@ import { formatByteSize, type Clock } from '@metad/foundation';
 import { needsOtherPartitions, TransactionDriver, type ApplyResult } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { KindsPropagator } from '../../consensus/kinds/kinds-propagator.js';
-import { QuotaCache } from '../../consensus/quota-cache.js';
+import { QuotaCache } from '../../consensus/quotas/quota-cache.js';
 import { ByteAllowance } from '../../limits/byte-allowance.js';
 import { StorageGuard } from './storage-guard.js';
 import { addsNoData } from './command-effect.js';

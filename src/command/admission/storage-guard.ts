@@ -13,11 +13,11 @@ import type { RaftNode } from '@metad/raft';
 import { MemoryPressureDetector } from '../../limits/memory/memory-pressure-detector.js';
 import { CLOCK } from '../../common/tokens.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
-import { QuotaCache } from '../../consensus/quota-cache.js';
-import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/replicas/local-machine.js';
+import { QuotaCache } from '../../consensus/quotas/quota-cache.js';
+import { RAFT_NODE } from '../../consensus/raft/raft-node-resources.js';
 import { addsNoData, type DryRunResult } from './command-effect.js';
 import type { RoutedCommand } from '../command-router.js';
 

@@ -6,7 +6,7 @@ import type { Configuration } from '@metad/settings/configuration.js';
 import {
   PartitionStateMachines,
   type CommandWork,
-} from '../../consensus/partition-state-machines.js';
+} from '../../consensus/state/partition-state-machines.js';
 import { NodeLoad } from '../../limits/node-load.js';
 import type { ResourceLoad } from '../../limits/resource-load.js';
 

@@ -8,8 +8,8 @@ import {
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER, NODE_NAME } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { PeerAdminClient } from '../membership/peer-admin-client.js';
-import { PartitionDirectory } from '../partition-directory.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import { PartitionDirectory } from '../state/partition-directory.js';
 import { clockOffsetFromCluster } from './clock-offset.js';
 
 const roundMs = 5_000;

@@ -6,9 +6,9 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { PeerAdminClient } from '../membership/peer-admin-client.js';
-import { PartitionDirectory } from '../partition-directory.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import { PartitionDirectory } from '../state/partition-directory.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
 import { findMajorityDigest } from './majority.js';
 
 /**

@@ -3,15 +3,15 @@ import { CommonModule } from '../../common/common.module.js';
 import { LimitsModule } from '../../limits/limits.module.js';
 import { NatsModule } from '../../transport/nats/nats.module.js';
 import { ConsensusModule } from '../consensus.module.js';
-import { CascadeRunner } from '../kinds/cascade-runner.js';
-import { ClientLoad } from '../kinds/client-load.js';
-import { ClusterHeadroom } from '../kinds/cluster-headroom.js';
-import { HeadroomMeter } from '../kinds/headroom-meter.js';
-import { InternalWriter } from '../kinds/internal-writer.js';
 import { KindsModule } from '../kinds/kinds.module.js';
 import { RaftModule } from '../raft/raft.module.js';
 import { ClusterStateModule } from '../state/cluster-state.module.js';
 import { TransactionsModule } from '../transactions/transactions.module.js';
+import { CascadeRunner } from './cascade-runner.js';
+import { ClientLoad } from './client-load.js';
+import { ClusterHeadroom } from './cluster-headroom.js';
+import { HeadroomMeter } from './headroom-meter.js';
+import { InternalWriter } from './internal-writer.js';
 
 /**
  * Sends the commands that the cluster writes by itself, for cascades and kind changes. They yield to

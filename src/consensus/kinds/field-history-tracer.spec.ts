@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { convertPastRecord, diffDynamicKinds, FIELD_HISTORY_LIMITS } from '@metad/kinds/rules';
 import { decideKindCommand, encodeJsonLogEntry, SystemStateMachine } from '@metad/state-machine';
-import { KnownKinds } from '../known-kinds.js';
+import { KnownKinds } from '../state/known-kinds.js';
 import { FieldHistoryTracer } from './field-history-tracer.js';
 
 const tier = { type: 'text', default: 'basic' };

@@ -9,8 +9,8 @@ import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { LOG_REPLAY_DEPENDENCIES, type LogReplayDependencies } from '../../events/replay-ports.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { KnownKinds } from '../known-kinds.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
+import { KnownKinds } from '../state/known-kinds.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 const retryMs = 5_000;

@@ -3,7 +3,7 @@ import { asPartitionId } from '@metad/foundation';
 import { decideKindCommand, decodeStateMachineEntry } from '@metad/state-machine';
 import { partitionWith } from '@metad/state-machine/testing';
 import { isBeyondCutoff } from '@metad/backup/restore/restore-time.js';
-import { KnownKinds } from '../known-kinds.js';
+import { KnownKinds } from '../state/known-kinds.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
 import { KindsPropagator } from './kinds-propagator.js';
 

@@ -5,9 +5,9 @@ import { diffDynamicKinds, type ValidatedCommand } from '@metad/kinds/rules';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { KnownKinds } from '../known-kinds.js';
-import { PartitionDirectory } from '../partition-directory.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
+import { KnownKinds } from '../state/known-kinds.js';
+import { PartitionDirectory } from '../state/partition-directory.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
 
 interface Step {
   readonly generation: number;

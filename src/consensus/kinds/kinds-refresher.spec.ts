@@ -3,7 +3,7 @@ import { MetadError } from '@metad/contract';
 import { asLogIndex, type LogIndex } from '@metad/foundation';
 import { applyTestKind, GPU_POOL_TEST_KIND } from './testing/applied.js';
 import { KindsRefresher } from './kinds-refresher.js';
-import { KnownKinds } from '../known-kinds.js';
+import { KnownKinds } from '../state/known-kinds.js';
 
 /** Creates a node whose reads of partition 0 finish only when the test completes them. */
 function node() {

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type ErrorCode } from '@metad/contract';
 import { ConsensusService } from '../consensus.service.js';
-import { KnownKinds } from '../known-kinds.js';
+import { KnownKinds } from '../state/known-kinds.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /**

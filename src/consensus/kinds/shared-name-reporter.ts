@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { describeSharedName, findSharedNames } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
 import { LOGGER } from '../../common/tokens.js';
-import { KnownKinds } from '../known-kinds.js';
+import { KnownKinds } from '../state/known-kinds.js';
 
 /** Logs a warning when this node learns of two kinds to which an earlier release gave one name. */
 @Injectable()

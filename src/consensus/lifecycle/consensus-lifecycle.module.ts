@@ -3,16 +3,17 @@ import { DiscoveryModule } from '@nestjs/core';
 import { CommonModule } from '../../common/common.module.js';
 import { NatsModule } from '../../transport/nats/nats.module.js';
 import { BackgroundTasks } from '../background-tasks.js';
-import { ConsensusLifecycle } from '../consensus-lifecycle.js';
 import { ConsensusModule } from '../consensus.module.js';
 import { EntriesModule } from '../entries/entries.module.js';
+import { FeatureLevelModule } from '../feature-level/feature-level.module.js';
+import { JoiningModule } from '../joining/joining.module.js';
 import { KindsModule } from '../kinds/kinds.module.js';
-import { LocalReplicas } from '../local-replicas.js';
-import { MembershipModule } from '../membership/membership.module.js';
 import { RaftModule } from '../raft/raft.module.js';
 import { RulesModule } from '../rules/rules.module.js';
-import { StateMachineNotifier } from '../state-machine-notifier.js';
 import { ClusterStateModule } from '../state/cluster-state.module.js';
+import { ConsensusLifecycle } from './consensus-lifecycle.js';
+import { LocalReplicas } from './local-replicas.js';
+import { StateMachineNotifier } from './state-machine-notifier.js';
 
 /**
  * Starts and stops consensus: it joins the cluster, opens this node's replicas, passes on what they
@@ -25,8 +26,9 @@ import { ClusterStateModule } from '../state/cluster-state.module.js';
     ConsensusModule,
     DiscoveryModule,
     EntriesModule,
+    FeatureLevelModule,
+    JoiningModule,
     KindsModule,
-    MembershipModule,
     NatsModule,
     RaftModule,
     RulesModule,

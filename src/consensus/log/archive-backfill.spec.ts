@@ -4,7 +4,7 @@ import { asLogIndex, asPartitionId, delay, type Clock } from '@metad/foundation'
 import { ArchiveCorruption, entryToJson, openArchive } from '@metad/raft';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { entriesFrom, readAll, runs } from '../../../test/contract/archive.suite.js';
-import type { RaftNodeResources } from '../raft-node-resources.js';
+import type { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { ArchiveBackfill, readHistory } from './archive-backfill.js';
 import { ArchiveReader } from './archive-reader.js';
 import { countHistoryCopies, findOnlyCopies } from './history-copies.js';

@@ -12,8 +12,8 @@ import { requestWholeEntries, type Entry } from '@metad/raft';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { PeerAdminClient } from '../membership/peer-admin-client.js';
-import { RaftNodeResources } from '../raft-node-resources.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import { RaftNodeResources } from '../raft/raft-node-resources.js';
 import {
   holdersOf,
   horizonOf,

@@ -4,9 +4,9 @@ import type { HistoryCopies } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
-import { PeerAdminClient } from '../membership/peer-admin-client.js';
-import { RaftNodeResources } from '../raft-node-resources.js';
-import { PartitionDirectory } from '../partition-directory.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import { RaftNodeResources } from '../raft/raft-node-resources.js';
+import { PartitionDirectory } from '../state/partition-directory.js';
 import { placedHolders } from '../replica-holders.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import {

@@ -12,9 +12,9 @@ import type {
   StoredSnapshotFinder,
 } from '../../events/replay-ports.js';
 import { NO_HORIZON } from '../../events/replay-ports.js';
-import { STATIC_KIND_REGISTRY_TOKEN } from '../known-kinds.js';
-import { RaftNodeResources } from '../raft-node-resources.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
+import { STATIC_KIND_REGISTRY_TOKEN } from '../state/known-kinds.js';
+import { RaftNodeResources } from '../raft/raft-node-resources.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
 
 /**
  * Supplies what is needed to replay a partition's past log entries: the committed log, the stored

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asNodeName, asPartitionId, asRaftTerm, type Clock } from '@metad/foundation';
 import { entryToJson, type Entry } from '@metad/raft';
-import type { PeerAdminClient } from '../membership/peer-admin-client.js';
+import type { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 import { PeerLogReader } from './peer-log-reader.js';
 
 const entryAt = (index: number): Entry => ({

@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import type { Clock, LogIndex, NodeName, PartitionId } from '@metad/foundation';
 import { requestWholeEntries, type Entry, type JsonEntriesReply } from '@metad/raft';
-import type { PeerAdminClient } from '../membership/peer-admin-client.js';
+import type { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 
 const askMs = 5_000;
 /**

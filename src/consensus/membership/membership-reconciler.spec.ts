@@ -9,9 +9,9 @@ import { asPartitionId, asRaftTerm, type PartitionId } from '@metad/foundation';
 import type { JoinHandshake, DesiredReplicaSet } from '@metad/raft';
 import type { Logger } from '../../common/logger.js';
 import type { ConsensusService } from '../consensus.service.js';
-import type { PartitionStateMachines } from '../partition-state-machines.js';
+import type { PartitionStateMachines } from '../state/partition-state-machines.js';
 import { MembershipReconciler } from './membership-reconciler.js';
-import { ReplicaMover } from './replica-mover.js';
+import { ReplicaMover } from '../placement/replica-mover.js';
 
 const disks = { n1: 'a', n2: 'b', n3: 'c' };
 const one = asPartitionId(1);

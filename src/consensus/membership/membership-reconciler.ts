@@ -29,11 +29,11 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerHandshake } from './peer-handshake.js';
-import { PlacementPlanner } from './placement-planner.js';
-import { membersOf, ReplicaMover } from './replica-mover.js';
+import { PeerHandshake } from '../joining/peer-handshake.js';
+import { PlacementPlanner } from '../placement/placement-planner.js';
+import { membersOf, ReplicaMover } from '../placement/replica-mover.js';
 import { SharedTablesGuard } from './shared-tables-guard.js';
 
 const roundMs = 200;

@@ -1,17 +1,24 @@
 import { Module } from '@nestjs/common';
 import { CommonModule } from '../../common/common.module.js';
-import { NatsModule } from '../../transport/nats/nats.module.js';
-import { RaftModule } from '../raft/raft.module.js';
+import { ConsensusModule } from '../consensus.module.js';
+import { JoiningModule } from '../joining/joining.module.js';
+import { LogModule } from '../log/log.module.js';
+import { ReplicasModule } from '../replicas/replicas.module.js';
 import { ClusterStateModule } from '../state/cluster-state.module.js';
-import { RemotePartitions } from './remote-partitions.js';
-import { ReplicaFreshnessMonitor } from './replica-freshness-monitor.js';
-import { ReplicaLagEstimator } from './replica-lag-estimator.js';
-import { ReplicaLocator } from './replica-locator.js';
+import { PlacementPlanner } from './placement-planner.js';
+import { ReplicaMover } from './replica-mover.js';
 
-/** Finds the replicas of a partition, on this node or on others, and tracks how current they are. */
+/** Plans which members hold each partition's replicas, and carries out the moves. */
 @Module({
-  imports: [ClusterStateModule, CommonModule, NatsModule, RaftModule],
-  providers: [ReplicaLocator, RemotePartitions, ReplicaFreshnessMonitor, ReplicaLagEstimator],
-  exports: [RemotePartitions, ReplicaFreshnessMonitor, ReplicaLagEstimator, ReplicaLocator],
+  imports: [
+    ClusterStateModule,
+    CommonModule,
+    ConsensusModule,
+    JoiningModule,
+    LogModule,
+    ReplicasModule,
+  ],
+  providers: [PlacementPlanner, ReplicaMover],
+  exports: [PlacementPlanner, ReplicaMover],
 })
 export class PlacementModule {}

@@ -5,8 +5,8 @@ import {
   NAMESPACE_QUOTA_SOURCE_TOKEN,
   NamespaceLimiters,
 } from '../../limits/namespace-limiters.js';
-import { QuotaCache } from '../quota-cache.js';
 import { ClusterStateModule } from '../state/cluster-state.module.js';
+import { QuotaCache } from './quota-cache.js';
 
 /** Provides the quotas that partition 0 stores, and the limiters that enforce them on this node. */
 @Module({

@@ -10,11 +10,11 @@ import { CLOCK, LOGGER, NATS_CONNECTION, NODE_CONFIGURATION_TOKEN } from '../../
 import { LimitsModule } from '../../limits/limits.module.js';
 import { MemoryPressureDetector } from '../../limits/memory/memory-pressure-detector.js';
 import { NatsModule } from '../../transport/nats/nats.module.js';
-import { PeerAdminClient } from '../membership/peer-admin-client.js';
-import { openRaftNode } from '../open-raft.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
-import { RAFT_NODE, RaftNodeResources } from '../raft-node-resources.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 import { ClusterStateModule } from '../state/cluster-state.module.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
+import { openRaftNode } from './open-raft.js';
+import { RAFT_NODE, RaftNodeResources } from './raft-node-resources.js';
 
 /** Opens the data directory and creates the Raft node. `ConsensusLifecycle` starts and stops it. */
 const raftNodeResourcesProvider: Provider = {

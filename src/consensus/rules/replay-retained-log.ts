@@ -9,7 +9,7 @@ import {
   type StateMachine,
 } from '@metad/raft';
 import { SystemStateMachine, type FeatureLevels, type SystemState } from '@metad/state-machine';
-import type { RaftNodeResources } from '../raft-node-resources.js';
+import type { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 interface ReplayTarget extends Pick<StateMachine, 'apply' | 'appliedIndex' | 'restore'> {

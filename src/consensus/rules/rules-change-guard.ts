@@ -10,10 +10,10 @@ import type { BusinessRulesFingerprint, SystemState } from '@metad/state-machine
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
-import { PeerAdminClient } from '../membership/peer-admin-client.js';
-import { RulesAgreement } from '../membership/rules-agreement.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
-import { RaftNodeResources } from '../raft-node-resources.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import { RulesAgreement } from './rules-agreement.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
+import { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { DecisionComparison } from './decision-comparison.js';
 import { decisionDigest, DecisionJournal } from './decision-journal.js';

@@ -2,9 +2,9 @@ import { Module } from '@nestjs/common';
 import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { FEATURE_LEVELS } from '@metad/state-machine';
 import { COMPILED_RECORD_KINDS_TOKEN } from '../../common/tokens.js';
-import { KnownKinds, STATIC_KIND_REGISTRY_TOKEN } from '../known-kinds.js';
-import { PartitionDirectory } from '../partition-directory.js';
-import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from '../partition-state-machines.js';
+import { KnownKinds, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
+import { PartitionDirectory } from './partition-directory.js';
+import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from './partition-state-machines.js';
 
 /**
  * Provides the state machines of this node's replicas, and what they say about the cluster: its

@@ -17,7 +17,7 @@ import {
   type StatusRequest,
 } from '@metad/state-machine';
 import { ConsensusService } from '../consensus.service.js';
-import { ReplicaLocator } from '../placement/replica-locator.js';
+import { ReplicaLocator } from '../replicas/replica-locator.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
 
 /** Time limit for a leader's reply, in addition to any time that it waits for a key or an outcome. */

@@ -3,7 +3,7 @@ import type { Clock } from '@metad/foundation';
 import { TransactionDriver } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
-import { PartitionStateMachines } from '../partition-state-machines.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
 
 @Injectable()
 export class TransactionMetrics implements OnModuleInit {

@@ -4,7 +4,7 @@ import { CommonModule } from '../../common/common.module.js';
 import { NatsModule } from '../../transport/nats/nats.module.js';
 import { ConsensusModule } from '../consensus.module.js';
 import { KindsModule } from '../kinds/kinds.module.js';
-import { PlacementModule } from '../placement/placement.module.js';
+import { ReplicasModule } from '../replicas/replicas.module.js';
 import { ClusterStateModule } from '../state/cluster-state.module.js';
 import { HoldBroadcaster } from './hold-broadcaster.js';
 import { NodeTransactionPorts } from './node-transaction-ports.js';
@@ -21,7 +21,7 @@ import { TransactionSweepTask } from './transaction-sweep-task.js';
     ConsensusModule,
     KindsModule,
     NatsModule,
-    PlacementModule,
+    ReplicasModule,
   ],
   providers: [
     NodeTransactionPorts,

@@ -3,8 +3,8 @@ import { MetadError } from '@metad/contract';
 import type { NodeReport } from '@metad/contract/node-report';
 import { asNodeName } from '@metad/foundation';
 import { sampleCommandSummary, sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
-import type { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
-import type { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import type { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import type { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { ClusterStatusCollector } from './cluster-status-collector.js';
 import { computeClusterStatusDelta, serializePartitionsAndCommands } from './snapshot-delta.js';
 

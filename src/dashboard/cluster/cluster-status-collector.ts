@@ -10,8 +10,8 @@ import {
 import type { Clock } from '@metad/foundation';
 import type { ClusterMember } from '@metad/state-machine';
 import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
-import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import type { Configuration } from '@metad/settings/configuration.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { NodeReporter } from '../node/node-reporter.js';

@@ -9,7 +9,7 @@ import {
   type AdminRequester,
   type Findings,
 } from '@metad/diagnosis/health/findings.js';
-import type { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
+import type { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 import type { ClusterStatusSnapshot } from './snapshot.js';
 
 const pauseMs = 2_000;

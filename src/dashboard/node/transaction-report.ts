@@ -4,7 +4,7 @@ import {
   type TransactionPartReport,
 } from '@metad/contract/node-report';
 import type { TransactionDriver } from '@metad/state-machine';
-import type { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import type { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 
 /** Younger transactions are in their ordinary course, and are not reported. */
 const reportedAfterMs = 1_000;

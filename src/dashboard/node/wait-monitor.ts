@@ -4,7 +4,7 @@ import { PeriodicTask, type Clock } from '@metad/foundation';
 import { awaitableWorkOf, type AwaitedWork, type KindDeclaration } from '@metad/kinds';
 import { failingRecordStatement, longestWaitsStatement, type WaitRow } from '@metad/kinds/queries';
 import { CLOCK } from '../../common/tokens.js';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { ProjectionTableReader } from '../../projection/projection-table-reader.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
 

@@ -8,7 +8,7 @@ import {
 } from '../../dashboard/page/docs/openapi/openapi-reader.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { PLACEMENT_TEST_KIND } from '../../application/testing/placement-kind.js';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../../consensus/kinds/testing/applied.js';
 import { openApiDocument } from './openapi-document.js';
 import { withoutUnions } from './openapi-schema-registry.js';

@@ -4,7 +4,7 @@ import type { ActiveKinds } from '@metad/kinds/rules';
 import { Controller, Get, Query, Res } from '@nestjs/common';
 import type * as express from 'express';
 import { AdminRouter } from '../../admin/admin-router.js';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { openApiDocument } from './openapi-document.js';
 import { withoutUnions } from './openapi-schema-registry.js';

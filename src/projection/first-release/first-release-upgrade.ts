@@ -1,5 +1,5 @@
 import { openLiveProjectionVersions, type SqlDatabase, type SqlSession } from '@metad/projection';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { listProjectionDefinitions } from '../projection-definition-provider.js';
 import { replaceFirstReleaseSchema, type SchemaReplacement } from './first-release-schema.js';
 

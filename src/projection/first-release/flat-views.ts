@@ -15,7 +15,7 @@ import {
   type ProjectionDefinition,
   type SqlSession,
 } from '@metad/projection';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { listProjectionDefinitions } from '../projection-definition-provider.js';
 import { CHANGED_HISTORY_COLUMNS } from './first-release-schema.js';
 

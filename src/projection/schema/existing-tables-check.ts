@@ -2,7 +2,7 @@ import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { PgDatabase, quoteIdentifier, type SqlSession } from '@metad/projection';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { defaultDatabaseSchema, type Configuration } from '@metad/settings/configuration.js';
-import { FoundingGuard } from '../../consensus/membership/founding-guard.js';
+import { FoundingGuard } from '../../consensus/joining/founding-guard.js';
 import { isFirstReleaseSchema } from '../first-release/first-release-schema.js';
 import { describeTablesOfAnother } from './schema-membership.js';
 import type { SchemaOwnerEntity } from './schema-owner.entity.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
-import type { PartitionDirectory } from '../../consensus/partition-directory.js';
-import type { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import type { PartitionDirectory } from '../../consensus/state/partition-directory.js';
+import type { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { InMemoryRecordLookup } from './in-memory-record-lookup.js';

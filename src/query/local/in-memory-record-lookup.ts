@@ -2,9 +2,9 @@ import { Injectable } from '@nestjs/common';
 import { MetadError, type RecordBody, type PartitionMap } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/replicas/local-machine.js';
 import { toCommandReply, toApiRecordBody } from '@metad/state-machine';
 
 type PartitionRouter = Pick<

@@ -4,8 +4,8 @@ import type { ListScope } from '@metad/state-machine';
 import { leaderSearchTimeoutMs } from '../../command/leader-wait-queue.js';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { ReplicaLagEstimator } from '../../consensus/placement/replica-lag-estimator.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
+import { ReplicaLagEstimator } from '../../consensus/replicas/replica-lag-estimator.js';
 import {
   TransactionBarrier,
   type PartSelector,

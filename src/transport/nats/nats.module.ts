@@ -13,9 +13,9 @@ import {
   NATS_SUBJECTS_TOKEN,
   NODE_CONFIGURATION_TOKEN,
 } from '../../common/tokens.js';
-import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { BrokerLimits } from './broker-limits.js';
 import { NatsConnectionMonitor } from './nats-connection-monitor.js';
+import { PeerAdminClient } from './peer-admin-client.js';
 
 /**
  * The node connects before Nest starts, so that an application's providers are not created while the

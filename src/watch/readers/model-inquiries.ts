@@ -26,10 +26,10 @@ import {
   type RememberedErasures,
 } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
-import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
-import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
+import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/replicas/local-machine.js';
+import { ReplicaLocator } from '../../consensus/replicas/replica-locator.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import type { IncomingRequest } from '../../transport/incoming-request.js';
 import { LocalRecordReader } from '../local-record-reader.js';

@@ -5,7 +5,7 @@ import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { NodeLoad } from '../../limits/node-load.js';
 import { systemClock } from '@metad/client/wire/system-clock.js';
-import { KnownKinds } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
 import { ReadEventsHandler } from '../read-events.handler.js';
 import { EventFeed } from '../channel/event-feed.js';

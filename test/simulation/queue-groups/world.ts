@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Random } from '@metad/foundation';
 import { QUEUE } from '../../../src/transport/nats/queue-group/group-status.js';
-import { LinkMonitor } from '../../../src/transport/nats/queue-group/link-monitor.js';
+import { LinkMonitor } from '../../../src/transport/nats/link-monitor.js';
 import {
   QueueGroupAgreement,
   ticksPerLease,

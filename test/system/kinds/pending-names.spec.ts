@@ -1,4 +1,4 @@
-// @covers libs/state-machine/src/system src/admin src/consensus/kinds
+// @covers libs/state-machine/src/system src/admin src/consensus/kinds src/consensus/kind-changes
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';

@@ -3,7 +3,7 @@ import type { ReadConsistencyLevel, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
 import type { DynamicKind, RawKindDeclaration } from '@metad/kinds/rules';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import {

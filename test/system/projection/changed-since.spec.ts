@@ -4,7 +4,7 @@ import { asPartitionId } from '@metad/foundation';
 import type { AppliedEntry, JsonRecordData } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS, toResealingCommandId } from '@metad/kinds/rules';
 import { StateMachineHarness } from '@metad/state-machine/testing';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { assigned, placed, released } from '../../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';

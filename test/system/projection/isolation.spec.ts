@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jes
 import { Client } from 'pg';
 import { asPartitionId } from '@metad/foundation';
 import { ProjectionProcessor } from '@metad/projection';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { assigned } from '../../fixtures/projection/applied-log.js';

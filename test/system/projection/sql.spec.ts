@@ -6,7 +6,7 @@ import { recordView, builtInViewEntitiesForSchema } from '@metad/client/typeorm'
 import { asCumulativeLeaderTimeMs, asLogIndex, asLogTime, asPartitionId } from '@metad/foundation';
 import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
 import { DataSource } from 'typeorm';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { assigned, placed } from '../../fixtures/projection/applied-log.js';

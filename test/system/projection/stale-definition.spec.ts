@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';

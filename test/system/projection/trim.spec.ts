@@ -1,7 +1,7 @@
 // @covers libs/projection/src/rebuild
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom } from '@metad/foundation';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { assigned, released } from '../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../fixtures/projection/projected-node.js';

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { buildRecordPredicate, type KindDeclaration } from '@metad/kinds';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { applyTestKind } from '../../../src/consensus/kinds/testing/applied.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';

@@ -5,7 +5,7 @@ import { buildRecordPredicate, valueAtPath, type KindDeclaration } from '@metad/
 import { parseWatchFilter } from '@metad/kinds/queries';
 import fc from 'fast-check';
 import { applyTestKind } from '../../../src/consensus/kinds/testing/applied.js';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 

@@ -1,4 +1,4 @@
-// @covers src/consensus/membership
+// @covers src/consensus/joining
 import { afterEach, beforeAll, expect, it } from '@jest/globals';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { DEFAULT_LAYOUT } from '../../fixtures/cluster/test-node.js';

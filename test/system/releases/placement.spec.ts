@@ -1,4 +1,4 @@
-// @covers src/consensus/placement
+// @covers src/consensus/placement src/consensus/replicas
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ClusterReplicasReply, MetadClient, WatchMessage } from '@metad/client';

@@ -1,7 +1,7 @@
 // @covers src/query
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { partitionWith, workload } from '@metad/state-machine/testing';
-import { KnownKinds } from '../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { InMemoryRecordLookup } from '../../../src/query/local/in-memory-record-lookup.js';
 import { readGoldenJson } from '../../compatibility/released-files.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';

@@ -1,6 +1,6 @@
 // Upgrades three nodes of a release one by one and raises the feature level if it can. Meanwhile an
 // application of the release and a current one each write, keep a named cache and run a subscription.
-// @covers src/watch src/consensus/kinds libs/client/src/cqrs libs/state-machine/src/readers
+// @covers src/watch src/consensus/kinds src/consensus/kind-changes libs/client/src/cqrs libs/state-machine/src/readers
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -1,5 +1,5 @@
 // Release 0.9 let a kind take a name that the pending change of another kind needed. The tests run in order.
-// @covers libs/kinds libs/state-machine/src/system src/consensus/kinds
+// @covers libs/kinds libs/state-machine/src/system src/consensus/kinds src/consensus/kind-changes
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

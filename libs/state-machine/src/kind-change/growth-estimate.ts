@@ -9,7 +9,7 @@ import {
   withoutRemovedDefaults,
   type KindDefinition,
 } from '@metad/kinds/rules';
-import { claimsOfRecord } from '../transactions/claims.js';
+import { claimsOfRecord } from '../unique-values/claims.js';
 
 /** The approximate size of a managed field with its name. */
 const managedFieldBytes = 32;

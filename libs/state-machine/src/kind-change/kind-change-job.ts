@@ -16,7 +16,7 @@ import {
   otherKindsWithRemainders,
   withCorrection,
 } from '../records/constraint-violations.js';
-import { needsClaimSync, recordsPerCommandMax, syncClaims } from '../transactions/claim-sync.js';
+import { needsClaimSync, recordsPerCommandMax, syncClaims } from '../unique-values/claim-sync.js';
 import { partsDelayingKindCheck } from '../transactions/read-waits.js';
 import { AddedReferences } from './added-references.js';
 import { BlockingRecords } from './blocking-records.js';

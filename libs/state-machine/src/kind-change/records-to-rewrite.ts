@@ -6,7 +6,7 @@ import {
   hasManagedFields,
   type KindDefinition,
 } from '@metad/kinds/rules';
-import { hasOutdatedManagedFields } from '../managed/managed-field-rules.js';
+import { hasOutdatedManagedFields } from '../managed-fields/managed-field-rules.js';
 import type { RecordStore } from '../records/record-store.js';
 
 export interface RecordName {

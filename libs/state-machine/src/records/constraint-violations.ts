@@ -17,8 +17,11 @@ import {
   capacityKindNames,
 } from '@metad/kinds/rules';
 import type { PartitionMap } from '@metad/contract';
-import { findNegativeRemainder } from '../managed/capacity.js';
-import { hasOutdatedManagedFields, unmanagedBytesOf } from '../managed/managed-field-rules.js';
+import { findNegativeRemainder } from '../managed-fields/capacity.js';
+import {
+  hasOutdatedManagedFields,
+  unmanagedBytesOf,
+} from '../managed-fields/managed-field-rules.js';
 import type { PartitionStateMachine } from '../partition-state-machine.js';
 import { describeSpreadNamespace, needsGatheredNamespace } from '../references/spread-namespace.js';
 import { checkConvertedSize } from './converted-size.js';

@@ -5,7 +5,7 @@ import {
   type KindDefinition,
   type WorkBudget,
 } from '@metad/kinds/rules';
-import { unmanagedBytesOf } from '../managed/managed-field-rules.js';
+import { unmanagedBytesOf } from '../managed-fields/managed-field-rules.js';
 
 /** Rejects a record that has no room for the fields that its kind's pending change computes. */
 export function checkConvertedSize(

@@ -1,7 +1,7 @@
 import { LEVEL_OF, type ChangeOrigin } from '@metad/contract';
 import type { CumulativeLeaderTimeMs } from '@metad/foundation';
 import type { DecideContext, RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
-import type { ClaimChange } from '../transactions/claim-change.js';
+import type { ClaimChange } from '../unique-values/claim-change.js';
 
 const NO_POSITIONS: readonly number[] = [];
 

@@ -16,7 +16,11 @@ import {
   stepsOfRewrite,
   type RewriteData,
 } from '../kind-change/rewrite-command.js';
-import { claimRouting, SYNC_CLAIMS_COMMAND_NAME, type SyncClaimsData } from './claims.js';
+import {
+  claimRouting,
+  SYNC_CLAIMS_COMMAND_NAME,
+  type SyncClaimsData,
+} from '../unique-values/claims.js';
 import type { PrepareEntryPayload } from './transaction-entries.js';
 
 /** Returns null if the kind is unknown or the id lacks the kind's form. */

@@ -13,7 +13,7 @@ import type { RecordStore } from '../records/record-store.js';
 import type { RecordWithValue } from '../records/stored-record.js';
 import type { EntryExecution } from '../state/entry-execution.js';
 import { withOriginOf } from '../state/origins.js';
-import type { ClaimChange } from './claims.js';
+import type { ClaimChange } from '../unique-values/claims.js';
 import type { OpenPart } from './transactions-view.js';
 
 type Mutable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };

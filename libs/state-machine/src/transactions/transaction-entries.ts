@@ -9,7 +9,7 @@ import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import type { PartSteps } from '@metad/kinds/rules';
 import type { RequestHash } from '../deduplication/repeated-command.js';
 import type { AcceptedCommandOutcome } from '../outcome.js';
-import type { ClaimChange } from './claims.js';
+import type { ClaimChange } from '../unique-values/claims.js';
 
 /** Identifies an entry in the log of any partition. */
 export interface EntryReference {

@@ -6,7 +6,7 @@ import type { AcceptedCommandOutcome, CommandOutcome } from '../outcome.js';
 import { NOTHING_DONE, type EntryEffect } from '../state/entry-effect.js';
 import type { EntryExecution } from '../state/entry-execution.js';
 import type { UserPartitionState } from '../state/machine-state.js';
-import type { ClaimChange } from './claims.js';
+import type { ClaimChange } from '../unique-values/claims.js';
 import {
   captureEffects,
   installEffects,

@@ -4,7 +4,7 @@ import type { AcceptedCommandOutcome, ApplyResult } from '../outcome.js';
 import type { PausedResult } from '../pause/pause-rules.js';
 import { needsProbes, type ReferenceEffects } from '../references/reference-effects.js';
 import type { RetentionEntryResult } from '../retention/erasure.js';
-import type { ClaimChange } from './claims.js';
+import type { ClaimChange } from '../unique-values/claims.js';
 import type { EntryReference } from './transaction-entries.js';
 
 /** The entry changed nothing and is not remembered. Propose it again once `by` is resolved. */

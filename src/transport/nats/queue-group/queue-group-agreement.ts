@@ -1,6 +1,6 @@
 import type { Clock } from '@metad/foundation';
 import { grantsLease, isNumbered, silentTicksMin, type GroupStatus } from './group-status.js';
-import type { LinkMonitor } from './link-monitor.js';
+import type { LinkMonitor } from '../link-monitor.js';
 
 /** The number of ticks in which a lease runs out. Every tick renews it. */
 export const ticksPerLease = 4;

@@ -1,7 +1,7 @@
 // @covers libs/projection/src/rebuild
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
-import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../../src/consensus/state/known-kinds.js';
 import { applyTestKind } from '../../../../src/consensus/kinds/testing/applied.js';
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
 import { AppliedLog, appendWorkload, assigned } from '../../../fixtures/projection/applied-log.js';

@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jes
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { compileKinds, defineProjection } from '@metad/kinds/typescript';
 import { ProjectionJobThrottle, ProjectionProcessor } from '@metad/projection';
-import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../../src/consensus/state/known-kinds.js';
 import { KindTableSynchronizer } from '../../../../src/projection/kind-table-synchronizer.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { tablesHolding } from '../../../fixtures/marked-value.js';

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { findViewDefects } from '@metad/projection';
-import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../../src/consensus/state/known-kinds.js';
 import { applyTestKind } from '../../../../src/consensus/kinds/testing/applied.js';
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
 import { assigned, released } from '../../../fixtures/projection/applied-log.js';

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { Client } from 'pg';
-import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../../src/consensus/state/known-kinds.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { OwnPostgres } from '../../../fixtures/own-postgres.js';
 import { assigned } from '../../../fixtures/projection/applied-log.js';

@@ -1,6 +1,6 @@
 // @covers migrations
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../../src/consensus/state/known-kinds.js';
 import { generateSchemaSetupScript } from '../../../../src/projection/schema/schema-script.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { OwnPostgres } from '../../../fixtures/own-postgres.js';

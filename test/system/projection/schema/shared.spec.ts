@@ -16,7 +16,7 @@ import {
   appendWorkload,
   partitionsUpTo,
 } from '../../../fixtures/projection/applied-log.js';
-import { KnownKinds } from '../../../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../../../src/consensus/state/known-kinds.js';
 import { eventually, patienceMs, pause } from '../../../fixtures/eventually.js';
 import { ProjectedNode } from '../../../fixtures/projection/projected-node.js';
 import { schemaName } from '../../../fixtures/projection/projection-schema.js';

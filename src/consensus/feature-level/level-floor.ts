@@ -1,0 +1,137 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { LEVEL_OF, LOWEST_SERVED_LEVEL } from '@metad/contract';
+import { delay, PeriodicTask, type Clock } from '@metad/foundation';
+import { isClusterPaused, type SystemState } from '@metad/state-machine';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
+import { ConsensusService } from '../consensus.service.js';
+import { createLogEntryHeaderFields } from '../entry-stamp.js';
+import { PartitionStateMachines } from '../state/partition-state-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
+import type { NodeVersionReport } from './feature-level-raiser.js';
+import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
+
+const roundMs = 200;
+const askMs = 1_000;
+
+/**
+ * Brings a cluster whose feature level is below `LOWEST_SERVED_LEVEL` up to that level. Until then
+ * `PartitionDirectory` stays unknown, so the node decides no request.
+ *
+ * The raise cannot be undone, so it does not happen while a member runs an earlier release. It needs
+ * only a majority, because a dead member must not strand the cluster. A member that returns with a
+ * release that lacks the new level stops when it meets that level.
+ */
+@Injectable()
+@RunsInBackground()
+export class LevelFloor implements BackgroundTask {
+  private readonly rounds: PeriodicTask;
+  private isStopped = false;
+
+  constructor(
+    private readonly consensus: ConsensusService,
+    private readonly machines: PartitionStateMachines,
+    private readonly peers: PeerAdminClient,
+    private readonly connection: NatsConnectionMonitor,
+    private readonly nodeInfo: LocalNodeInfo,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {
+    const onError = (err: unknown): void =>
+      logger.warn({ err }, 'failed to raise the feature level; retrying');
+    this.rounds = new PeriodicTask(clock, roundMs, () => this.round(), onError);
+  }
+
+  start(): void {
+    this.rounds.start(0);
+  }
+
+  stop(): Promise<void> {
+    this.isStopped = true;
+    return this.rounds.stop();
+  }
+
+  /**
+   * Waits while members of an earlier release run the cluster below the lowest served level. The node
+   * calls this before it starts Raft, where it could win partitions that it would not serve.
+   *
+   * `readStoredLevel` replays this node's log of partition 0. If that log has the raise, the other
+   * members are merely behind, and may need this node to catch up.
+   */
+  async waitForEarlierReleases(readStoredLevel: () => Promise<number>): Promise<void> {
+    let reason = await this.findEarlierReleases();
+    if (reason === undefined || (await readStoredLevel()) >= LOWEST_SERVED_LEVEL) return;
+    while (reason !== undefined && !this.isStopped) {
+      this.reportWaiting(reason);
+      await delay(this.clock, roundMs);
+      reason = await this.findEarlierReleases();
+    }
+    this.reportWaiting(undefined);
+  }
+
+  private async round(): Promise<void> {
+    const state = this.machines.system.state();
+    if (state === null) return;
+    if (state.featureLevel >= LOWEST_SERVED_LEVEL) {
+      this.reportWaiting(undefined);
+      void this.rounds.stop();
+      return;
+    }
+    // Only a leader has applied the whole log. Any other node may be replaying past levels.
+    const leads = this.consensus.serves(SYSTEM_PARTITION);
+    const reason = await this.findEarlierReleases();
+    this.reportWaiting(reason);
+    if (leads && reason === undefined) await this.raise(state);
+  }
+
+  private async raise(state: SystemState): Promise<void> {
+    const before = state.featureLevel;
+    // A release before `raisesDuringPause` would refuse the raise of a paused cluster, and so diverge.
+    // The entry therefore has a level at which such a release stops instead.
+    const isPaused = isClusterPaused(state);
+    const level = Math.max(LOWEST_SERVED_LEVEL, isPaused ? LEVEL_OF.raisesDuringPause : 0);
+    const stamp = createLogEntryHeaderFields(this.clock, isPaused ? level : before);
+    const knownBy = `metad ${this.nodeInfo.version}`;
+    const command = { type: 'RaiseFeatureLevel', level, knownBy } as const;
+    const result = await this.consensus.proposeSystem(stamp, command);
+    if (result.accepted && result.changed)
+      this.logger.info({ before, featureLevel: level }, 'the feature level was raised');
+  }
+
+  /** Returns the reason to wait for the other members, or undefined if there is none. */
+  private async findEarlierReleases(): Promise<string | undefined> {
+    const members = Object.keys(this.machines.members?.disks ?? {}).sort();
+    const others = members.filter((node) => node !== this.nodeInfo.node);
+    const reports = await Promise.all(others.map((node) => this.describe(node)));
+    if (reports.some((one) => (one?.featureLevel ?? 0) >= LOWEST_SERVED_LEVEL)) return undefined;
+    const earlier = others.filter((_, at) => runsBelowServedLevel(reports[at] ?? null));
+    if (earlier.length === 0) return undefined;
+    return (
+      `an earlier release runs on ${earlier.join(', ')} below feature level ${LOWEST_SERVED_LEVEL}, ` +
+      'which this release does not serve. To upgrade, make a backup with the earlier release, stop ' +
+      'all nodes, and start them with this release. To go back, start this node with the earlier release'
+    );
+  }
+
+  /** An outage of the broker must not be mistaken for a member that has stopped. */
+  private describe(node: string): Promise<NodeVersionReport | null> {
+    return this.connection.retryAcrossOutages(() =>
+      this.peers.askOrNull<NodeVersionReport>(node, 'node', 'describe', {}, askMs),
+    );
+  }
+
+  private reportWaiting(reason: string | undefined): void {
+    if (reason !== undefined && reason !== this.nodeInfo.waitingReason)
+      this.logger.warn({ reason }, 'waiting for the members that run an earlier release');
+    this.nodeInfo.waitingReason = reason;
+  }
+}
+
+/** A member that is starting does not know the cluster's level yet, but cannot exceed its own. */
+function runsBelowServedLevel(report: NodeVersionReport | null): boolean {
+  if (report === null || (report.lowestLevel ?? 1) >= LOWEST_SERVED_LEVEL) return false;
+  return (report.featureLevel ?? report.knownLevel) < LOWEST_SERVED_LEVEL;
+}
