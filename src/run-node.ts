@@ -65,7 +65,7 @@ export async function runNode(
   fitSemiSpaceTo(configuration.memoryMax ?? processMemoryLimit());
   const { node, cluster, nats, http } = configuration;
   const httpsFiles = http.tls && new HttpsFiles(http.tls, logger);
-  // Release 0.8 ended with its terminal only if it had none of these files to reread.
+  // A node that rereads one of these files on SIGHUP does not end with its terminal.
   if (http.tls !== null || http.tokensFile !== null) outliveTerminal();
   logger.info({ version, pid: process.pid }, 'starting');
   const { imports, guards, interceptors } = program.extensions;

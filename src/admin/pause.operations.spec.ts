@@ -23,7 +23,6 @@ const both = transaction(put('a-1'), put('b-2'));
 function createCluster() {
   const cluster = createTransactingNodes();
   const { clock, shared, node, finish } = cluster;
-  shared.featureLevel = 8;
   const membership = {
     propose: async (command) => {
       const { state, refusal } = decideSystemCommand(shared, command);
@@ -138,13 +137,6 @@ describe('pause-writes', () => {
     });
     expect(await finish(Promise.all(replies))).toEqual(expected);
     expect(flags()).toEqual(PARTITIONS.map(() => expected.at(-1)));
-  });
-
-  it('logs nothing below feature level 8', async () => {
-    const { shared, pause, resume, logs } = createCluster();
-    shared.featureLevel = 7;
-    await expect(pause()).rejects.toThrow('pausing writes requires feature level 8');
-    expect([await resume(), logs().flat()]).toEqual([{ paused: false }, []]);
   });
 });
 

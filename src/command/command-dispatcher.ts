@@ -34,8 +34,8 @@ export class CommandDispatcher {
     calledPartition: PartitionId | null,
   ): boolean {
     if (calledPartition === null) return !this.consensus.serves(routed.partition);
-    // Clients before release 0.7 hash the keys of a gathered namespace, and so call another partition's
-    // subject. This node saves them a retry if it leads the right one too, unless a later leader of the
+    // The protocol lets a client hash the keys of a gathered namespace, and so call another partition's
+    // subject. This node saves it a retry if it leads the right one too, unless a later leader of the
     // called partition may be telling the client that the command had no effect.
     const isAccepted =
       routed.isGathered && !request.mayHaveCopies && this.consensus.serves(routed.partition);

@@ -29,8 +29,7 @@ async function told(kind: 'command' | 'query', ...outcomes: RequestOutcome[]): P
     (outcomes.length > 1 ? outcomes.shift() : outcomes[0]) as RequestOutcome;
   const requester = { askLeader } as unknown as NatsRequester;
   const subjects = createNatsSubjectBuilders('metad.v1');
-  const directory = { cluster: () => ({ featureLevel: 2 }) };
-  const forwarder = new CommandForwarder(requester, subjects, directory as never, clock);
+  const forwarder = new CommandForwarder(requester, subjects, clock);
   const body = Buffer.from('{}');
   const answer = forwarder.forward(asPartitionId(1), kind, {}, body).then(
     (reply) => (reply instanceof MetadError ? reply.code : Buffer.from(reply).toString()),

@@ -20,7 +20,6 @@ let nodes: ReturnType<typeof createTransactingNodes>;
 
 beforeEach(() => {
   nodes = createTransactingNodes();
-  nodes.shared.featureLevel = 10;
 });
 
 it('orders transactions with different homes and single commands that arrive in reverse', async () => {
@@ -106,15 +105,6 @@ it('rejects a partition that does not exist, and a barrier with the id of its co
   expect(await nodes.send(put('a-1'), { commandId: id, barrierId: id })).toMatchObject(
     invalid('barrierId'),
   );
-});
-
-it('rejects the fields of level 10 at level 9', async () => {
-  nodes.shared.featureLevel = 9;
-  for (const envelope of [behind(randomUUID(), 1), { barrierId: randomUUID() }, { after: ids(33) }])
-    expect(await nodes.send(put('a-1'), envelope)).toMatchObject({
-      details: { rule: 'feature-level' },
-    });
-  expect(await nodes.send(put('a-1'), { after: ids(32) })).toMatchObject(early);
 });
 
 it('asks no other node about its own partition, even after it has lost the leadership', async () => {

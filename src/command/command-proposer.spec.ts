@@ -35,7 +35,7 @@ function leader() {
     },
   };
   const directory = {
-    cluster: () => ({ incarnation: 'aa', featureLevel: 2 }),
+    cluster: () => ({ incarnation: 'aa', featureLevel: 10 }),
     partitionOf: () => 1,
     isGathered: () => false,
   };

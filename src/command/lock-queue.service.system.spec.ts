@@ -3,6 +3,7 @@ import { ManualClock } from '@metad/client/testing';
 import { MetadError } from '@metad/contract';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import {
+  FEATURE_LEVELS,
   encodeCommandLogEntry,
   PartitionStateMachine,
   rejectionToError,
@@ -17,7 +18,7 @@ import { LockQueueService } from './lock-queue.service.js';
 const key = { group: 'job', name: 'lock' };
 let clock;
 let machine;
-let featureLevel;
+const featureLevel = FEATURE_LEVELS.length;
 let leader;
 /** The proposals that are not committed yet. */
 let proposals;
@@ -108,7 +109,6 @@ async function nextHolders() {
 let first;
 beforeEach(async () => {
   clock = new ManualClock();
-  featureLevel = 4;
   proposals = [];
   const sink = (entry) => leader.onApplied(entry);
   machine = new PartitionStateMachine({ partition: 1, registry: BUILT_IN_KINDS, sink });
@@ -280,9 +280,7 @@ describe('the field wait', () => {
     },
   );
 
-  it('is unknown to other commands, and needs feature level 4', () => {
+  it('is unknown to other commands', () => {
     expect(() => release('a', { wait: { ms: 1 } })).toThrow(/wait/);
-    featureLevel = 3;
-    expect(() => claim('a')).toThrow('requires feature level 4');
   });
 });

@@ -85,7 +85,7 @@ function node({
   const router = new CommandRouter(known, {
     partitionOf: () => 1,
     isGathered: () => isGathered,
-    cluster: () => ({ featureLevel: 3 }),
+    cluster: () => ({ featureLevel: 10 }),
   } as never);
   const consensus = { serves: () => forward === undefined };
   const forwarder = { forward: async () => forward?.() };

@@ -62,7 +62,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
 
   /**
    * Makes the lack of a key retryable if a local replica has applied the command, so that a node with the
-   * key can answer. Clients before release 0.8 would report that the stored command had no effect.
+   * key can answer. A final rejection would wrongly say that the stored command had no effect.
    */
   private errorFor(submission: InFlightCommand, error: MetadError): MetadError {
     if (error.details['rule'] !== 'secret-key-missing') return error;

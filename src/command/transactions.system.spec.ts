@@ -98,16 +98,6 @@ describe('a transaction', () => {
     expect(node(3).log).toEqual(['kinds']);
   });
 
-  it('needs feature level 4', async () => {
-    const { send, shared, node } = createTransactingNodes();
-    shared.featureLevel = 3;
-    expect(await send(both)).toMatchObject({
-      code: 'RULE_VIOLATED',
-      details: { rule: 'feature-level' },
-    });
-    expect(node(1).log).toEqual([]);
-  });
-
   it('names the step that a change of the kinds has made invalid while it ran', async () => {
     const { start, finish, shared, openParts } = createTransactingNodes();
     const pending = start(transaction(put('a-1'), put('b-1'), putUser('ann-2', 'a')));
@@ -552,8 +542,7 @@ describe('a change of a unique value', () => {
   });
 
   it.each(['records', 'recordBytes'] as const)('is accepted at the quota of %s', async (limit) => {
-    const { send, shared, node, records } = createTransactingNodes((id) => (id < '8' ? 1 : 3));
-    shared.featureLevel = 5;
+    const { send, node, records } = createTransactingNodes((id) => (id < '8' ? 1 : 3));
     await send(transaction(put('a-1'), putUser('ann-2', 'first'), put('c-3')));
     for (const partition of [1, 3]) node(partition).state.quota[limit] = 1;
     node(2).state.quota.records = 1;
@@ -568,20 +557,13 @@ describe('a change of a unique value', () => {
     expect(layouts).toEqual(new Set(['2,1,1', '1,1,2']));
   });
 
-  it('sends no field that a node at level 4 would reject', async () => {
-    const { send, peerCalls } = createTransactingNodes((id) => (id < '8' ? 1 : 3));
-    for (const email of 'abcdef')
-      expect(await send(putUser('ann-2', email))).toMatchObject(applied);
-    expect(JSON.stringify(peerCalls)).not.toContain('replacements');
-  });
-
-  it('needs no claim for a swap', async () => {
-    const { send, node } = createTransactingNodes();
+  it('can be swapped in one transaction', async () => {
+    const { send } = createTransactingNodes();
     await send(transaction(putUser('ann-2', 'a'), putUser('bob-3', 'b')));
     expect(await send(transaction(putUser('ann-2', 'b'), putUser('bob-3', 'a')))).toMatchObject(
       applied,
     );
-    expect(node(1).log).toEqual(['kinds', 'prepare', 'resolve']);
+    expect(await send(putUser('cay-2', 'a'))).toMatchObject({ details: { rule: 'unique' } });
   });
 
   it('keeps the order of a burst on one record, and logs each command at most twice', async () => {

@@ -91,22 +91,6 @@ describe('a watch on a node without replicas', () => {
     expect(consumer.received).toMatchObject([{ event: 'progress', staleMs: 4_500 }]);
   });
 
-  it('is judged by the leader of a replica that reports no freshness', async () => {
-    const cluster = new PlacedLog(1);
-    const reader = cluster.nodes[3];
-    const ask = reader.ask.bind(reader);
-    reader.ask = async (...parameters) => {
-      const page = await ask<{ text: string }>(...parameters);
-      return { ...page, text: page.text.replace(/"freshness":{.*?},/g, '') } as never;
-    };
-    await serveWatches(cluster, reader).open('now');
-    await cluster.run(6_000);
-    expect(reader.source.staleMs(one)).toBeNull();
-    for (const holder of cluster.nodes) holder.isLagging = true;
-    await cluster.run(7_000);
-    expect(reader.source.staleMs(one)).toBeGreaterThanOrEqual(7_000);
-  });
-
   it('learns the freshness for many pings with one request', async () => {
     const cluster = new PlacedLog(2);
     const { source } = cluster.nodes[3];

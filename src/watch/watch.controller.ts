@@ -3,7 +3,6 @@ import { Ctx, MessagePattern } from '@nestjs/microservices';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { MESSAGE_PATTERNS } from '../transport/patterns.js';
 import { ModelInquiries } from './readers/model-inquiries.js';
-import { RefusalDelayer } from './refusal-delayer.js';
 import { WatchService } from './watch.service.js';
 
 /** Receives the requests that open and close watches over NATS, and the inquiries of read models. */
@@ -12,7 +11,6 @@ export class WatchController {
   constructor(
     private readonly watches: WatchService,
     private readonly inquiries: ModelInquiries,
-    private readonly refusals: RefusalDelayer,
   ) {}
 
   /** Handles `watch.<namespace>` and `watch.<namespace>.<kind>`. */
@@ -20,7 +18,6 @@ export class WatchController {
   openOrClose(@Ctx() request: IncomingRequest): Promise<object> {
     return this.inquiries
       .answer(request)
-      .then((reply) => reply ?? this.watches.openOrClose(request))
-      .catch((error: unknown) => this.refusals.rethrow(error, request));
+      .then((reply) => reply ?? this.watches.openOrClose(request));
   }
 }

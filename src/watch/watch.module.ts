@@ -25,7 +25,6 @@ import { ReadModelOperations } from './readers/read-model.operations.js';
 import { ReaderMetricsProvider } from './readers/reader-metrics.provider.js';
 import { ReaderSweeper } from './readers/reader-sweeper.js';
 import { ReaderOperations } from './readers/reader.operations.js';
-import { RefusalDelayer } from './refusal-delayer.js';
 import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import { SnapshotBarrier } from './snapshot-barrier.js';
@@ -59,7 +58,6 @@ import { WatchService } from './watch.service.js';
   ],
   controllers: [WatchController],
   providers: [
-    RefusalDelayer,
     ReadEventsHandler,
     EventFeed,
     EventConsumersLifecycle,

@@ -9,7 +9,7 @@ beforeAll(loadKeyHashFunction);
 
 // A sole writer receives these entries as JSON from replicas that may run another release.
 it('links the entries of a transaction with a unique value as level 6 does', async () => {
-  const world = new World(1, LEVEL_OF.wholeReads);
+  const world = new World(1);
   world.isActive = false;
   const cluster = new SimulatedCluster(world);
   const commands = ['ann', 'bob', 'cy', 'di'].map((name) => ({

@@ -1,8 +1,8 @@
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { makeBackup } from '../../src/backup/create/make-backup.js';
-import { restoreDataDirectoryFromBackup } from '../../src/backup/restore/restore.js';
-import { loadRestoredNode } from '../../src/backup/testing/restored-node.js';
-import type { TransactingCluster } from '../../src/backup/testing/transacting-cluster.js';
+import { makeBackup } from '@metad/backup/create/make-backup.js';
+import { restoreDataDirectoryFromBackup } from '@metad/backup/restore/restore.js';
+import { loadRestoredNode } from '@metad/backup/testing/restored-node.js';
+import type { TransactingCluster } from '@metad/backup/testing/transacting-cluster.js';
 import { readFolder, withFolder, type GoldenFolder } from './golden-folder.js';
 
 const clock = {

@@ -54,7 +54,6 @@ export class RecordingCluster extends TransactingCluster {
     this.ports = {
       clock,
       driver,
-      featureLevel: () => featureLevel,
       isGathered: () => false,
       newCommandId: () => ids.freshId(),
       onRejected: () => undefined,

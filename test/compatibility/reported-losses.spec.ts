@@ -41,8 +41,3 @@ it('keeps the file of lost events, and the lost events and indexes in a report',
   writeFileSync(path, golden.file);
   expect(start().counter.recent()).toEqual(golden.facts.handlerLosses);
 });
-
-it('reads the report of release 0.8, which has neither', () => {
-  expect(facts.parse({})).toEqual({ handlerLosses: [], handlersLackDatabase: false });
-  expect(job.parse({})).toEqual({ lostIndexes: [], lostIndexCount: 0 });
-});

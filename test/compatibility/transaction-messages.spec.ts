@@ -59,6 +59,12 @@ function writeLevel5Requests() {
   ].map((request) => ({ ...request, commandId: log.freshId() }));
 }
 
+function createLevel4Nodes() {
+  const nodes = createTransactingNodes();
+  nodes.shared.featureLevel = 4;
+  return nodes;
+}
+
 function createLevel5Nodes() {
   const nodes = createTransactingNodes((id) => 1 + (parseInt(id.at(-1), 16) % 2));
   Object.assign(nodes.shared, { featureLevel: 5, kinds: partitionWith(plan, site).machine.kinds });
@@ -78,7 +84,7 @@ async function run({ send, clock, lost, peerCalls }, requests) {
 }
 
 it.each([
-  [4, createTransactingNodes, writeRequests],
+  [4, createLevel4Nodes, writeRequests],
   [5, createLevel5Nodes, writeLevel5Requests],
 ])(
   'exchanges the messages of transactions as at feature level %i',

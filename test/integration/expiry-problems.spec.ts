@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { nodeReportSchema } from '@metad/contract/node-report';
+import { sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
 import { readConfiguration } from '@metad/settings/configuration.js';
 import { backupAgeMs } from '../../src/admin/health/backup-age.js';
 import {
@@ -7,15 +7,11 @@ import {
   findOverdueBackup,
 } from '@metad/diagnosis/health/expiry-problems.js';
 
-const factsSchema = nodeReportSchema.shape.facts.pick({
-  backedUpUntil: true,
-  exceededBackupMaxAgeMs: true,
-  expiringCertificates: true,
-});
-
-/** Empty facts stand for a node of release 0.8. */
 const reportsOf = (...all: object[]) =>
-  all.map((facts, at) => ({ node: `n${at + 1}`, facts: factsSchema.parse(facts) })) as never;
+  all.map((facts, at) => ({
+    node: `n${at + 1}`,
+    facts: { ...sampleNodeReport('n1').facts, ...facts },
+  })) as never;
 
 describe('an expiring certificate', () => {
   it('is reported once, with its uses and nodes', () => {

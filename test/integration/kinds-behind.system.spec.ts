@@ -182,8 +182,8 @@ describe('a node that was stalled while a kind changed', () => {
   async function begin(): Promise<void> {
     const disks = Object.fromEntries(cluster.names.map((name) => [name, name]));
     const about = { clusterId: 'c', incarnation: 'i', began: { disks, partitions: 1 } };
-    const command: SystemCommand = { type: 'InitCluster', ...about };
-    const entry = encodeJsonLogEntry('system', createLogEntryHeaderFields(time.clock, 1), command);
+    const command: SystemCommand = { type: 'InitCluster', ...about, featureLevel: 10 };
+    const entry = encodeJsonLogEntry('system', createLogEntryHeaderFields(time.clock, 10), command);
     const { consensus } = of(await cluster.leader(SYSTEM_PARTITION));
     await cluster.until(consensus.propose(SYSTEM_PARTITION, entry));
     await cluster.eventually(() =>
@@ -215,13 +215,10 @@ describe('a node that was stalled while a kind changed', () => {
     return of(behind).administration;
   }
 
-  it('lets a follower cancel a change from feature level 5, until the check has ended', async () => {
+  it('lets a follower cancel a change until the check has ended', async () => {
     const leader = await cluster.leader(SYSTEM_PARTITION);
-    const { administration, kinds, directory } = of(cluster.names.find((one) => one !== leader));
+    const { administration, kinds } = of(cluster.names.find((one) => one !== leader));
     const cancel = () => cluster.until(administration.cancel('gpu-pool').catch((error) => error));
-    expect((await cancel()).message).toContain('requires feature level 5');
-    const raised = { ...directory.cluster(), featureLevel: 5 };
-    directory.cluster = () => raised;
     isChecking = false;
     const narrowed = administration.apply(asked(narrow)).catch((error) => error);
     await cluster.eventually(() => kinds.now.find('gpu-pool').next ?? null);

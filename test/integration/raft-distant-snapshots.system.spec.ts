@@ -3,11 +3,6 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId, type NodeName } from '@metad/foundation';
 import type { NodeLimits } from '@metad/raft';
 import { MemorySnapshotStore } from '@metad/raft/testing';
-import {
-  decodeSnapshotTransferReply,
-  encodeSnapshotTransferReply,
-} from '../../libs/raft/src/node/snapshot/snapshot-frames.js';
-import { SnapshotReceiver } from '../../libs/raft/src/node/snapshot/snapshot-receiver.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
@@ -84,24 +79,6 @@ describe('a distant node that needs a snapshot', () => {
     await until(hasInstalled);
     expect(roundTrips()).toBeLessThan(12);
     expect(link.chunksSent).toBe(80);
-  });
-
-  it('receives one chunk at a time if it runs release 0.6 or an earlier one', async () => {
-    const { onFrame } = SnapshotReceiver.prototype;
-    jest.spyOn(SnapshotReceiver.prototype, 'onFrame').mockImplementation(function (
-      this: SnapshotReceiver,
-      from,
-      frame,
-      respond,
-    ) {
-      onFrame.call(this, from, frame, (reply) => {
-        const { status, next } = decodeSnapshotTransferReply(reply);
-        respond(encodeSnapshotTransferReply({ status, next }));
-      });
-    });
-    const { link, hasInstalled, roundTrips } = await restartFarAway(10, 100_000, {});
-    await until(hasInstalled);
-    expect([link.chunksSent, roundTrips() > 10]).toEqual([10, true]);
   });
 
   it('gets its heartbeats in time on a narrow link, which the transfer fills', async () => {

@@ -62,14 +62,6 @@ describe('a cluster whose memory fills up, in virtual time', () => {
     expect(await shortageWith(n4)).toBeNull();
   });
 
-  it('counts the report of a node of release 0.6 for three seconds', async () => {
-    await start();
-    leader().recordFullMemory(n2);
-    expect(await shortageWith(n3)).toEqual([n2, n3]);
-    await cluster.pass(2_500);
-    expect(leader().memoryShortage(p1)).toBeNull();
-  });
-
   it('remembers for a minute what a node reported before it fell silent', async () => {
     await start();
     await shortageWith(n3);

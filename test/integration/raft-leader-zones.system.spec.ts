@@ -2,7 +2,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { asNodeName, asPartitionId, type NodeName } from '@metad/foundation';
 import { MemoryNetwork } from '@metad/raft/testing';
-import { FRAME_KIND } from '../../libs/raft/src/node/frame/round-frame.js';
 import { RaftCluster, type ClusterOptions } from './raft/raft-cluster.js';
 import { VirtualTime } from './raft/test-time.js';
 
@@ -10,31 +9,16 @@ const nodesOf = (digits: string) => [...digits].map((digit) => asNodeName(`n${di
 const [n1, n2, n3] = nodesOf('123');
 const p1 = asPartitionId(1);
 
-/** Clears the flag of a round frame that tells a standby node from a slow one, as 0.6 ignores it. */
-const asRelease06 = (frame: Uint8Array) =>
-  frame.map((byte, at) => (frame[0] === FRAME_KIND.round && at === 2 ? byte & ~16 : byte));
-
 describe('leader zones, in virtual time', () => {
   let cluster: RaftCluster;
 
   /** `standby` lists the nodes outside the leader zones, which are 150 ms from all others. */
-  async function start(standby: string, options: Partial<ClusterOptions> = {}, old = '') {
+  async function start(standby: string, options: Partial<ClusterOptions> = {}) {
     const time = new VirtualTime();
     const hub = new MemoryNetwork(time.clock);
     const isStandby = (name: NodeName) => nodesOf(standby).includes(name);
     hub.route = (from, to) => [isStandby(from) || isStandby(to) ? 75 : 0];
-    const transport = async (self: NodeName) => {
-      const own = hub.transport(self);
-      if (!nodesOf(old).includes(self)) return own;
-      const [listen, request] = [own.listen.bind(own), own.request.bind(own)];
-      own.listen = (handler) =>
-        listen((from, frame, respond) => handler(from, asRelease06(frame), respond));
-      own.request = (to, frame, timeoutMs, onReply) =>
-        request(to, frame, timeoutMs, (failure, reply) =>
-          onReply(failure, reply && asRelease06(reply)),
-        );
-      return own;
-    };
+    const transport = async (self: NodeName) => hub.transport(self);
     const limits = { spreadMs: 1_000, heartbeatMs: 200, slowMs: 400 };
     cluster = new RaftCluster({ time, transport, partitions: 6, limits, isStandby, ...options });
     await cluster.startAll();
@@ -110,16 +94,6 @@ describe('leader zones, in virtual time', () => {
   it('lead every placed partition of which they have a voter', async () => {
     await start('3456', placed(['123', '124', '135', '246', '345', '345', '456', '456'], 'abcdef'));
     expect(await settledCounts()).toEqual([2, 2, 1, 1, 1, 1]);
-  });
-
-  it.each([
-    ['together', { coreUse: () => 0 }, [0, 6]],
-    ['spread', {}, [3, 3]],
-    ['placed', placed(Array(6).fill('123'), 'abc'), [3, 3]],
-  ])('are respected by a node of release 0.6, with %s leaders', async (_how, options, shares) => {
-    await start('1', options, '2');
-    const [standby, ...others] = await settledCounts();
-    expect([standby, others.sort()]).toEqual([0, shares]);
   });
 
   it('are tried less and less often while a transfer fails', async () => {

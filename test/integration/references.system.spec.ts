@@ -35,7 +35,7 @@ describe('references between partitions', () => {
   function createNodes(options = {}) {
     const nodes = createTransactingNodes();
     const { kinds } = partitionWith({ ...plan, ...options }, { ...site, ...options }).machine;
-    Object.assign(nodes.shared, { featureLevel: 5, kinds });
+    Object.assign(nodes.shared, { kinds });
     return nodes;
   }
 

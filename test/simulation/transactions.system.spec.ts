@@ -10,17 +10,18 @@ beforeAll(loadKeyHashFunction);
 
 describe('the simulation of transactions', () => {
   it.each([
-    [4, false],
-    [5, false],
-    [5, true],
-    [10, false],
-    [10, true],
+    {},
+    { changesConstraints: true },
+    { hasReferences: true },
+    { changesConstraints: true, declaresCommands: true, hasTables: true },
+    { hasReferences: true, declaresCommands: true, hasTables: true },
   ])(
-    `holds its invariants in ${schedules} schedules at feature level %i (references: %s)`,
-    async (level, hasReferences) => {
+    `holds its invariants in ${schedules} schedules with %j`,
+    async (features) => {
+      const { hasReferences, changesConstraints, declaresCommands } = features;
       const events = new Set<string>();
       for (let seed = 1; seed <= schedules; seed += 1) {
-        const counts = await runSchedule(seed, level, hasReferences).catch((cause) => {
+        const counts = await runSchedule(seed, features).catch((cause) => {
           throw new Error(`seed ${seed} failed`, { cause });
         });
         for (const event of counts.keys()) events.add(event);
@@ -47,12 +48,12 @@ describe('the simulation of transactions', () => {
           'settled RemoveKind',
         );
       }
-      if (level === 10) {
+      if (declaresCommands) {
         const causes = ['a declared command', 'a standard command', 'expiry'];
         if (!hasReferences) causes.push('remainder');
         expected.push(...causes.map((cause) => `change by ${cause}`));
       }
-      if (level === 5 && !hasReferences) {
+      if (changesConstraints && !declaresCommands) {
         expected.push(
           ...['added', 'dropped', 'rejected', 'cancelled'].map((result) => `${result} constraint`),
           ...['release after a restore', 'lagging constraint kept by a restore'],
@@ -64,6 +65,8 @@ describe('the simulation of transactions', () => {
   );
 
   it('repeats the schedule of a seed', async () => {
-    expect(await runSchedule(1, 5)).toEqual(await runSchedule(1, 5));
+    expect(await runSchedule(1, { changesConstraints: true })).toEqual(
+      await runSchedule(1, { changesConstraints: true }),
+    );
   });
 });

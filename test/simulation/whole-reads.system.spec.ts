@@ -1,6 +1,6 @@
 // @covers libs/projection/src/cut libs/state-machine/src/transactions
 import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { LEVEL_OF, loadKeyHashFunction } from '@metad/contract';
+import { loadKeyHashFunction } from '@metad/contract';
 import { delay } from '@metad/foundation';
 import { CutPlanner } from '../../libs/projection/src/cut/cut-planner.js';
 import { CutRepair } from '../../libs/projection/src/cut/cut-repair.js';
@@ -18,7 +18,6 @@ import { check, ignoreFault, World } from './transactions/world.js';
 
 // METAD_SCHEDULES sets the number of schedules. A failure names its seed.
 const schedules = Number(process.env['METAD_SCHEDULES'] ?? 4);
-const level = LEVEL_OF.wholeReads;
 const GAVE_UP = 'the tables may show parts of transactions';
 
 beforeAll(loadKeyHashFunction);
@@ -26,7 +25,7 @@ afterEach(() => void jest.restoreAllMocks());
 
 /** Starts a cluster that has no faults, and its tables. */
 async function startCluster() {
-  const world = new World(1, level);
+  const world = new World(1);
   world.isActive = false;
   const cluster = new SimulatedCluster(world);
   const run = async (task: Promise<unknown>) => {
@@ -140,9 +139,10 @@ describe('the tables in the simulation of transactions', () => {
   it.each([false, true])(
     `are whole whenever they say so, in ${schedules} schedules (references: %s)`,
     async (hasReferences) => {
+      const features = { hasReferences, changesConstraints: !hasReferences, hasTables: true };
       const events = new Set<string>();
       for (let seed = 1; seed <= schedules; seed += 1) {
-        const counts = await runSchedule(seed, level, hasReferences).catch((cause) => {
+        const counts = await runSchedule(seed, features).catch((cause) => {
           throw new Error(`seed ${seed} failed`, { cause });
         });
         for (const event of counts.keys()) events.add(event);

@@ -26,10 +26,10 @@ export const isEarlyCommandError = ({ details }: MetadError): boolean =>
 
 /**
  * Asks which records the named commands change. It is sent to the subject of any command, so it needs
- * no permission of its own. A node before release 0.9 rejects it as an invalid command.
+ * no permission of its own.
  */
 export interface KeysRequest {
-  /** The names of commands or kinds. A node of release 0.9 ignores those of kinds. */
+  /** The names of commands or kinds. */
   readonly keysOf: readonly string[];
 }
 

@@ -33,20 +33,20 @@ export interface CommandRequest<Data = Record<string, unknown>> {
   readonly ifExists?: boolean | undefined;
   /** An ISO 8601 time. The command is rejected if its log entry has a later time. */
   readonly deadline?: string;
-  /** The ids of commands that must have an outcome in the same partition first. Needs feature level 9. */
+  /** The ids of commands that must have an outcome in the same partition first. */
   readonly after?: readonly string[];
-  /** Like `after`, for commands whose outcomes any partition may store. Needs feature level 10. */
+  /** Like `after`, for commands whose outcomes any partition may store. */
   readonly afterInPartitions?: readonly {
     readonly commandId: string;
     readonly partition: number;
   }[];
-  /** A new UUID that gets an outcome once this command's predecessors have one. Needs feature level 10. */
+  /** A new UUID that gets an outcome once this command's predecessors have one. */
   readonly barrierId?: string;
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
   /** If true, the reply omits the events and the record. A dry run ignores this field. */
   readonly brief?: boolean;
-  /** If true, the reply has `removedSecrets`. A dry run ignores this field, and nodes before 0.9 reject it. */
+  /** If true, the reply has `removedSecrets`. A dry run ignores this field. */
   readonly listRemovedSecrets?: boolean;
   /** Only for `_AcquireLock`. */
   readonly wait?: LockWait;
@@ -57,7 +57,7 @@ export interface CommandRequest<Data = Record<string, unknown>> {
 /** The longest time for which one request can wait for a lock. */
 export const LOCK_WAIT_MS_MAX = 2_000;
 
-/** Makes a claim wait for its turn in the lock's queue. Needs feature level 4. */
+/** Makes a claim wait for its turn in the lock's queue. */
 export interface LockWait {
   /** The longest wait, from 0 to 2,000 ms. The claim then fails with ALREADY_OWNED. */
   readonly ms: number;

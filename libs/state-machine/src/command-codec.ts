@@ -64,8 +64,6 @@ const TYPES = [
  */
 type EntryType = Exclude<(typeof TYPES)[number], 'provedCommand'>;
 
-const TRANSACTION_TYPES: readonly EntryType[] = ['prepare', 'resolve', 'forget'];
-
 /** JSON payload of each log entry type other than `command`. */
 interface Payloads {
   readonly expiry: LeaseExpiryEntryPayload;
@@ -220,9 +218,7 @@ export function encodeJsonLogEntry<Type extends keyof Payloads>(
 ): Uint8Array {
   const text = JSON.stringify(payload);
   const bytes = allocateEntry(HEADER_BYTES + Buffer.byteLength(text));
-  // A leader can receive a part of a transaction before it learns that the level was raised.
-  const levelMin = TRANSACTION_TYPES.includes(type) ? LEVEL_OF.transactions : 0;
-  writeHeader(bytes, type, { ...stamp, level: Math.max(stamp.level, levelMin) });
+  writeHeader(bytes, type, stamp);
   bytes.write(text, HEADER_BYTES);
   return bytes;
 }

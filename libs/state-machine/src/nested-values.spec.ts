@@ -4,7 +4,6 @@ import { accept, hashContent, recordHash } from '@metad/eventsourcing';
 import { buildCustomKind } from '@metad/kinds/typescript';
 import {
   BUILT_IN_KINDS,
-  checkValuesAtLevel,
   KindRegistry,
   validateCommand,
 } from '@metad/kinds/rules';
@@ -43,7 +42,6 @@ function driver(log, level) {
   const submit = (command, request) => {
     const { registry } = log.machine.kinds;
     const checked = validateCommand(registry, 'prod', command, request, () => 1);
-    checkValuesAtLevel(command, request, checked, level);
     checkRecordBytesPerCommand(log.machine.records, 'prod', checked, level);
     return log.send(command, request.data, { expect: request.expect }).outcome;
   };
@@ -217,19 +215,6 @@ describe('the limit on pattern work', () => {
 
 describe('below feature level 3', () => {
   const { notAfter, extra } = FIELDS;
-
-  it('commands take only canonical times and json without null', () => {
-    const { put, patch, batch } = applied({ notAfter, extra }, 2);
-    const time = 'must be a time such as 2026-12-21T05:00:00.000Z';
-    expect(() => put({ notAfter: '2027-01-01T00:00:00Z' })).toThrow(time);
-    expect(() => put({ notAfter: '1969-01-01T00:00:00.000Z' })).toThrow(time);
-    expect(() => patch({}, { notAfter: '2027-01-01T00:00:00Z' })).toThrow(time);
-    expect(() => patch({ extra: [null] })).toThrow(MetadError);
-    const step = { command: 'PutCert', data: { ...KEY, extra: { a: null } } };
-    expect(() => batch([step])).toThrow('data.commands.0.data.extra must not hold null');
-    expect(put({ notAfter: '2027-01-01T00:00:00.000Z', extra: { a: 1 } }).accepted).toBe(true);
-    expect(patch({ notAfter: null, extra: { a: null } }).accepted).toBe(true);
-  });
 
   it.each([{ notAfter: '2027-01-01T00:00:00Z' }, { extra: { a: null } }])(
     'TypeScript rules cannot write %j, which they can at level 3',

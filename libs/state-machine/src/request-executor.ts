@@ -151,13 +151,7 @@ export class RequestExecutor {
 
   dryRunPart(payload: PrepareEntryPayload, now: LogEntryHeaderFields): DryRunResult {
     const run = (execution: EntryExecution): CommandOutcome => this.runPart(payload, execution);
-    const level = Math.max(now.level, LEVEL_OF.transactions);
-    return this.runAndUndo(
-      payload.namespace,
-      deduplicatedRequestOf(payload),
-      { ...now, level },
-      run,
-    );
+    return this.runAndUndo(payload.namespace, deduplicatedRequestOf(payload), now, run);
   }
 
   /** The leader has checked `afterInPartitions` before it proposed the entry. */

@@ -1,11 +1,7 @@
 import { Injectable, type OnModuleInit } from '@nestjs/common';
 import type { BackupFailure, BackupVerification } from '@metad/contract';
 import { latestBackupFailures } from '@metad/contract/status';
-import {
-  withBackupRun,
-  withBackupVerification,
-  withoutVerifiedFailures,
-} from '@metad/state-machine';
+import { withBackupRun, withoutVerifiedFailures } from '@metad/state-machine';
 import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
 
@@ -23,13 +19,11 @@ export const backupVerificationMetrics = (
 });
 
 /**
- * The verifications and failures of backups that this node knows. Each node keeps in memory what
- * partition 0 cannot store: verifications below feature level 8, and failures below level 10 or while
- * the partition has no majority.
+ * The verifications and failures of backups that this node knows. Partition 0 stores them, but each node
+ * keeps a failure in memory if the partition has no majority at the time.
  */
 @Injectable()
 export class BackupVerificationStore implements OnModuleInit {
-  private inMemory: readonly BackupVerification[] = [];
   private failuresInMemory: readonly BackupFailure[] = [];
 
   constructor(
@@ -41,13 +35,8 @@ export class BackupVerificationStore implements OnModuleInit {
     this.metrics.expose(backupVerificationMetrics(() => this.list()));
   }
 
-  list(): BackupVerification[] {
-    const stored = this.machines.system.state()?.backupVerifications ?? [];
-    return [...new Map([...this.inMemory, ...stored].map((one) => [one.place, one])).values()];
-  }
-
-  setInMemory(place: string, result: Omit<BackupVerification, 'place'> | null): void {
-    this.inMemory = withBackupVerification(this.inMemory, { place, result });
+  list(): readonly BackupVerification[] {
+    return this.machines.system.state()?.backupVerifications ?? [];
   }
 
   failures(): BackupFailure[] {

@@ -13,7 +13,6 @@ import { replayLog, type Entry, type StoredSnapshot } from '@metad/raft';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
 import { LeaseExpiryProposer } from '../../consensus/proposers/lease-expiry-proposer.js';
-import { FeatureLevelRaiser } from '../../consensus/feature-level/feature-level-raiser.js';
 import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
 import {
   PartitionDirectory,
@@ -86,7 +85,6 @@ export class BackupOperations {
     private readonly consensus: ConsensusService,
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
-    private readonly levels: FeatureLevelRaiser,
     private readonly leases: LeaseExpiryProposer,
     private readonly leader: SystemLeaderRouter,
     private readonly router: HistoryReplicaRouter,
@@ -112,7 +110,6 @@ export class BackupOperations {
       // Cap the backup's end time at the current time. A future time would suppress the alert for
       // an overdue backup.
       const until = Math.min(body.until, Math.floor(this.clock.now()));
-      this.levels.noteBackup(until);
       const state = this.machines.system.state();
       const newest = newestBackupTime(state);
       if (state === null || newest === null || until - newest < noteEveryMs) return {};

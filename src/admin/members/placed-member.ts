@@ -15,7 +15,7 @@ type Roles = ReturnType<typeof replicaRolesOf>;
  * Describes a member of a cluster with a replication factor. `replicas` is the number of user
  * partitions of which the member has a complete replica.
  *
- * The metactl of earlier releases waits until `votes + learns - toVote` equals the number of
+ * `metactl` waits until `votes + learns - toVote` equals the number of
  * partitions. For a member that stays, `learns` therefore counts all partitions in which the member
  * does not vote, and `toVote` counts the replicas that have yet to arrive.
  */

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import type { SystemCommand } from '@metad/state-machine';
+import { FEATURE_LEVELS, type SystemCommand } from '@metad/state-machine';
 import { asNodeName } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import type { ConsensusService } from '../consensus.service.js';
@@ -16,18 +16,20 @@ let known: Record<string, number | null>;
 /** By node, what prevents it from working at the next level. */
 let obstacles: Record<string, string>;
 let featureLevel: number;
+let backedUpUntil: number;
 let isLeader: boolean;
 let time: number;
 let proposed: SystemCommand[];
 let next: () => void;
 
 beforeEach(() => {
-  known = { n1: 2, n2: 2, n3: 2 };
+  known = { n1: 11, n2: 11, n3: 11 };
   obstacles = {};
-  [featureLevel, isLeader, time, proposed] = [1, true, 0, []];
+  backedUpUntil = 0;
+  [featureLevel, isLeader, time, proposed] = [10, true, 0, []];
   const members = Object.keys(known).map((node) => ({ node }));
-  const levels = ['what there always was', 'colours'];
-  const machines = { system: { levels, state: () => ({ featureLevel, members }) } };
+  const levels = [...FEATURE_LEVELS.slice(0, 10), 'colours'];
+  const machines = { system: { levels, state: () => ({ featureLevel, members, backedUpUntil }) } };
   const consensus = {
     serves: () => isLeader,
     proposeSystem: async (_stamp: object, command: SystemCommand) => {
@@ -46,7 +48,7 @@ beforeEach(() => {
   };
   raises = new FeatureLevelRaiser(
     { node: asNodeName('n1'), levelRaise: 'auto' },
-    '0.2.0',
+    '0.11.0',
     consensus as unknown as ConsensusService,
     machines as unknown as PartitionStateMachines,
     peers as unknown as PeerAdminClient,
@@ -61,21 +63,21 @@ beforeEach(() => {
 
 describe('the feature level', () => {
   it('is raised on request once all members support the new one', async () => {
-    const raised = { outcome: 'raised', before: 1, featureLevel: 2, brings: ['colours'] };
+    const raised = { outcome: 'raised', before: 10, featureLevel: 11, brings: ['colours'] };
     expect(await raises.raise(true)).toEqual(raised);
     expect(proposed).toEqual([]);
     expect(await raises.raise(false)).toEqual(raised);
-    expect(proposed).toEqual([{ type: 'RaiseFeatureLevel', level: 2, knownBy: 'metad 0.2.0' }]);
-    expect(await raises.raise(false)).toMatchObject({ outcome: 'unchanged', featureLevel: 2 });
+    expect(proposed).toEqual([{ type: 'RaiseFeatureLevel', level: 11, knownBy: 'metad 0.11.0' }]);
+    expect(await raises.raise(false)).toMatchObject({ outcome: 'unchanged', featureLevel: 11 });
     expect(proposed).toHaveLength(1);
   });
 
   it('is not raised while members lack support or do not reply, and the error names them', async () => {
-    known = { n1: 2, n2: 1, n3: null };
+    known = { n1: 11, n2: 10, n3: null };
     await expect(raises.raise(true)).rejects.toMatchObject({
       code: 'RULE_VIOLATED',
-      message: expect.stringContaining('n2 (metad 0.1.0) does not support it, n3 does not answer'),
-      details: { rule: 'members-know-level', featureLevel: 2, unaware: ['n2'], silent: ['n3'] },
+      message: expect.stringContaining('n2 (metad 0.10.0) does not support it, n3 does not answer'),
+      details: { rule: 'members-know-level', featureLevel: 11, unaware: ['n2'], silent: ['n3'] },
     });
   });
 
@@ -92,7 +94,7 @@ describe('a cluster that raises its feature level automatically', () => {
   let isBackedUp: boolean;
   const pass = async (hours: number): Promise<number> => {
     time += hours * hour;
-    if (isBackedUp) raises.noteBackup(time);
+    if (isBackedUp) backedUpUntil = time;
     next();
     await new Promise((resolve) => setImmediate(resolve));
     return featureLevel;
@@ -105,37 +107,37 @@ describe('a cluster that raises its feature level automatically', () => {
   it('waits for a backup that is younger than a day', async () => {
     time = 100 * hour;
     isBackedUp = false;
-    expect([await pass(1), await pass(30)]).toEqual([1, 1]);
-    raises.noteBackup(time - 25 * hour);
-    expect(await pass(0)).toBe(1);
-    raises.noteBackup(time - 23 * hour);
-    expect(await pass(0)).toBe(2);
+    expect([await pass(1), await pass(30)]).toEqual([10, 10]);
+    backedUpUntil = time - 25 * hour;
+    expect(await pass(0)).toBe(10);
+    backedUpUntil = time - 23 * hour;
+    expect(await pass(0)).toBe(11);
   });
 
   it('waits until no member reports an obstacle', async () => {
     obstacles = { n3: 'the role owns no views' };
-    expect([await pass(1), await pass(30)]).toEqual([1, 1]);
+    expect([await pass(1), await pass(30)]).toEqual([10, 10]);
     obstacles = {};
-    expect(await pass(0)).toBe(2);
+    expect(await pass(0)).toBe(11);
   });
 
   it('raises it when all members have supported the new level for a day', async () => {
-    known['n3'] = 1;
-    expect(await pass(30)).toBe(1);
-    known['n3'] = 2;
-    expect([await pass(1), await pass(23)]).toEqual([1, 1]);
-    expect(await pass(1)).toBe(2);
+    known['n3'] = 10;
+    expect(await pass(30)).toBe(10);
+    known['n3'] = 11;
+    expect([await pass(1), await pass(23)]).toEqual([10, 10]);
+    expect(await pass(1)).toBe(11);
   });
 
   it('waits for a member that does not reply, and restarts the wait after a downgrade', async () => {
     await pass(0);
     known['n2'] = null;
-    expect(await pass(25)).toBe(1);
-    known['n2'] = 1;
-    expect(await pass(1)).toBe(1);
-    known['n2'] = 2;
-    expect([await pass(1), await pass(23)]).toEqual([1, 1]);
-    expect(await pass(1)).toBe(2);
+    expect(await pass(25)).toBe(10);
+    known['n2'] = 10;
+    expect(await pass(1)).toBe(10);
+    known['n2'] = 11;
+    expect([await pass(1), await pass(23)]).toEqual([10, 10]);
+    expect(await pass(1)).toBe(11);
   });
 
   it('restarts the wait when partition 0 gets a new leader', async () => {
@@ -143,7 +145,7 @@ describe('a cluster that raises its feature level automatically', () => {
     isLeader = false;
     await pass(23);
     isLeader = true;
-    expect([await pass(2), await pass(23)]).toEqual([1, 1]);
-    expect(await pass(1)).toBe(2);
+    expect([await pass(2), await pass(23)]).toEqual([10, 10]);
+    expect(await pass(1)).toBe(11);
   });
 });

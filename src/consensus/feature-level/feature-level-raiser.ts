@@ -66,11 +66,6 @@ export class FeatureLevelRaiser implements BackgroundTask {
    * saw that all members support that level.
    */
   private readonly knownSince = new Map<number, number>();
-  /**
-   * End time of the newest backup reported to this node. It is kept in memory because clusters
-   * below feature level 2 do not record backups in the Raft log.
-   */
-  private backedUpUntil = 0;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN)
@@ -122,15 +117,6 @@ export class FeatureLevelRaiser implements BackgroundTask {
     return this.raiseTo(Math.max(...members.map(levelOf)), members, dryRun);
   }
 
-  /**
-   * Records that a backup contains all changes up to the time `until`. Called on the system
-   * partition's leader, which requires a recent backup before it raises the feature level
-   * automatically.
-   */
-  noteBackup(until: number): void {
-    this.backedUpUntil = Math.max(this.backedUpUntil, until);
-  }
-
   private async round(): Promise<void> {
     const { consensus, clock, knownSince } = this;
     if (!consensus.serves(SYSTEM_PARTITION)) {
@@ -156,7 +142,7 @@ export class FeatureLevelRaiser implements BackgroundTask {
 
   private mustBeBackedUp(level: number): void {
     const { machines, clock } = this;
-    const until = Math.max(this.backedUpUntil, newestBackupTime(machines.system.state()) ?? 0);
+    const until = newestBackupTime(machines.system.state()) ?? 0;
     if (clock.now() - until <= backupMsMax) return;
     const message = `raising the feature level to ${level} requires a backup from the last 24 hours`;
     throw new MetadError('RULE_VIOLATED', `${message}; run: metactl backup create`);

@@ -49,7 +49,6 @@ it('rises with the sum of the requests of all members', async () => {
 
 it.each([
   ['replies with an error', async () => null],
-  ['has release 0.8', async () => ({ memoryBytes: 1, diskBytes: 1, partitions: [] })],
   ['cannot be asked', () => Promise.reject(new Error('the connection is closed'))],
   ['replies late', () => delay(clock, 1_000).then(() => ({ recentRequestMs: 0 }))],
 ])('counts a peer as busy if it %s', async (_what, reply) => {

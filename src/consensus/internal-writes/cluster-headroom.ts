@@ -8,6 +8,8 @@ import { RAFT_NODE } from '../raft/raft-node-resources.js';
 import { isHolder } from '../replica-holders.js';
 import { HeadroomMeter, type Headroom } from './headroom-meter.js';
 
+type Room = Omit<Headroom, 'recentRequestMs'>;
+
 const replyMsMax = 1_000;
 /** The record heap holds up to one byte of garbage for every two bytes of records. */
 const memoryPerByte = 1.5;
@@ -39,7 +41,7 @@ export class ClusterHeadroom {
    * Lists the shortages of the nodes that have a replica of `partition`, or of any partition for
    * null.
    */
-  async shortagesOf(partition: number | null): Promise<Shortage[]> {
+  shortagesOf(partition: number | null): Shortage[] {
     const holds = (node: NodeName): boolean =>
       partition === null
         ? this.partitionsOf(node).length > 0
@@ -90,13 +92,13 @@ export class ClusterHeadroom {
       .filter((partition) => isHolder(directory.cluster(), partition, node));
   }
 
-  private askAll(): Promise<(readonly [NodeName, Headroom])[]> {
+  private askAll(): Promise<(readonly [NodeName, Room])[]> {
     const ask = async (node: NodeName) => [node, await this.headroomOf(node)] as const;
     return Promise.all(this.directory.members().map(ask));
   }
 
   /** A member that does not reply is limited only by the shortages that it reported last. */
-  private async headroomOf(node: NodeName): Promise<Headroom> {
+  private async headroomOf(node: NodeName): Promise<Room> {
     if (node === this.raft.self) return this.meter.read();
     const reply = await this.peers
       .askOrNull<Headroom>(node, 'kind', 'headroom', {}, replyMsMax)

@@ -10,8 +10,8 @@ export interface Headroom {
   readonly diskBytes: number;
   /** The user partitions of which the node has a replica. */
   readonly partitions: readonly number[];
-  /** See `MetricsRegistry.recentRequestMs`. Nodes of release 0.8 omit it. */
-  readonly recentRequestMs?: number;
+  /** See `MetricsRegistry.recentRequestMs`. */
+  readonly recentRequestMs: number;
 }
 
 /** Measures the headroom of this node. */

@@ -51,9 +51,9 @@ async function rewrite(options) {
 // The node n1 leads all partitions, and n2 is a follower.
 beforeEach(() => {
   [log, clock] = [new StateMachineHarness(BUILT_IN_KINDS), new ManualClock()];
-  [rooms, cluster] = [{ n1: { ...plenty }, n2: { ...plenty } }, { featureLevel: 5 }];
-  follower = { isOld: false, isSilent: false, fullUntil: 0 };
-  log.level = 5;
+  [rooms, cluster] = [{ n1: { ...plenty }, n2: { ...plenty } }, { featureLevel: 10 }];
+  follower = { isSilent: false };
+  log.level = 10;
   for (const written of [shelf, note]) log.kinds({ type: 'ApplyKind', written });
   log.send('PutShelf', { shelf: 's' });
   for (let at = 0; at < total; at += 1)
@@ -89,16 +89,12 @@ beforeEach(() => {
     self: 'n1',
     resourcesOf: (node) => ({
       diskSpace: rooms[node]?.diskBytes === 0 ? 'low' : 'enough',
-      isMemoryFull:
-        node === 'n2' && follower.isOld
-          ? clock.monotonic() < follower.fullUntil
-          : rooms[node]?.memoryBytes === 0,
+      isMemoryFull: rooms[node]?.memoryBytes === 0,
     }),
-    recordFullMemory: () => (follower.fullUntil = clock.monotonic() + 3_000),
   };
-  const headroom = new ClusterHeadroom({ read: () => rooms.n1 }, directory, peers, raft, clock);
+  const headroom = new ClusterHeadroom({ read: () => rooms.n1 }, directory, peers, raft);
   const ports = { machine: () => log.machine, stamp: () => log.stamp() };
-  writer = new InternalWriter(createSinglePartitionDriver(log, 5, clock), ports, headroom);
+  writer = new InternalWriter(createSinglePartitionDriver(log, 10, clock), ports, headroom);
   const machines = { has: () => true, user: () => log.machine };
   const jobs = new KindChangeJobRunner(
     consensus,
@@ -249,14 +245,6 @@ describe('a change of a kind', () => {
     follower.isSilent = true;
     await change(renamed);
     expect(kind().refused.reason).toContain('of memory on node n2');
-  });
-
-  it('pauses for the memory of a node of release 0.6', async () => {
-    rooms.n2.memoryBytes = 0;
-    follower.isOld = true;
-    await rewrite(renamed);
-    await clock.advance(10_000);
-    expect(count('copy')).toBe(0);
   });
 
   it('only warns of an exceeded quota', async () => {

@@ -33,7 +33,7 @@ export class InternalWriter {
 
   /** Throws STORAGE_FULL, without logging the command, if it must wait for memory or disk space. */
   async execute(driven: DrivenCommand): Promise<ApplyResult> {
-    const shortage = await this.findShortage(driven);
+    const shortage = this.findShortage(driven);
     if (shortage === undefined) return this.driver.execute(driven);
     const message = `the ${shortage.limit} of node ${shortage.node} is nearly full`;
     throw new MetadError('STORAGE_FULL', message, { ...shortage });
@@ -44,17 +44,17 @@ export class InternalWriter {
   readonly findMissingTargets: TransactionDriver['findMissingTargets'] = (origin, targets) =>
     this.driver.findMissingTargets(origin, targets);
 
-  private async findShortage(driven: DrivenCommand): Promise<Shortage | undefined> {
+  private findShortage(driven: DrivenCommand): Shortage | undefined {
     const { partition, command, request } = driven;
     const { registry } = this.ports.machine(partition).kinds;
     if (command === SYNC_CLAIMS_COMMAND_NAME) {
       const { claiming = [] } = registry.kind(request.data['kind'] as string) ?? {};
       // A claim can belong to any partition.
-      return claiming.length > 0 ? (await this.headroom.shortagesOf(null))[0] : undefined;
+      return claiming.length > 0 ? this.headroom.shortagesOf(null)[0] : undefined;
     }
     const registered = registry.command(reportedNameOf(command, request.data));
     if (registered?.definition.grows !== true) return undefined;
-    const shortages = await this.headroom.shortagesOf(partition);
+    const shortages = this.headroom.shortagesOf(partition);
     return shortages.find(({ limit }) => limit === 'disk' || this.enlargesRecord(driven));
   }
 

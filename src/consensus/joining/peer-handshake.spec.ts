@@ -41,13 +41,6 @@ describe('the handshake of a restored node', () => {
     expect([incarnation, former, restored]).toEqual([undefined, undefined, own]);
   });
 
-  it('lists a restore by an older release as former, because that release compares ancestry only', () => {
-    const { handshake } = handshakeOf(5);
-    handshake.noteIncarnation({ incarnation: 'unrelated', former: ['other'] });
-    handshake.noteIncarnation({ incarnation: 'ffffffffffff', former: ['first'] });
-    expect(handshake.hello().former).toEqual(['first', 'ffffffffffff']);
-  });
-
   it('does not adopt the members of a newer incarnation', async () => {
     const reply = { disks: { n2: 'b' }, asOf: 1, gathered: '*', ...restoredAt(3) };
     const { handshake, recorded } = handshakeOf(5, reply);

@@ -3,14 +3,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import { formatGatheredNamespaces, type NatsSubjectBuilders } from '@metad/contract';
 import { asNodeName, type NodeName } from '@metad/foundation';
-import {
-  NotAdmitted,
-  parseIncarnation,
-  supersedes,
-  type IncarnationLineage,
-  type JoinHandshake,
-  type ReportedMembership,
-} from '@metad/raft';
+import { NotAdmitted, supersedes, type JoinHandshake, type ReportedMembership } from '@metad/raft';
 import {
   NATS_CONNECTION,
   NATS_SUBJECTS_TOKEN,
@@ -28,7 +21,6 @@ import { ANY_NODE, PeerAdminClient } from '../../transport/nats/peer-admin-clien
 const helloTimeoutMs = 1_000;
 /** Maximum number of former incarnations that a peer accepts in a handshake. */
 const formerMax = 64;
-const overtakenMax = 8;
 
 const announcementSchema = z.object({
   node: z.string().regex(/^[A-Za-z0-9_-]{1,64}$/),
@@ -79,11 +71,6 @@ export class PeerHandshake {
    * only a hint: the receiver checks it with a handshake.
    */
   readonly announcements: BestEffortBroadcaster<IncarnationAnnouncement>;
-  /**
-   * Older incarnations that this node has met and that were restored below feature level 3. Their
-   * nodes compare ancestry only, so the handshake lists them as former incarnations.
-   */
-  private overtaken: readonly string[] = [];
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
@@ -144,17 +131,7 @@ export class PeerHandshake {
     const { disks, asOf, incarnation = null, former = [] } = members;
     if (asOf === 0 && incarnation !== null)
       return { disks, asOf, restored: { incarnation, former } };
-    return { ...members, former: [...former, ...this.overtaken].slice(-formerMax) };
-  }
-
-  /** Records the incarnation of a peer that has sent or answered a handshake. */
-  noteIncarnation(peer: IncarnationLineage): void {
-    const own = this.machines.system.state();
-    const { incarnation } = peer;
-    if (own === null || !incarnation || !supersedes(own, peer)) return;
-    const isListed = [...(own.former ?? []), ...this.overtaken].includes(incarnation);
-    if (isListed || parseIncarnation(incarnation) !== null) return;
-    this.overtaken = [...this.overtaken, incarnation].slice(-overtakenMax);
+    return { ...members, former: former.slice(-formerMax) };
   }
 
   /** Records on this node's disk that a newer incarnation of the cluster exists. */
@@ -182,7 +159,6 @@ export class PeerHandshake {
     if (reply === null) return null;
     if (reply.hasFactor === true && own.tables === 'own' && !own.hasLog)
       throw ownTablesError(own.node);
-    this.noteIncarnation(reply);
     // A node with data cannot follow a newer incarnation. If it adopted that member list, it would
     // report the newer incarnation as its own.
     const isOfNewer = own.hasLog && supersedes(reply, own.restored ?? own);

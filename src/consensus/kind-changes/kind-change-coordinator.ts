@@ -64,8 +64,8 @@ export class KindChangeCoordinator implements BackgroundTask {
   private readonly rounds: PeriodicTask;
   private readonly tallies = new Map<string, KindChangeTally>();
   /**
-   * The records that prevented the last change to each kind. From feature level 3 on they are kept
-   * only in memory, because the log of partition 0 is never trimmed and could not be erased.
+   * The records that prevented the last change to each kind. They are kept only in memory,
+   * because the log of partition 0 is never trimmed and could not be erased.
    */
   private readonly blocking = new Map<string, Promise<BlockingRecords | null>>();
   /** The warnings of the last change to each kind that this process has accepted. */

@@ -26,10 +26,10 @@ class Partition {
     { termOf: () => 1 } as never,
     { has: () => true, user: () => this.log.machine } as never,
     { propagate: () => null } as never,
-    { cluster: () => ({ featureLevel: 3 }) } as never,
+    { cluster: () => ({ featureLevel: 10 }) } as never,
     { after: () => () => undefined, now: () => this.log.now, monotonic: () => 0 },
     { warn: () => undefined } as never,
-    createSinglePartitionDriver(this.log, 3),
+    createSinglePartitionDriver(this.log, 10),
     { measure: () => 1 },
   );
 

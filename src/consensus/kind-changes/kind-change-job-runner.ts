@@ -34,7 +34,7 @@ const sweepMs = 1_000;
 /** A job and its result are discarded if no request has named them for this long. */
 const unpolledMsMax = 30_000;
 
-/** The body of `kind.check`. Nodes of release 0.4 reject any other field. */
+/** The body of `kind.check`. */
 export interface KindCheckRequest {
   readonly kind: string;
   /** The generation in which the pending step began. */
@@ -48,17 +48,17 @@ export interface KindCheckReply {
   /** The first few of the `count` records in those partitions that block the change. */
   readonly records: readonly RecordBlockingKindChange[];
   readonly count: number;
-  /** Covers finished and unfinished partitions. Nodes of release 0.4 omit it. */
-  readonly progress?: readonly PartitionProgress[];
-  /** The first few namespaces that the change takes over their quota. Nodes of release 0.5 omit it. */
-  readonly overQuota?: readonly string[];
+  /** Covers finished and unfinished partitions. */
+  readonly progress: readonly PartitionProgress[];
+  /** The first few namespaces that the change takes over their quota. */
+  readonly overQuota: readonly string[];
 }
 
 export interface PartitionProgress {
   readonly partition: number;
   readonly done: number;
   readonly total: number;
-  /** Absent if the change has nothing to write, and in replies of release 0.5. */
+  /** Absent if the change has nothing to write. */
   readonly growth?: KindChangeGrowth;
   /** Present while the job waits for memory or disk space. */
   readonly shortage?: string;
@@ -100,7 +100,6 @@ export class KindChangeJobRunner implements BackgroundTask {
     this.ports = {
       clock,
       driver,
-      featureLevel: () => directory.cluster().featureLevel,
       isGathered: (namespace) => directory.isGathered(namespace),
       newCommandId: randomUUID,
       onRejected: (rejected) =>

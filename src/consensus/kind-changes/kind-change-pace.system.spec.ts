@@ -23,7 +23,7 @@ const pendingStep = () => ({ kind: 'disk', generation: logOf(1).machine.kinds.ge
 const consensus = { termOf: () => node.term, ledPartitions: () => [1], serves: () => true };
 const machines = { has: () => true, user: (partition) => logOf(partition).machine };
 const propagator = { propagate: () => null };
-const directory = { known: true, cluster: () => ({ featureLevel: 9 }) };
+const directory = { known: true, cluster: () => ({ featureLevel: 10 }) };
 const load = { measure: () => node.load };
 
 /** Commits an entry after `commitMs`, unless the test refuses it. */
@@ -43,10 +43,12 @@ async function propose(partition, entry) {
 beforeEach(() => {
   [clock, inFlight, partitionsAtOnce, workedMs] = [new ManualClock(), [], 0, 0];
   node = { term: 1, load: 0, shortages: [], refuses: () => false, commit: null };
-  logs = partitions.map(() => Object.assign(new StateMachineHarness(BUILT_IN_KINDS), { level: 9 }));
+  logs = partitions.map(() =>
+    Object.assign(new StateMachineHarness(BUILT_IN_KINDS), { level: 10 }),
+  );
   const ports = { machine: machines.user, stamp: () => logOf(1).stamp() };
   const driver = new TransactionDriver({ ...ports, clock, propose, leads: () => true });
-  writer = new InternalWriter(driver, ports, { shortagesOf: async () => node.shortages });
+  writer = new InternalWriter(driver, ports, { shortagesOf: () => node.shortages });
   runner = new KindChangeJobRunner(
     consensus,
     machines,

@@ -16,7 +16,7 @@ describe('a job that outlasts a request', () => {
 
   beforeEach(() => {
     [log, clock, term] = [new StateMachineHarness(BUILT_IN_KINDS), new ManualClock(), 1];
-    log.level = 5;
+    log.level = 10;
     log.kinds(declare({ gb: { type: 'integer' } }));
     for (let gb = 0; gb < total; gb += 1) log.send('PutDisk', { name: `d${gb}`, gb });
     log.kinds(declare({ gb: { type: 'integer', min: 51 } }));
@@ -27,10 +27,10 @@ describe('a job that outlasts a request', () => {
       { termOf: () => term },
       { has: () => true, user: () => log.machine },
       { propagate: () => null },
-      { cluster: () => ({ featureLevel: 5 }) },
+      { cluster: () => ({ featureLevel: 10 }) },
       { monotonic, after: (ms, callback) => clock.after(ms, callback) },
       console,
-      createSinglePartitionDriver(log, 5),
+      createSinglePartitionDriver(log, 10),
       { measure: () => 1 },
     );
   });
@@ -78,23 +78,24 @@ describe('the tally of a step', () => {
     tally = new KindChangeTally(2, 'check', [1, 2], { monotonic: () => now });
   });
 
-  it('counts the blocking records of all replies, also of those of release 0.4', () => {
-    tally.add({ partitions: [1], records: [], count: 22 });
+  it('counts the blocking records of all replies', () => {
+    tally.add({ partitions: [1], records: [], count: 22, progress: [], overQuota: [] });
     now += 60_000;
     tally.add({
       partitions: [],
       records: [],
       count: 0,
       progress: [{ partition: 2, done: 5, total: 40 }],
+      overQuota: [],
     });
     expect(tally.isDecided).toBe(false);
     expect(tally.progress).toEqual({ step: 'check', done: 5, total: 40, awaitedPartitions: [2] });
-    tally.add({ partitions: [2], records: [], count: 29 });
+    tally.add({ partitions: [2], records: [], count: 29, progress: [], overQuota: [] });
     expect([tally.isDecided, tally.rejection.count]).toEqual([true, 51]);
   });
 
   it.each([0, 3])('gives up on a stalled partition only if records block (%i)', (count) => {
-    tally.add({ partitions: [1], records: [], count });
+    tally.add({ partitions: [1], records: [], count, progress: [], overQuota: [] });
     now += 60_000;
     expect(tally.isDecided).toBe(count > 0);
     expect(tally.rejection?.reason ?? '').toMatch(count > 0 ? /^at least 3 records/ : /^$/);

@@ -72,7 +72,7 @@ export class KindChangeTally {
   }
 
   /** Adds the reply to a request that named only awaited partitions. */
-  add({ partitions, records, count, progress = [], overQuota = [] }: KindCheckReply): void {
+  add({ partitions, records, count, progress, overQuota }: KindCheckReply): void {
     const hasRead = progress.some(
       ({ partition, done }) => done !== this.counts.get(partition)?.done,
     );

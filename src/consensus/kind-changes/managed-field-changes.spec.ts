@@ -36,16 +36,16 @@ let warnings: object[];
 /** Creates a partition with the machine `m` of 8 CPUs, and its job `a` of 3. */
 function start(kinds: RawKindDeclaration[], registry = BUILT_IN_KINDS): void {
   log = new StateMachineHarness(registry);
-  log.level = 4;
+  log.level = 10;
   warnings = [];
   validator = new KindChangeJobRunner(
     { termOf: () => 1 } as never,
     { has: () => true, user: () => log.machine } as never,
     { propagate: () => null } as never,
-    { cluster: () => ({ featureLevel: 4 }) } as never,
+    { cluster: () => ({ featureLevel: 10 }) } as never,
     { after: () => () => undefined, now: () => log.now, monotonic: () => log.now },
     { warn: (about: object) => warnings.push(about) } as never,
-    createSinglePartitionDriver(log, 4),
+    createSinglePartitionDriver(log, 10),
     { measure: () => 1 },
   );
   kinds.forEach(begin);

@@ -68,18 +68,6 @@ it('proposes more declarations than one entry holds ahead of the next command', 
   expect(propagator.propagate(partition)).toBeNull();
 });
 
-it('writes no fragments below level 4, and repairs the partition once the level is raised', async () => {
-  const log = partitionWith();
-  log.level = 3;
-  await elect(log, largeKinds('ab')).propagate(partition);
-  const propagator = elect(log, largeKinds('abcdefg'));
-  await expect(propagator.propagate(partition)).rejects.toMatchObject({ code: 'TOO_LARGE' });
-  expect(typesOf(log)).toEqual(['kinds']);
-  log.level = 4;
-  await propagator.propagate(partition);
-  expect(log.machine.kinds.applied).toHaveLength(7);
-});
-
 it('finishes even if each leader commits only two fragments', async () => {
   const log = await interrupted();
   const propagate = () => elect(log, kinds, (proposal) => proposal >= 2).propagate(partition);

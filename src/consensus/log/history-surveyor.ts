@@ -169,7 +169,7 @@ export class HistorySurveyor {
     return answer && holdings ? { ...holdings, retentionMs: answer.retentionMs } : null;
   }
 
-  /** Returns null if the member does not answer from its registered disk, or runs an old release. */
+  /** Returns null if the member does not answer from its registered disk. */
   private async ask(
     node: string,
     partitions?: readonly PartitionId[],

@@ -99,7 +99,6 @@ describe('the members, as managed by a leader', () => {
       } as unknown as Logger,
       handshake: {
         hello: () => hello('n1', Object.values(state.forgotten ?? {})),
-        noteIncarnation: () => undefined,
         markSuperseded: async (reason: string) => void marked.push(reason),
         announcements: { publish: () => undefined, subscribe: () => undefined } as never,
         greetAll: async () => {

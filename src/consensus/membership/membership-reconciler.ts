@@ -62,10 +62,7 @@ export type JoiningNode = Pick<
   'node' | 'identity' | 'hasLog' | 'incarnation' | 'former'
 >;
 
-type Handshake = Pick<
-  PeerHandshake,
-  'hello' | 'greetAll' | 'noteIncarnation' | 'markSuperseded' | 'announcements'
->;
+type Handshake = Pick<PeerHandshake, 'hello' | 'greetAll' | 'markSuperseded' | 'announcements'>;
 
 /**
  * Moves each partition's replicas to the nodes that the system partition assigns.
@@ -131,7 +128,6 @@ export class MembershipReconciler implements BackgroundTask {
   /** Records a `node.hello` from another node, which may be a request to join. */
   recordHello(asker: JoiningNode): void {
     const { askers } = this;
-    this.handshake.noteIncarnation(asker);
     this.noteIfNewer(asker);
     if (asker.hasLog) {
       if (askers.get(asker.node)?.asker.identity === asker.identity) askers.delete(asker.node);
@@ -192,7 +188,7 @@ export class MembershipReconciler implements BackgroundTask {
   /**
    * Tells the nodes of other incarnations about this one, if this node leads the system partition
    * of a restored cluster. Otherwise, those nodes could restart, form a quorum of their own and
-   * serve obsolete data. Releases below feature level 3 hear only the handshake.
+   * serve obsolete data.
    */
   private callOtherIncarnations({ incarnation, former = [] }: SystemState): void {
     const { consensus, handshake } = this;

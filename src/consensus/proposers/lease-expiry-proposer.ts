@@ -40,7 +40,7 @@ const checkpointMsMax = 60_000;
  * the leases it considers expired, and every replica checks them again when it applies the entry.
  * Only a log entry ends a lease, so all nodes agree, and a leader without a quorum expires nothing.
  *
- * From feature level 3 on, leases keep running across leader changes. Every replica measures the
+ * Leases keep running across leader changes. Every replica measures the
  * time since the last entry, and a new leader adds its measurement to the partition's age with its
  * first entry. A replica that restarted or was unreachable has no such measurement. The leader
  * therefore writes a checkpoint, which is an expiry entry that lists no leases, when a peer returns.
@@ -132,7 +132,6 @@ export class LeaseExpiryProposer implements BackgroundTask {
     const stamp = this.stamp();
     const elapsedMs = this.elapsed.of(partition);
     if (!machine.isLeaseClockStarted(term)) {
-      // Replicas ignore the inherited age below feature level 3.
       const inherited = machine.ageAfter(elapsedMs);
       void this.propose(partition, stamp, { term, records: [], inherited });
       return;

@@ -20,7 +20,7 @@ export function summarizeProjection(status: ProjectionStatus) {
     absorbed += checkpoint.index;
   }
   const [pointHash, digestHash] = [points.digest('hex'), digests.digest('hex')];
-  return { ...status, rows, absorbed, pointHash, digestHash };
+  return { ...status, reason: status.reason ?? null, rows, absorbed, pointHash, digestHash };
 }
 
 export function summarizeJob(job: Job) {

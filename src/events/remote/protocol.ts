@@ -34,7 +34,6 @@ const index = z.int().min(0).transform(asLogIndex);
 const name = z.string().max(256);
 const selector = z.strictObject({ namespace: name.nullable(), kind: name.nullable() });
 const selection = z.array(selector).max(selectorsMax).readonly().nullable();
-/** Below feature level 9, `kind` is never a list, and `atOldestSnapshot` has no scope. */
 const scope = selector.extend({
   kind: z.union([name, z.array(name).max(watchedKindsMax).readonly()]).nullable(),
 });
@@ -97,8 +96,8 @@ export interface StreamPage {
   /** The stream from which the next page is fetched. The last page has none. */
   readonly stream?: string;
   /**
-   * The number of further pages that the caller may request at once. Only the first page has this
-   * field. Nodes before 0.7 omit it, and must be asked for one page at a time.
+   * The number of further pages that the caller may request at once. Only the first of several
+   * pages has this field.
    */
   readonly pagesInFlightMax?: number;
 }
@@ -114,8 +113,7 @@ export interface EntryBatch {
   readonly kinds: number;
   /** False if the replica knows no leader, in which case another replica may be further ahead. */
   readonly hasLeader: boolean;
-  /** Nodes before 0.6 omit this field. */
-  readonly freshness?: Freshness;
+  readonly freshness: Freshness;
   /** The log index that precedes the first of the `entries`. */
   readonly after: LogIndex;
   readonly entries: readonly AppliedEntry[];

@@ -215,7 +215,7 @@ export class RemoteEntrySource {
       }
       this.learn(partition, batch.head, batch.horizon).buffered = batch.buffered;
       this.recordFreshness(batch);
-      if (!batch.hasLeader || batch.freshness?.isStale) this.chooser.noteFailure(node, partition);
+      if (!batch.hasLeader || batch.freshness.isStale) this.chooser.noteFailure(node, partition);
       batches.push(batch);
     }
     return batches;
@@ -225,15 +225,13 @@ export class RemoteEntrySource {
     this.cache.clear();
   }
 
-  private recordFreshness({ partition, hasLeader, freshness }: EntryBatch): void {
+  private recordFreshness({ partition, freshness }: EntryBatch): void {
     const now = this.clock.monotonic();
     const previous = this.reports.get(partition);
-    // A replica of an earlier release reports only whether it knows a leader.
-    const ageMs = freshness?.ageMs ?? (hasLeader ? 0 : now - (previous?.currentAt ?? now));
-    const currentAt = Math.max(previous?.currentAt ?? -Infinity, now - ageMs);
+    const currentAt = Math.max(previous?.currentAt ?? -Infinity, now - freshness.ageMs);
     // A stale replica does not refute what a current one has reported a moment ago.
     const isRefuted = previous?.isStale === false && now - currentAt <= reportSilenceMsMax;
-    const isStale = !isRefuted && (freshness?.isStale ?? ageMs > reportSilenceMsMax);
+    const isStale = !isRefuted && freshness.isStale;
     this.reports.set(partition, { receivedAt: now, currentAt, isStale });
   }
 

@@ -10,7 +10,7 @@ const roundTripMs = 150;
 /** Each line fills one page. */
 const LINES = Array.from({ length: 80 }, (_, at) => `line ${at}`.padEnd(9));
 
-async function fetchFromAfar({ isOldServer = false, lostPage = 0, lineMs = 0 }) {
+async function fetchFromAfar({ lostPage = 0, lineMs = 0 }) {
   const clock = new ManualClock();
   const server = new StreamServer(clock, () => 30);
   async function* answer() {
@@ -22,8 +22,7 @@ async function fetchFromAfar({ isOldServer = false, lostPage = 0, lineMs = 0 }) 
   const serve = async (verb: string, { stream, page }): Promise<StreamPage | void> => {
     if (verb === 'close') return server.close(stream);
     if (verb === 'next') return server.next(stream, page);
-    const { pagesInFlightMax, ...first } = await server.open(answer);
-    return isOldServer ? first : { ...first, pagesInFlightMax };
+    return server.open(answer);
   };
   const ask = async (_node: string, verb: string, body) => {
     await delay(clock, roundTripMs / 2);
@@ -55,10 +54,6 @@ describe('an answer from a distant node', () => {
 
   it('keeps its order while requests wait for their pages', async () => {
     expect((await fetchFromAfar({ lineMs: 30 })).received).toEqual(LINES);
-  });
-
-  it('is requested page by page from a node before 0.7', async () => {
-    expect(await fetchFromAfar({ isOldServer: true })).toEqual({ received: LINES, roundTrips: 81 });
   });
 
   it.each([40, 79])('fails, and does not look complete, if page %d is lost', async (lostPage) => {

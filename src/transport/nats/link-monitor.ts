@@ -57,9 +57,9 @@ export class LinkMonitor {
   get hasSubstitute(): boolean {
     const { reached, cutPeers } = this;
     return reached.some((peer) => {
-      const { isServing, reached: ofPeer = [] } = this.linkTo(peer).report;
+      const { isServing, reached: ofPeer } = this.linkTo(peer).report;
       return (
-        isServing === true &&
+        isServing &&
         cutPeers.some((name) => ofPeer.includes(name)) &&
         reached.every((name) => name === peer || ofPeer.includes(name))
       );
@@ -103,7 +103,7 @@ export class LinkMonitor {
     for (const peer of peers) this.linkTo(peer).ticksSinceContact += 1;
     const reachedByPeers = [...this.links.values()]
       .filter(isAnswering)
-      .flatMap(({ report }) => report.reached ?? []);
+      .flatMap(({ report }) => report.reached);
     for (const [peer, link] of this.links) {
       if (isAnswering(link)) link.score = Math.max(0, link.score - 1);
       else if (!reachedByPeers.includes(peer)) link.score = 0;
@@ -119,7 +119,13 @@ export class LinkMonitor {
   private linkTo(peer: string): Link {
     let link = this.links.get(peer);
     if (link === undefined) {
-      link = { ticksSinceContact: Infinity, score: 0, isCut: false, report: {}, roundTripsMs: [] };
+      link = {
+        ticksSinceContact: Infinity,
+        score: 0,
+        isCut: false,
+        report: { reached: [], isServing: false },
+        roundTripsMs: [],
+      };
       this.links.set(peer, link);
     }
     return link;

@@ -5,8 +5,8 @@ import type { Msg } from '@nats-io/transport-node';
 type Message = Pick<Msg, 'data'>;
 
 /**
- * Returns true if a message is a renewal, or a list with one. Clients before release 0.7 send renewals in
- * one list with other commands. `command` is the name in the subject, if the subject has one.
+ * Returns true if a message is a renewal, or a list with one. `command` is the name in the subject,
+ * if the subject has one.
  */
 export function containsRenewal({ data }: Message, command = ''): boolean {
   const text = Buffer.from(data.buffer, data.byteOffset, data.length).toString('latin1');

@@ -80,8 +80,8 @@ export class CatchUpReader {
 
   private async run(watcher: Watcher): Promise<void> {
     try {
-      // Check all partitions before any event is sent. A client of an earlier release takes a
-      // snapshot only after several resets in a row, and each event restarts its count.
+      // Check all partitions before any event is sent, because the replay of one partition is
+      // wasted if another one then resets the watch.
       for (const [partition, { cursor }] of [...watcher.behind]) {
         await this.source.checkHorizon?.(partition, asLogIndex(cursor), watcher);
       }

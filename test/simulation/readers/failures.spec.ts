@@ -12,7 +12,7 @@ it.each([
   ['rejects', async () => fail('reload failed')],
   ['throws', () => fail('reload failed')],
 ])('shows an onChange that %s until a call for that record succeeds', async (_, failing) => {
-  const { cluster, client, finish, open, wait, list } = await start(9);
+  const { cluster, client, finish, open, wait, list } = await start();
   const onChange = jest.fn().mockImplementationOnce(failing);
   await open({ reader: 'proxy', onChange, onError() {} });
   const status = { reader: 'proxy', state: 'current', failure: 't2: reload failed' };
@@ -32,27 +32,9 @@ it.each([
 });
 
 it('shortens the text of a failure, and escapes its control characters', async () => {
-  const { open, wait } = await start(9);
+  const { open, wait } = await start();
   await open({ reader: 'proxy', onChange: () => fail(`\n${'€'.repeat(5_000)}`), onError() {} });
   expect((await wait()).failed[0].failure).toBe(`t1: \\n${'€'.repeat(64)}`);
-});
-
-it('sends no failure to a node of release 0.8, and has no requireSuccess at level 8', async () => {
-  const { cluster, open, wait } = await start(8);
-  for (const { readers } of cluster.nodes)
-    jest
-      .spyOn(readers, 'admitCache')
-      .mockImplementation(
-        async (namespace, reader) => void (await readers.admit(namespace, reader)),
-      );
-  await open({ reader: 'proxy', onChange: () => fail('no'), onError() {} });
-  expect(await wait({ requireSuccess: false })).toMatchObject({
-    covered: [{ answered: 1 }],
-    failed: [],
-  });
-  await expect(wait({ requireSuccess: true })).rejects.toMatchObject({
-    details: { rule: 'feature-level' },
-  });
 });
 
 it('keeps every failed reader in a survey, but only a limited number of texts', () => {

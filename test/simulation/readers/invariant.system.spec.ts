@@ -22,7 +22,6 @@ async function simulate(seed, partitions) {
   const pick = (items) => items[random.below(items.length)];
   const cluster = new ReaderCluster(partitions, random);
   const { clock } = cluster;
-  cluster.level = seed % 2 === 0 ? 8 : 9;
   if (seed % 3 === 0)
     for (const node of cluster.nodes)
       Object.assign(node, { lags: true, registrationDelayMs: 2_000 });

@@ -15,7 +15,6 @@ const identityOf = (version, id = String(version).padStart(32, 'a'), name = 'bil
 
 function start() {
   const cluster = new ReaderCluster([1, 2], seededRandom(1));
-  cluster.level = 9;
   const { clock } = cluster;
   const finish = async (promise) => {
     let isSettled = false;
@@ -107,11 +106,8 @@ describe('registration', () => {
     expect(cluster.table.list('prod')).toHaveLength(1);
   });
 
-  it('registers later if the leader was unavailable, and not below level 9', async () => {
+  it('registers later if the leader was unavailable', async () => {
     const { cluster, clock, run, list } = start();
-    cluster.level = 8;
-    expect((await run()).error).toMatchObject({ details: { rule: 'feature-level' } });
-    cluster.level = 9;
     cluster.leader.isCutOff = true;
     await run();
     await clock.advance(3_000);

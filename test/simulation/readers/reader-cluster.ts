@@ -8,7 +8,12 @@ import {
   MetadError,
 } from '@metad/contract';
 import { delay, PeriodicTask } from '@metad/foundation';
-import { NamedReaders, READER_SWEEP_MS, RegisteredModels } from '@metad/state-machine';
+import {
+  FEATURE_LEVELS,
+  NamedReaders,
+  READER_SWEEP_MS,
+  RegisteredModels,
+} from '@metad/state-machine';
 import { ReaderTable } from '../../../libs/state-machine/src/readers/reader-table.js';
 import { LifecycleHooks } from '../../../src/common/lifecycle-hooks.js';
 import { createStubKindsRefresher } from '../../../src/consensus/kinds/testing/applied.js';
@@ -68,7 +73,6 @@ class SimulatedNode {
       { expose: () => undefined },
       { wait: () => this.barrier() },
       this.readers,
-      ports,
       this.models,
     );
     this.sweeps = new PeriodicTask(clock, READER_SWEEP_MS, async () => {
@@ -137,7 +141,6 @@ class SimulatedNode {
     };
     return {
       clock: cluster.clock,
-      readLevel: async () => cluster.level,
       partitions: () => cluster.partitions,
       partitionOf: () => 1,
       ledTables: () => new Map(cluster.leader === this ? [[1, cluster.table]] : []),
@@ -169,7 +172,7 @@ export class ReaderCluster {
   readonly heads: Map<number, number>;
   readonly nodes: SimulatedNode[];
   leader: SimulatedNode;
-  level = 8;
+  readonly level = FEATURE_LEVELS.length;
   registeringSince = -Infinity;
 
   /** With one partition, the registrations share the log of the records, as in a gathered namespace. */

@@ -46,10 +46,10 @@ describe('the limits', () => {
   });
 });
 
-describe.each([8, 9])('at the limit of level %i', (level) => {
+describe('at the limit', () => {
   it('a cache without a bound loads and warns, and registers when there is room', async () => {
-    const { cluster, clock, warnings, open, wait, forget } = await start(level);
-    leak(cluster.table, level, 'job');
+    const { cluster, clock, warnings, open, wait, forget } = await start();
+    leak(cluster.table, cluster.level, 'job');
     await open({ reader: 'job' });
     expect(warnings).toEqual(['READER_NOT_REGISTERED']);
     expect(await wait()).toMatchObject({ covered: [], unnamedWatches: 1 });
@@ -59,8 +59,8 @@ describe.each([8, 9])('at the limit of level %i', (level) => {
   });
 
   it('a cache with a bound serves nothing until there is room', async () => {
-    const { cluster, clock, client, finish, forget } = await start(level);
-    leak(cluster.table, level, 'job');
+    const { cluster, clock, client, finish, forget } = await start();
+    leak(cluster.table, cluster.level, 'job');
     const cache = client.cache('tenant', { reader: 'job', maxStaleMs: 3_000 });
     const ready = cache.ready();
     await clock.advance(6_000);
@@ -73,16 +73,16 @@ describe.each([8, 9])('at the limit of level %i', (level) => {
 });
 
 it('registers another name beside one that has leaked, whose missing readers stay', async () => {
-  const { cluster, warnings, open, wait } = await start(9);
-  leak(cluster.table, 9, 'job');
+  const { cluster, warnings, open, wait } = await start();
+  leak(cluster.table, cluster.level, 'job');
   await open({ reader: 'billing', maxStaleMs: 3_000 });
   expect((await wait()).covered).toMatchObject([{ reader: 'billing', answered: 1 }]);
   expect([warnings, cluster.table.list('prod').length]).toEqual([[], 4_097]);
 });
 
 describe('readers that close', () => {
-  async function openMany(level) {
-    const started = await start(level);
+  async function openMany() {
+    const started = await start();
     const readers = [];
     for (let count = 0; count < 12; count += 1)
       readers.push(await started.open({ reader: 'gateway' }));
@@ -90,8 +90,8 @@ describe('readers that close', () => {
     return { ...started, closeAll };
   }
 
-  it.each([8, 9])('are removed while a node is frozen, at level %i', async (level) => {
-    const { cluster, clock, warnings, closeAll } = await openMany(level);
+  it('are removed while a node is frozen', async () => {
+    const { cluster, clock, warnings, closeAll } = await openMany();
     cluster.nodes[2].freeze();
     await closeAll();
     expect([warnings, cluster.table.list('prod')]).toEqual([[], []]);
@@ -101,7 +101,7 @@ describe('readers that close', () => {
   });
 
   it('are removed after their clients have given up, if the leader was frozen', async () => {
-    const { cluster, clock, closeAll } = await openMany(9);
+    const { cluster, clock, closeAll } = await openMany();
     cluster.leader.freeze();
     await closeAll();
     expect(cluster.table.list('prod')).toHaveLength(12);
@@ -111,7 +111,7 @@ describe('readers that close', () => {
   });
 
   it('are not registered again by a node that thaws under another leader', async () => {
-    const { cluster, clock, finish, closeAll } = await openMany(9);
+    const { cluster, clock, finish, closeAll } = await openMany();
     const [reader] = cluster.table.list('prod');
     await closeAll();
     cluster.leader = cluster.nodes[1];

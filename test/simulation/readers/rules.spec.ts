@@ -106,13 +106,10 @@ it('loads a reader without a bound while it cannot be registered', async () => {
   expect(await list()).toMatchObject([{ reader: 'gateway' }]);
 });
 
-it('works unnamed below level 8, and gives readers time to register after the raise', async () => {
-  const { cluster, clock, warnings, open, wait } = await start();
-  cluster.level = 7;
+it('gives readers time to register after a restore or an upgrade', async () => {
+  const { cluster, clock, open, wait } = await start();
   await open({ reader: 'billing', maxStaleMs: 3_000 });
-  expect([warnings, cluster.entries]).toEqual([['READER_NOT_REGISTERED'], []]);
-  await expect(wait()).rejects.toMatchObject({ details: { rule: 'feature-level' } });
-  Object.assign(cluster, { level: 8, registeringSince: clock.monotonic() });
+  cluster.registeringSince = clock.monotonic();
   await expect(wait()).rejects.toThrow('s to register');
   expect((await wait({ assumeBoundMs: 3_000 })).covered).toMatchObject([{ answered: 1 }]);
 });

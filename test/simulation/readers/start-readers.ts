@@ -2,9 +2,8 @@ import { seededRandom } from '@metad/foundation';
 import { ReaderCluster } from './reader-cluster.js';
 
 /** Returns a simulated cluster, with functions that advance its time until their work is done. */
-export async function start(level = 8) {
+export async function start() {
   const cluster = new ReaderCluster([1, 2], seededRandom(1));
-  cluster.level = level;
   const { clock } = cluster;
   const { client } = await cluster.connect();
   const warnings = [];

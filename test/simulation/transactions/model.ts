@@ -69,7 +69,7 @@ export function withDeclaredCommands(written) {
   return { ...written, commands };
 }
 
-/** The kinds that have declared commands at feature level 10. Their declarations never change. */
+/** The kinds that may have declared commands. Their declarations never change. */
 export const COMMANDED_KINDS = ['machine', 'reservation', 'account', 'plan', 'order'];
 
 export const isDeclaredStep = ({ command }: Step) => /^(Replace|Add|Retire)/.test(command);

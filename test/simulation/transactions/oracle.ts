@@ -154,8 +154,7 @@ export class Oracle {
 
   private checkOrigin(change: RecordChange, commandId: string | null, request?: TrackedRequest) {
     const { intent, cause, correlationId } = change.origin ?? {};
-    if (!this.world.declaresCommands)
-      return check(change.origin === undefined, 'origins: a change below level 10 has one', change);
+    if (!this.world.declaresCommands) return;
     const steps = (request?.steps ?? []).filter(({ name }) => name === nameOf(change));
     const isExplained = (step: Step) =>
       intent === undefined

@@ -12,11 +12,14 @@ afterEach(() => void jest.restoreAllMocks());
 describe('the simulation of transactions', () => {
   it.each(PLANTED_BUGS.map((one) => [one.bug, one] as const))(
     'finds that %s',
-    async (_, { plant, violation, level = 4, hasReferences }) => {
+    async (_, { plant, violation, changesConstraints, hasReferences }) => {
       plant();
       let found = '';
       for (let seed = 1; seed <= seedsPerBugMax && !violation.test(found); seed += 1) {
-        found = await runSchedule(seed, level, hasReferences).then(() => found, String);
+        found = await runSchedule(seed, { changesConstraints, hasReferences }).then(
+          () => found,
+          String,
+        );
         jest.clearAllMocks();
       }
       expect(found).toMatch(violation);

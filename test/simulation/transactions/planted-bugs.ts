@@ -38,8 +38,7 @@ const alterClaims = (alter: (claims: any[]) => object[]) => () =>
 
 interface PlantedBug {
   readonly bug: string;
-  /** The feature level of the schedules. The default is 4. */
-  readonly level?: number;
+  readonly changesConstraints?: boolean;
   readonly hasReferences?: boolean;
   /** Matches the violation by which the bug must be found. */
   readonly violation: RegExp;
@@ -124,7 +123,7 @@ const REFERENCE_BUGS: readonly PlantedBug[] = [
 ];
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
-  ...REFERENCE_BUGS.map((one) => ({ ...one, level: 5, hasReferences: true })),
+  ...REFERENCE_BUGS.map((one) => ({ ...one, hasReferences: true })),
   {
     bug: 'a resolve finds its part by command id',
     violation: /committed twice/,
@@ -247,7 +246,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     bug: 'the job ignores a part from before the change',
-    level: 5,
+    changesConstraints: true,
     violation: /claims:/,
     plant: () =>
       patch(TransactionTable, 'add', (_, add, part) =>
@@ -260,7 +259,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     bug: "a duplicate releases the holder's claim",
-    level: 5,
+    changesConstraints: true,
     violation: /claims:/,
     plant: alterClaims((claims) =>
       claims.map((claim) => (claim.delta < 0 ? { ...claim, holder: undefined } : claim)),
@@ -268,7 +267,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     bug: 'a swap keeps the holders',
-    level: 5,
+    changesConstraints: true,
     violation: /claims:/,
     plant: alterClaims((claims) =>
       claims.filter(
@@ -278,7 +277,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     bug: 'a write does not release a constraint that is being released',
-    level: 5,
+    changesConstraints: true,
     violation: /claims:/,
     plant: () =>
       patch(RequestExecutor, 'claimsOf', ({ state }, claimsOf, execution) =>
@@ -289,7 +288,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     bug: 'a restore keeps a constraint that only some partitions have reached',
-    level: 5,
+    changesConstraints: true,
     violation: /claims:/,
     plant: () =>
       patch(RestoredKindsResolver, 'versionsOf', (_, versionsOf, kind) => ({

@@ -1,4 +1,3 @@
-import { LEVEL_OF } from '@metad/contract';
 import { TRANSACTION_LIMITS } from '@metad/state-machine';
 import { describeRecord, nameOf, NAMESPACE } from './model.js';
 import { Oracle } from './oracle.js';
@@ -15,7 +14,7 @@ import {
   targetKindsOf,
 } from './state-checks.js';
 import { Workload } from './workload.js';
-import { check, World } from './world.js';
+import { check, World, type ScheduleFeatures } from './world.js';
 
 const activeRounds = 16;
 /** The sweeps within which everything must have finished once the faults have ended. */
@@ -23,8 +22,8 @@ const roundsMax = activeRounds + 120;
 const restores = 3;
 
 /** Runs the schedule of a seed, and throws if it violates an invariant. Returns what happened. */
-export async function runSchedule(seed: number, level: number, hasReferences = false) {
-  const world = new World(seed, level, hasReferences);
+export async function runSchedule(seed: number, features: ScheduleFeatures) {
+  const world = new World(seed, features);
   const cluster = new SimulatedCluster(world);
   const { partitions } = cluster;
   const oracle = new Oracle(world, partitions);
@@ -34,12 +33,12 @@ export async function runSchedule(seed: number, level: number, hasReferences = f
   do await world.advance(1_000);
   while (world.runningTasks > 0);
 
-  const tables = level >= LEVEL_OF.wholeReads ? new SimulatedTables(world, cluster) : null;
+  const tables = features.hasTables ? new SimulatedTables(world, cluster) : null;
   tables?.injectFaults();
 
   const inBackground = (task: () => Promise<unknown>) => async () => world.spawn(task());
   const referenceWorkload = new ReferenceWorkload(world, cluster, oracle, workload);
-  const writers = hasReferences
+  const writers = world.hasReferences
     ? [
         world.repeat(world.pick([100, 1_000]), () => referenceWorkload.writeRandomly()),
         world.repeat(50, () => referenceWorkload.retirePlan()),
@@ -94,7 +93,7 @@ export async function runSchedule(seed: number, level: number, hasReferences = f
     oracle.checkRead('record at rest', oracle.now, nameOf(target), describeRecord(record));
   }
   checkCapacity(machines);
-  checkClaims(world, machines);
+  checkClaims(machines);
   for (const partition of partitions) {
     await checkNoForeignValues(partition);
     await checkReplicas(world, partition);

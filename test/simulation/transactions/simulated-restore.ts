@@ -55,7 +55,7 @@ export class SimulatedRestore {
       const { kinds } = isAhead ? this.partitions[0]!.committed : machines[0]!;
       await restoreKinds(this.world, kinds, machines);
     }
-    checkClaims(this.world, machines);
+    checkClaims(machines);
     checkRestoredReferences(machines);
   }
 

@@ -24,14 +24,14 @@ export function checkCapacity(machines: readonly PartitionStateMachine[]) {
 }
 
 /** Checks that the claims and their holders are those of the values under the constraints in effect. */
-export function checkClaims(world: World, machines: readonly PartitionStateMachine[]) {
+export function checkClaims(machines: readonly PartitionStateMachine[]) {
   const values = machines
     .flatMap(({ records, kinds }) =>
       [...records.records()].flatMap((record) =>
         claimsOfRecord(record, kinds.registry.kind(record.kind)!.declaration.uniqueInNamespace),
       ),
     )
-    .map(({ id, holder }) => [id, world.changesConstraints ? holder : undefined]);
+    .map(({ id, holder }) => [id, holder]);
   const claims = recordsOf(machines, '_unique').map(({ key, value }) => [key, value['holder']]);
   check(isDeepStrictEqual(claims.sort(), values.sort()), 'claims: they differ from the values', {
     claims,

@@ -1,6 +1,6 @@
-import { LEVEL_OF, MetadError } from '@metad/contract';
+import { MetadError } from '@metad/contract';
 import { asLogTime, delay, seededRandom } from '@metad/foundation';
-import type { KindChangePorts } from '@metad/state-machine';
+import { FEATURE_LEVELS, type KindChangePorts } from '@metad/state-machine';
 import { ManualClock } from '../../../libs/client/src/testing/manual-clock.js';
 
 export function check(holds: boolean, invariant: string, facts: unknown): asserts holds {
@@ -11,6 +11,18 @@ export function check(holds: boolean, invariant: string, facts: unknown): assert
 export function ignoreFault(error: unknown) {
   if (error instanceof MetadError) return null;
   throw error;
+}
+
+/** What a schedule does besides transactions. Fewer features make a rare interleaving more likely. */
+export interface ScheduleFeatures {
+  /** The clients write referrers and targets instead of the other kinds. */
+  readonly hasReferences?: boolean;
+  /** The schedule adds and drops a unique constraint. It cannot also have references. */
+  readonly changesConstraints?: boolean;
+  /** The clients send declared commands and correlation ids. */
+  readonly declaresCommands?: boolean;
+  /** Table writers follow the logs. */
+  readonly hasTables?: boolean;
 }
 
 /** The time, randomness and concurrent tasks of one schedule. */
@@ -25,22 +37,15 @@ export class World {
   private readonly random;
   private jobCommands = 0;
 
-  constructor(
-    seed: number,
-    readonly level: number,
-    /** True if the clients write referrers and targets instead of the other kinds. */
-    readonly hasReferences = false,
-  ) {
+  readonly hasReferences: boolean;
+  readonly changesConstraints: boolean;
+  readonly declaresCommands: boolean;
+
+  constructor(seed: number, features: ScheduleFeatures = {}) {
     this.random = seededRandom(seed);
-  }
-
-  /** True if the schedule also adds and drops a unique constraint. */
-  get changesConstraints() {
-    return this.level >= LEVEL_OF.claimHolders && !this.hasReferences;
-  }
-
-  get declaresCommands() {
-    return this.level >= LEVEL_OF.declaredCommands;
+    this.hasReferences = features.hasReferences ?? false;
+    this.changesConstraints = features.changesConstraints ?? false;
+    this.declaresCommands = features.declaresCommands ?? false;
   }
 
   below = (bound: number) => this.random.below(bound);
@@ -53,7 +58,6 @@ export class World {
   jobPorts = (driver: KindChangePorts['driver']) => ({
     clock: this.clock,
     driver,
-    featureLevel: () => this.level,
     isGathered: () => false,
     newCommandId: () => `00000000-0000-4000-9000-${String(++this.jobCommands).padStart(12, '0')}`,
     onRejected: (rejected: object) => check(false, 'kinds: a rewrite was rejected', rejected),
@@ -62,7 +66,7 @@ export class World {
   stamp = () => ({
     time: asLogTime(this.clock.now()),
     monotonic: this.clock.monotonic(),
-    level: this.level,
+    level: FEATURE_LEVELS.length,
   });
 
   spawn(task: Promise<unknown>) {

@@ -113,7 +113,7 @@ export interface ReadModelSummary extends ReadModelIdentity, Omit<ReadModelCondi
 
 export interface ReadModelListRequest {
   readonly namespace?: string | undefined;
-  /** Selects only the models that read all namespaces. It needs feature level 10. */
+  /** Selects only the models that read all namespaces. */
   readonly over?: '_all' | undefined;
 }
 

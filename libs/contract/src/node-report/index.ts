@@ -85,67 +85,58 @@ const figures = z.object({
    * The newest backup contains all writes up to this time, in milliseconds since 1970. 0 if there
    * is no backup, null if unknown.
    */
-  backedUpUntil: count.nullable().default(null),
-  /** `METAD_BACKUP_MAX_AGE` if the latest backup is older or missing. Older releases send none. */
-  exceededBackupMaxAgeMs: count.nullable().default(null),
-  /** Older releases send none. */
-  expiringCertificates: z
-    .array(expiringCertificate)
-    .max(maxCertificatesPerStatusReport)
-    .default([]),
-  /** See `BackupVerification`. Older releases send none. */
-  backupVerifications: z
-    .array(z.object({ place: id, at: count, fault: id.nullable(), replayed: z.boolean() }))
-    .default([]),
-  /** See `BackupFailure`. Older releases send none. */
-  backupFailures: z
-    .array(z.object({ place: id, step: z.enum(['create', 'verify']), at: time, error: id }))
-    .default([]),
-  /** The members that have not joined with a disk. Older releases send none. */
-  expectedMembers: names.default([]),
-  /** Why the node cannot use its database, or null. Older releases send none. */
-  databaseFailure: text(1_000).nullable().default(null),
+  backedUpUntil: count.nullable(),
+  /** `METAD_BACKUP_MAX_AGE` if the latest backup is older or missing. */
+  exceededBackupMaxAgeMs: count.nullable(),
+  expiringCertificates: z.array(expiringCertificate).max(maxCertificatesPerStatusReport),
+  /** See `BackupVerification`. */
+  backupVerifications: z.array(
+    z.object({ place: id, at: count, fault: id.nullable(), replayed: z.boolean() }),
+  ),
+  /** See `BackupFailure`. */
+  backupFailures: z.array(
+    z.object({ place: id, step: z.enum(['create', 'verify']), at: time, error: id }),
+  ),
+  /** The members that have not joined with a disk. */
+  expectedMembers: names,
+  /** Why the node cannot use its database, or null. */
+  databaseFailure: text(1_000).nullable(),
   /** The ids of the keys that seal current values on the node, or null until it has found them all. */
-  fieldKeysInUse: z.array(name).nullable().default([]),
-  /** Older releases send neither of the next two fields. */
-  handlerLosses: handlerLossesSchema.default([]),
-  handlersLackDatabase: z.boolean().default(false),
-  /** The settings that contain a secret from metad's samples. Older releases send none. */
-  sampleSecrets: names.default([]),
-  /** The named readers of the led partitions that stay behind or missing. Older releases send none. */
-  lateReaders: count.default(0),
-  /** The read models of the led partitions that have a `problem`. Older releases send none. */
-  readModelProblems: count.default(0),
-  /** The node's replicas whose writes are paused, including partition 0. Older releases send none. */
-  pausedPartitions: z.array(count).default([]),
+  fieldKeysInUse: z.array(name).nullable(),
+  handlerLosses: handlerLossesSchema,
+  handlersLackDatabase: z.boolean(),
+  /** The settings that contain a secret from metad's samples. */
+  sampleSecrets: names,
+  /** The named readers of the led partitions that stay behind or missing. */
+  lateReaders: count,
+  /** The read models of the led partitions that have a `problem`. */
+  readModelProblems: count,
+  /** The node's replicas whose writes are paused, including partition 0. */
+  pausedPartitions: z.array(count),
   /** True if partition 0 says that all partitions are paused and have ended their transactions. */
-  isPauseComplete: z.boolean().default(false),
+  isPauseComplete: z.boolean(),
   /** The number of nodes that have the least replicated log entry, or null if it is unknown. */
-  history: z.object({ copies: count, wanted: count }).nullable().default(null),
-  /** The size and growth of the node's files and of the SQL history. Older releases send none. */
-  usage: z.object({ files: storeUsage, sqlHistory: storeUsage }).nullable().default(null),
-  /** One entry for each kind whose records can wait. Older releases send none. */
-  waits: z.array(kindWait).default([]),
-  /** Null unless the node counts as much slower than its peers. Older releases send none. */
+  history: z.object({ copies: count, wanted: count }).nullable(),
+  /** The size and growth of the node's files and of the SQL history. */
+  usage: z.object({ files: storeUsage, sqlHistory: storeUsage }).nullable(),
+  /** One entry for each kind whose records can wait. */
+  waits: z.array(kindWait),
+  /** Null unless the node counts as much slower than its peers. */
   slowness: z
     .object({ cause: z.enum(['disk', 'eventLoop', 'network']), delayMs: count, peerDelayMs: count })
-    .nullable()
-    .default(null),
-  /** Why the node has withdrawn from its database, or null. Older releases send none. */
-  withdrawal: z.string().nullable().default(null),
-  /** The links to the other members. `roundTripMs` is null without a reply. Older releases send none. */
-  links: z
-    .array(z.object({ peer: name, isCut: z.boolean(), roundTripMs: count.nullable() }))
-    .default([]),
+    .nullable(),
+  /** Why the node has withdrawn from its database, or null. */
+  withdrawal: z.string().nullable(),
+  /** The links to the other members. `roundTripMs` is null without a reply. */
+  links: z.array(z.object({ peer: name, isCut: z.boolean(), roundTripMs: count.nullable() })),
   /** The value of `METAD_LEADER_ZONES`, or null if it is not set. */
-  leaderZones: names.nullable().default(null),
+  leaderZones: names.nullable(),
   /** The cluster's gathered namespaces, in the form of `METAD_GATHERED_NAMESPACES`, or null. */
-  gathered: z.string().nullable().default(null),
-  /** The retention policy and the time of the latest horizon. Older releases send none. */
+  gathered: z.string().nullable(),
+  /** The retention policy and the time of the latest horizon. */
   retention: z
     .object({ keepMs: count.nullable(), maxEntries: count.nullable(), horizonAt: count.nullable() })
-    .nullable()
-    .default(null),
+    .nullable(),
 });
 
 /** The status of one replica. It is a tuple to save space, because a report may hold thousands. */
@@ -212,12 +203,12 @@ const projection = z.object({
    * at the same log position (equal `pointHash`) must report the same value.
    */
   digestHash: name,
-  reason: why.default(null),
+  reason: why,
 });
 
 const job = z.object({
   jobId: name,
-  node: name.default(''),
+  node: name,
   kind: z.enum(['rebuild', 'rollback', 'verify', 'roll-out']),
   projection: name,
   version: count.nullable(),
@@ -235,12 +226,11 @@ const job = z.object({
    * they differ. Null if the job has run no verification.
    */
   equal: z.boolean().nullable(),
-  /** The first of the `lostIndexCount` indexes that the job could not keep. Older releases send none. */
+  /** The first of the `lostIndexCount` indexes that the job could not keep. */
   lostIndexes: z
     .array(z.object({ name, statement: text(1_000), cause: text(240) }))
-    .max(maxLostIndexesPerJobSummary)
-    .default([]),
-  lostIndexCount: count.default(0),
+    .max(maxLostIndexesPerJobSummary),
+  lostIndexCount: count,
 });
 
 /** One recently applied or rejected command. */
@@ -300,14 +290,14 @@ export const nodeReportSchema = z.object({
     .array(z.object({ voters: names, learners: names }))
     .max(maxReplicasPerStatusReport),
   replicas: z.array(replica).max(maxReplicasPerStatusReport),
-  /** Null if every node holds every partition. Older releases send none. */
-  placement: placement.nullable().default(null),
+  /** Null if every node holds every partition. */
+  placement: placement.nullable(),
   projections: z.array(projection).max(256),
   /**
    * The nodes that write to the PostgreSQL schema with this node's projection tables. Empty if this
    * node does not write projections.
    */
-  writers: names.default([]),
+  writers: names,
   /** Identifies that schema. See `NodeSchema.id`. */
   schemaId: name.optional(),
   jobs: z.array(job).max(64),

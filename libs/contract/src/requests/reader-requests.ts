@@ -39,6 +39,5 @@ export const readerWaitSchema = z.strictObject({
   /** The time since the first request of this wait was sent. */
   waitedMs: z.number().min(0).default(0),
   assumeBoundMs: z.number().min(0).default(READER_LIMITS.assumeBoundMs),
-  // It has no default, because a leader of release 0.8 rejects the field.
   requireSuccess: z.boolean().optional(),
 });

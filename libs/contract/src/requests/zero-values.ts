@@ -1,7 +1,7 @@
 /**
  * Go and similar languages encode a field that is not set as its zero value. The node that receives
  * a request removes such fields before it forwards or logs the request. Replicas therefore never
- * see them, and those of earlier releases decide the command in the same way.
+ * see them.
  */
 import { isObject, memoizeByObject } from '@metad/foundation';
 import { z } from 'zod';

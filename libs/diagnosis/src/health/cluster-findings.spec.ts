@@ -1,19 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
-import { nodeReportSchema } from '@metad/contract/node-report';
+import { sampleNodeReport } from '../testing/sample-report.js';
 import { findFailedBackups } from './backup-problems.js';
 import { findDatabaseFailures } from './database-problems.js';
 import { findMissingMembers } from './member-problems.js';
 
-const factsSchema = nodeReportSchema.shape.facts.pick({
-  backupFailures: true,
-  databaseFailure: true,
-  expectedMembers: true,
-  withdrawal: true,
-});
-
-/** Empty facts stand for a node of release 0.9. */
 const reportsOf = (...all) =>
-  all.map((facts, at) => ({ node: `n${at + 1}`, facts: factsSchema.parse(facts) }));
+  all.map((facts, at) => ({
+    node: `n${at + 1}`,
+    facts: { ...sampleNodeReport('n1').facts, ...facts },
+  }));
 
 describe('the members that have not joined', () => {
   const systemWithLags = (...lags) => [
@@ -31,7 +26,7 @@ describe('the members that have not joined', () => {
     ]);
   });
 
-  it('are found under a leader of release 0.9', () => {
+  it('are found although the leader reports none', () => {
     const reports = reportsOf({}, { expectedMembers: ['n3'] });
     expect(findMissingMembers(reports, systemWithLags(0, 0))).toEqual([
       'only 2 of 3 members have joined: start n3 with an empty data directory, or remove it with metactl member remove',

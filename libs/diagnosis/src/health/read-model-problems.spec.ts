@@ -8,7 +8,7 @@ function reportOf(node, readModelProblems) {
   return nodeReportSchema.parse({ ...sample, facts: { ...sample.facts, readModelProblems } });
 }
 
-const reports = [reportOf('n1', undefined), reportOf('n2', 3), reportOf('n3', 4)];
+const reports = [reportOf('n1', 0), reportOf('n2', 3), reportOf('n3', 4)];
 const COUNT = /^7 read models have been failing, waiting, behind or missing for over a minute/;
 const model = {
   namespace: 'prod',

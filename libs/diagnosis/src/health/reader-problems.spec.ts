@@ -16,7 +16,7 @@ const items = Array.from({ length: 7 }, (_, at) => ({
   state: 'missing',
   behindMs: 31_000,
 }));
-const reports = [reportOf('n1', undefined), reportOf('n2', 3), reportOf('n3', 4)];
+const reports = [reportOf('n1', 0), reportOf('n2', 3), reportOf('n3', 4)];
 const COUNT = '7 named readers have been behind or missing for over 30 s';
 
 it('sends no request if the nodes are older or have no late readers', async () => {

@@ -26,7 +26,7 @@ const isTrue = z.literal(true, 'can only be true').optional();
 const orNone = (schema: z.ZodType): z.ZodType => schema.nullable().optional();
 
 /** Returns true if a kind's precondition `ttlMs` refers to the ownership and not to the record. */
-export const expectsOwnershipTtl = ({ owner, ttl }: KindDeclaration): boolean =>
+const expectsOwnershipTtl = ({ owner, ttl }: KindDeclaration): boolean =>
   owner === true && ttl === undefined;
 
 /** The types that a precondition can compare. A bound may lie outside a field's own range. */

@@ -51,7 +51,7 @@ export interface JsonEntriesReply {
 /**
  * Requests entries with `ask`. If the reply holds a part of an entry, requests the remaining parts.
  * Returns the last reply and the whole entries, or null if a reply is missing or the parts do not
- * belong together. The first request has no `offset`, because older releases reject that field.
+ * belong together.
  */
 export async function requestWholeEntries<Reply extends JsonEntriesReply>(
   ask: (continuation: { readonly offset?: number }) => Promise<Reply | null>,

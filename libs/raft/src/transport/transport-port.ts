@@ -38,13 +38,8 @@ export interface SenderMembershipCheckOptions {
  * handler came from a member of this cluster and was addressed to this node.
  */
 export interface Transport {
-  /** Maximum payload of one frame, in bytes. It can change while the node runs. */
+  /** Maximum payload of one frame, in bytes. */
   readonly frameBytesMax: number;
-  /**
-   * Maximum payload of a frame that the transport sends in several parts, if it can do so. Entries
-   * that were accepted under a higher `frameBytesMax` are replicated in such frames.
-   */
-  readonly splitFrameBytesMax?: number;
   listen(handler: FrameHandler): Promise<void>;
   /** Sends a request; `onReply` is called exactly once, within `timeoutMs`. */
   request(to: NodeName, frame: Uint8Array, timeoutMs: number, onReply: ReplyHandler): void;

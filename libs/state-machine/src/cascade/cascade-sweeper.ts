@@ -194,7 +194,7 @@ export class CascadeSweeper {
       stepOf(this.declarationOf(record) as KindDeclaration, pass.verb, record.key),
     ];
     const reason = `the deletion of a record of the kind ${kind} cascades`;
-    const meta = internalMeta('cascade', reason, this.machine.level);
+    const meta = internalMeta('cascade', reason);
     const request = { commandId: newCommandId(), data: { commands }, meta };
     const driven = { partition: this.partition, namespace, command: BATCH_COMMAND_NAME, request };
     try {

@@ -149,7 +149,7 @@ export class KindChangeJob {
   private async *rewrite(kind: KindDefinition): Slices<boolean> {
     const { records, kinds } = this.target.machine;
     const reason = `the kind ${kind.kind} was changed`;
-    const outdated = findRecordsToRewrite(records, kind, this.ports.featureLevel());
+    const outdated = findRecordsToRewrite(records, kind);
     if (!(yield* this.sendForEach(kind, outdated, 'patch', reason))) return false;
     for (const target of otherKindsWithRemainders(kinds.registry, kind)) {
       const stale = findOutdatedRecords(records, target);

@@ -13,7 +13,6 @@ export interface RejectedCommands {
 export interface KindChangePorts {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly driver: Pick<TransactionDriver, 'execute' | 'findMissingTargets'>;
-  featureLevel(): number;
   isGathered(namespace: string): boolean;
   readonly newCommandId: () => string;
   onRejected(rejected: RejectedCommands): void;

@@ -1,4 +1,3 @@
-import { LEVEL_OF } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import {
   convertRecord,
@@ -24,15 +23,13 @@ export interface RecordName {
 export function* findRecordsToRewrite(
   store: RecordStore,
   kind: KindDefinition,
-  featureLevel: number,
 ): Generator<RecordName | null> {
   const { declaration } = kind;
   const withDefaults = createFieldDefaultsApplier(declaration);
-  const storesDefaults = featureLevel >= LEVEL_OF.richDeclarations;
   const isManaged = hasManagedFields(declaration);
   const needsRewrite = (record: StoredRecord): boolean =>
     convertRecord(declaration, record.value) !== record.value ||
-    (storesDefaults && withDefaults(record.value) !== record.value) ||
+    withDefaults(record.value) !== record.value ||
     (isManaged && hasOutdatedManagedFields(store, kind, record)) ||
     store.checkConstraints(record, false) !== null;
   for (const record of store.currentRecords(kind.kind))

@@ -1,4 +1,4 @@
-// From feature level 9, one entry rewrites several records, because an entry costs as much as the
+// One entry rewrites several records, because an entry costs as much as the
 // rewrite that it carries. Readers see each record's change under the name of the kind's patch command,
 // with a command id of its own.
 import type { JsonRecordData } from '@metad/eventsourcing';

@@ -23,7 +23,7 @@ export function managedGrowthOf(registry: KindRegistry, changes: readonly Record
 
 /**
  * Orders the changes of a single command so that its own record comes last, after the parent whose
- * remainders it changes. `metactl diff` of release 0.3 takes the last change as the command's.
+ * remainders it changes. A caller can then take the last change as the command's.
  */
 export function withParentFirst(changes: readonly RecordChange[]): RecordChange[] {
   const isOwn = ({ kind }: RecordChange): boolean => kind === changes[0]?.kind;

@@ -34,9 +34,6 @@ export interface ReaderTableSnapshot {
   readonly closed?: readonly string[];
 }
 
-export const readerLimitsAt = (level: number): RegistrationLimits =>
-  level >= LEVEL_OF.readersPerName ? READER_LIMITS : READER_LIMITS.atLevel8;
-
 /**
  * The replicated registrations of named readers and read models. They are not records and cause no events, so
  * watches, lists, exports, quotas and the history never see them.
@@ -67,8 +64,13 @@ export class ReaderTable {
     return this.setOf(address).find(namespace, address);
   }
 
-  hasRoomFor(namespace: string, reader: Reader, level: number): boolean {
-    const limits = isModel(reader) ? READ_MODEL_LIMITS : readerLimitsAt(level);
+  /** `readerLimits` differ from today's only while an entry of feature level 8 is replayed. */
+  hasRoomFor(
+    namespace: string,
+    reader: Reader,
+    readerLimits: RegistrationLimits = READER_LIMITS,
+  ): boolean {
+    const limits = isModel(reader) ? READ_MODEL_LIMITS : readerLimits;
     return this.setOf(reader).hasRoomFor(namespace, reader, limits);
   }
 
@@ -80,6 +82,7 @@ export class ReaderTable {
   apply(payload: ReadersEntryPayload, index: number, age: number, level: number): string[] {
     const { namespace, register = [], lapse = [], remove = [] } = payload;
     const close = level >= LEVEL_OF.closedReaders ? (payload.close ?? []) : [];
+    const limits = level >= LEVEL_OF.readersPerName ? READER_LIMITS : READER_LIMITS.atLevel8;
     this.sinceAge ??= age;
     const matching = (target: Target): Registration[] => {
       const found = this.find(namespace, target);
@@ -91,7 +94,7 @@ export class ReaderTable {
     for (const found of lapse.flatMap(matching))
       if (!found.isLapsed) this.put(namespace, { ...found, version: index, isLapsed: true });
     return register.flatMap((reader) => {
-      if (this.hasClosed(namespace, reader) || !this.hasRoomFor(namespace, reader, level))
+      if (this.hasClosed(namespace, reader) || !this.hasRoomFor(namespace, reader, limits))
         return [];
       this.put(namespace, { ...reader, version: index });
       return [readerKeyOf(reader)];

@@ -1,5 +1,5 @@
 // Builds the origins of changes. Most changes have none, and then nothing is allocated.
-import { LEVEL_OF, type ChangeCause, type ChangeOrigin, type CommandMeta } from '@metad/contract';
+import type { ChangeCause, ChangeOrigin, CommandMeta } from '@metad/contract';
 
 /**
  * The `meta` of a command in the log. Only metad's own commands have a `cause`, because the schema
@@ -12,9 +12,11 @@ interface LoggedMeta extends CommandMeta {
 
 type InternalCause = Extract<ChangeCause, 'cascade' | 'rewrite'>;
 
-/** Returns the `meta` of a command that metad sends by itself at the feature level `level`. */
-export const internalMeta = (cause: InternalCause, reason: string, level: number): LoggedMeta =>
-  level < LEVEL_OF.changeOrigins ? { reason } : { reason, cause };
+/** Returns the `meta` of a command that metad sends by itself. */
+export const internalMeta = (cause: InternalCause, reason: string): LoggedMeta => ({
+  reason,
+  cause,
+});
 
 export const REMAINDER_ORIGIN: ChangeOrigin = { cause: 'remainder' };
 export const EXPIRY_ORIGIN: ChangeOrigin = { cause: 'expiry' };

@@ -14,7 +14,7 @@ type Command = SystemCommandOfType<'NoteBackupVerification'>;
 /** Beyond this number of places, the oldest success is dropped, or else the oldest failure. */
 const placesMax = 16;
 
-export function withBackupVerification(
+function withBackupVerification(
   known: readonly BackupVerification[],
   { place, result }: Omit<Command, 'type'>,
 ): readonly BackupVerification[] {

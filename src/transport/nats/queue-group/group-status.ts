@@ -26,12 +26,12 @@ export const groupStatusSchema = z.object({
   silent: names,
   /** Those silent peers that were listening in the node's group when they last reported. */
   stranded: names,
-  /** The id of the node's nats-server. Release 0.6 sends neither this field nor those below. */
+  /** The id of the node's nats-server. Absent while the node has no connection. */
   brokerId: z.string().max(256).optional(),
   /** The peers that answer the node over a link that is not cut. */
-  reached: names.optional(),
+  reached: names,
   /** True if the node subscribes to the shared subjects, and not only to those of a leader. */
-  isServing: z.boolean().optional(),
+  isServing: z.boolean(),
 });
 
 export type GroupStatus = z.infer<typeof groupStatusSchema>;

@@ -141,7 +141,7 @@ export class QueueGroupAgreement {
     const now = this.ports.clock.monotonic();
     peer.status = newerOf(peer.status, status);
     peer.goneAt = null;
-    if (status.reached?.includes(this.ports.self)) this.ports.links.noteRequest(from, status);
+    if (status.reached.includes(this.ports.self)) this.ports.links.noteRequest(from, status);
     const mayGrant = grantsLease(status, this.ports.self, this.group) && peer.grantedUntil <= now;
     if ((peer.isSilent || mayGrant) && !peer.hasBeenAskedBack) {
       peer.hasBeenAskedBack = true;

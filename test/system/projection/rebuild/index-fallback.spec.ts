@@ -9,7 +9,6 @@ describeWith(missingPgBouncer(), 'a rebuild that cannot index a full table', () 
   let postgres: TestDatabase;
   let bouncer: PgBouncer;
   let node: ProjectedNode;
-  let mayDeferIndexes: boolean;
 
   beforeAll(async () => {
     postgres = await openTestDatabase();
@@ -20,9 +19,7 @@ describeWith(missingPgBouncer(), 'a rebuild that cannot index a full table', () 
     await postgres.close();
   });
   beforeEach(async () => {
-    mayDeferIndexes = true;
-    const override = () => ({ mayDeferIndexes: () => mayDeferIndexes });
-    node = new ProjectedNode({ url: bouncer.url, server: postgres.url, override });
+    node = new ProjectedNode({ url: bouncer.url, server: postgres.url });
     node.work(1, 300);
     await node.settled();
   });
@@ -62,10 +59,5 @@ describeWith(missingPgBouncer(), 'a rebuild that cannot index a full table', () 
     const fault = `PERFORM pg_terminate_backend(pg_backend_pid()) WHERE nextval('attempt') = 1`;
     expect(await rebuildWith(fault)).toEqual([]);
     expect(await node.sql('SELECT FROM attempt WHERE last_value > 1')).toHaveLength(1);
-  });
-
-  it('creates its indexes first while an earlier release could resume the job', async () => {
-    mayDeferIndexes = false;
-    expect(await rebuildWith('PERFORM 1 / 0')).toEqual([]);
   });
 });

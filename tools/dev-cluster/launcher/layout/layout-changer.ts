@@ -2,12 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '@metad/client/wire/system-clock.js';
-import {
-  formatGatheredNamespaces,
-  LEVEL_OF,
-  type Layout,
-  type MemberStatus,
-} from '@metad/contract';
+import { formatGatheredNamespaces, type Layout, type MemberStatus } from '@metad/contract';
 import type { NodeReport } from '@metad/contract/node-report';
 import { CLIENT_CLOCK_AHEAD_MS_MAX } from '@metad/state-machine';
 import { AdminApiBackupSource } from '@metad/backup/create/admin-api-backup-source.js';
@@ -38,7 +33,6 @@ export class LayoutChanger {
   async change(layout: Layout, members: readonly string[]): Promise<void> {
     const { admin, folders } = this;
     try {
-      await this.raiseFeatureLevel();
       this.signal.throwIfAborted();
       await folders.prepare();
       await admin.run('cluster.pause-writes');
@@ -89,20 +83,6 @@ export class LayoutChanger {
     return items
       .filter(({ node }) => this.admin.cluster.names.includes(node))
       .every(({ votes = 0, learns = 0, toVote = 0 }) => votes + learns - toVote > partitions);
-  }
-
-  /** A pause needs the level, and the restore would raise it anyway. */
-  private async raiseFeatureLevel(): Promise<void> {
-    const { featureLevel } = await this.admin.run<{ featureLevel: number }>('cluster.map');
-    if (featureLevel >= LEVEL_OF.pausedWrites) return;
-    const backup = this.folders.unusedPath('backup-before-raise');
-    await this.backUp(backup);
-    const raised = await this.admin.run<{ featureLevel: number }>('cluster.raise');
-    if (raised.featureLevel < LEVEL_OF.pausedWrites)
-      throw new Error(`the nodes' program does not support feature level ${LEVEL_OF.pausedWrites}`);
-    this.onNotice(
-      `raised the feature level from ${featureLevel} to ${raised.featureLevel}; to return to the earlier release, restore ${displayPath(backup)} with it`,
-    );
   }
 
   private async backUp(directory: string): Promise<void> {

@@ -87,7 +87,7 @@ export class LayoutFolders {
     return former;
   }
 
-  unusedPath(name: string): string {
+  private unusedPath(name: string): string {
     for (let number = 1; ; number += 1) {
       const path = join(this.dataDir, `${name}-${number}`);
       if (!existsSync(path)) return path;

@@ -51,7 +51,6 @@ async function runStep(
   const ports: KindChangePorts = {
     clock: partitions.lockClock,
     driver: partitions.transactionDriver,
-    featureLevel: () => partitions.level,
     isGathered: (namespace) => partitions.map.isGathered(namespace),
     newCommandId: randomUUID,
     onRejected: ({ records }) => {

@@ -3,7 +3,7 @@ import { createFrameReader } from './frame-reader.js';
 import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
 
 // A node asks its peers for their delays, in order to compare its own. The reply is sent at once, so
-// its round trip also measures the network. Releases before 0.6 do not reply.
+// its round trip also measures the network.
 
 function startFrame(): ByteWriter {
   const writer = new ByteWriter(16);

@@ -73,11 +73,7 @@ export function decodeRecoveryStatusReply(frame: Uint8Array): ReplicaRecoverySta
   const conf = readConfState(reader);
   const last = { index: asLogIndex(reader.varint()), term: asRaftTerm(reader.varint()) };
   const isDamaged = reader.u8() === 1;
-  // Nodes that run an earlier release do not send `confIndex` and `settledIndex`. The default
-  // `confIndex` makes their configuration count as recent, so that recovery does not ignore it. The
-  // default `settledIndex` of 0 keeps recovery from treating any other configuration as outdated.
-  const isLong = reader.remaining > 0;
-  const confIndex = isLong ? asLogIndex(reader.varint()) : last.index;
-  const settledIndex = asLogIndex(isLong ? reader.varint() : 0);
+  const confIndex = asLogIndex(reader.varint());
+  const settledIndex = asLogIndex(reader.varint());
   return { term: at, conf, confIndex, settledIndex, last, isDamaged };
 }

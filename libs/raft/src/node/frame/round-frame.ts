@@ -51,7 +51,7 @@ export interface NodeHeartbeat {
    */
   readonly gathers: boolean;
   readonly diskSpace: DiskSpace;
-  /** True if the node has no memory for more data. Releases before 0.7 never set it. */
+  /** True if the node has no memory for more data. */
   readonly memoryFull: boolean;
   /** Number of partitions that the node leads. `load` is their total entries per second. */
   readonly leaders: number;
@@ -95,11 +95,9 @@ export interface QuiesceNotice {
 const TAG = { message: 1, quiet: 2, awake: 3, stopped: 4 } as const;
 
 /**
- * The flags of a frame header. Every release ignores the flags that it does not know. A slow node
- * sets both `draining` and `slow`, so that releases before 0.6 give it no leadership either.
- *
- * `variant` makes a distinction that release 0.6 does not need. A standby node is a variant of a slow
- * one, and a faulty node is a variant of a draining one.
+ * The flags of a frame header. Every release ignores the flags that it does not know. `draining` is
+ * set for every node that must get no leadership, and `slow` and `variant` give the reason: a standby
+ * node is a variant of a slow one, and a faulty node is a variant of a draining one.
  */
 const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8, variant: 16, memoryFull: 32 } as const;
 const DISK_FLAG: Readonly<Record<DiskSpace, number>> = { enough: 0, low: 64, exhausted: 128 };

@@ -18,8 +18,7 @@ const hasCommands = (message: Message): message is Extract<Message, { kind: 'app
 /**
  * Tracks the disk space of this node and of its peers, which report theirs in every frame. An entry
  * must be written by the leader and by a quorum, so a partition has as much space as the leader or
- * the best quorum, whichever has less. A node of an older release reports nothing, and counts as
- * having enough space.
+ * the best quorum, whichever has less.
  */
 export class ClusterDiskSpace {
   /** This node's disk space as of the last tick. */

@@ -25,7 +25,7 @@ export class ClusterMemory {
   tick(): void {
     this.fullPeers.length = 0;
     for (const { peer, liveness } of this.peers.all()) {
-      if (liveness.state === 'alive' && liveness.isMemoryFull) this.fullPeers.push(peer);
+      if (liveness.state === 'alive' && liveness.beat?.memoryFull) this.fullPeers.push(peer);
     }
     this.fullPeers.sort();
     if (this.shortages.size > 0) this.shortages.clear();

@@ -263,8 +263,7 @@ export class PeerLink {
     writer.reset();
     writeFrameHeader(writer, this.host.beat(), this.witness);
     const { frameBytesTarget } = this.host;
-    const bytesMax = this.transport.splitFrameBytesMax ?? this.transport.frameBytesMax;
-    this.outbox.fill(writer, frameBytesTarget, bytesMax, contents);
+    this.outbox.fill(writer, frameBytesTarget, this.transport.frameBytesMax, contents);
     return writer.view();
   }
 }

@@ -16,17 +16,11 @@ export class PeerLiveness {
   state: PeerState = 'unknown';
   beat: NodeHeartbeat | null = null;
   ticksSinceHeard = 0;
-  /** Ticks for which the peer's memory counts as full although its heartbeat does not say so. */
-  memoryFullTicks = 0;
 
   constructor(private readonly silenceTicks: number) {}
 
   get isDown(): boolean {
     return this.state === 'silent' || this.state === 'gone';
-  }
-
-  get isMemoryFull(): boolean {
-    return this.beat?.memoryFull === true || this.memoryFullTicks > 0;
   }
 
   heard(beat: NodeHeartbeat): LivenessChange {
@@ -47,7 +41,6 @@ export class PeerLiveness {
 
   tick(): LivenessChange {
     this.ticksSinceHeard += 1;
-    if (this.memoryFullTicks > 0) this.memoryFullTicks -= 1;
     if (this.state !== 'alive' || this.ticksSinceHeard < this.silenceTicks) return 'none';
     this.state = 'silent';
     return 'down';

@@ -31,15 +31,14 @@ export type SnapshotTransferRequest =
     };
 
 /** The receiver's reply in a snapshot transfer: the next chunk that it wants, or a rejection. */
-export interface SnapshotTransferReply {
-  readonly status: 'next' | 'refused';
-  readonly next: number;
-  /**
-   * The number of chunks that the sender may have in flight. Releases up to 0.6 ignore this field
-   * and do not send it. They refuse a request while they handle another, so their limit is 1.
-   */
-  readonly chunksInFlightMax?: number;
-}
+export type SnapshotTransferReply =
+  | { readonly status: 'refused'; readonly next: number }
+  | {
+      readonly status: 'next';
+      readonly next: number;
+      /** The number of chunks that the sender may have in flight. */
+      readonly chunksInFlightMax: number;
+    };
 
 const OPS = ['offer', 'chunk', 'finish'] as const;
 
@@ -100,7 +99,7 @@ export function encodeSnapshotTransferReply(answer: SnapshotTransferReply): Uint
   writer.u8(FRAME_VERSION);
   writer.u8(answer.status === 'next' ? 0 : 1);
   writer.varint(answer.next);
-  if (answer.chunksInFlightMax !== undefined) writer.varint(answer.chunksInFlightMax);
+  if (answer.status === 'next') writer.varint(answer.chunksInFlightMax);
   return writer.view();
 }
 
@@ -111,6 +110,6 @@ export function decodeSnapshotTransferReply(frame: Uint8Array): SnapshotTransfer
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const status = reader.u8() === 0 ? 'next' : 'refused';
   const next = reader.varint();
-  if (reader.remaining === 0) return { status, next };
+  if (status === 'refused') return { status, next };
   return { status, next, chunksInFlightMax: reader.varint() };
 }

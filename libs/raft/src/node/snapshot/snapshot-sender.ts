@@ -97,7 +97,7 @@ export class SnapshotSender {
     if (offered.status !== 'next') return false;
     const chunks = this.readChunks(transfer, offered.next);
     let chunk = offered.next;
-    const replies = this.windows.of(to).pipeline(chunks, offered.chunksInFlightMax ?? 1);
+    const replies = this.windows.of(to).pipeline(chunks, offered.chunksInFlightMax);
     for await (const reply of replies) {
       if (reply.status !== 'next' || reply.next <= chunk) return false;
       chunk += 1;

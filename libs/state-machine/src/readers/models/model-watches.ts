@@ -94,13 +94,10 @@ export class ModelWatches {
   }
 }
 
-/**
- * The instances share their state. If only some of them fail, the others keep the model going. An
- * instance of 0.9 reports no gap, and cannot resume.
- */
+/** The instances share their state. If only some of them fail, the others keep the model going. */
 function rankOf(condition: ReadModelCondition | null): number {
   if (condition === null) return 0;
-  return (condition.state === 'failing' ? 1 : 3) + (condition.gap === undefined ? 0 : 1);
+  return condition.state === 'failing' ? 1 : 2;
 }
 
 /** Keeps the best answer for each version, and adds up its instances. */

@@ -142,7 +142,6 @@ export class CommandSequencer {
     const dueAt = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs;
     const waits = [...byPartition].map(async ([partition, commandIds]) => {
       const outcomes = { namespace, commandIds, awaitsArrival, isPausedRead };
-      // The field `after` also exists at level 9, where a new leader of this partition may not know the call.
       const areDone = await (partition === driven.partition
         ? this.partLeader.awaitOutcomes(partition, outcomes)
         : this.leaderCaller.callOnce(partition, dueAt, (leader) =>
