@@ -4,14 +4,10 @@ import type { JoinHandshake } from '@metad/raft';
 import type { ClusterClock } from '../common/cluster-clock.js';
 import { LocalNodeInfo } from '../common/local-node-info.js';
 import { CLOCK } from '../common/tokens.js';
-import {
-  FeatureLevelRaiser,
-  type LevelObstacleReport,
-} from '../consensus/feature-level/feature-level-raiser.js';
+import { FeatureLevelRaiser } from '../consensus/feature-level/feature-level-raiser.js';
 import { RulesAgreement } from '../consensus/rules/rules-agreement.js';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
 import { PeerHandshake } from '../consensus/joining/peer-handshake.js';
-import { ProjectionService } from '../projection/projection.service.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
@@ -28,7 +24,6 @@ const helloBody = z.looseObject({
   incarnation: z.string().max(64).nullable().default(null),
   former: z.array(z.string()).max(64).default([]),
 });
-const obstacleBody = z.strictObject({ featureLevel: z.int().min(1) });
 const rulesBody = z.strictObject({
   node: name,
   zone: name.nullable(),
@@ -49,7 +44,6 @@ export class NodeOperations {
     private readonly rulesAgreement: RulesAgreement,
     private readonly setupRevision: SetupRevisionTracker,
     @Inject(CLOCK) private readonly clock: ClusterClock,
-    @Inject(ProjectionService) private readonly projections: ProjectionService | null,
   ) {}
 
   /**
@@ -66,12 +60,6 @@ export class NodeOperations {
   describe(): object {
     const setup = this.setupRevision.compare();
     return { ...this.nodeInfo, ...this.levels.own(), ...(setup && { setup }) };
-  }
-
-  /** Tells the leader of the system partition whether this node could work at a feature level. */
-  @ReadOnlyAdminOperation('node.obstacle', obstacleBody)
-  async obstacle({ featureLevel }: z.infer<typeof obstacleBody>): Promise<LevelObstacleReport> {
-    return { obstacle: (await this.projections?.findLevelObstacle(featureLevel)) ?? null };
   }
 
   /** Returns the wall-clock time of this node. */

@@ -2,11 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { accept, hashContent, recordHash } from '@metad/eventsourcing';
 import { buildCustomKind } from '@metad/kinds/typescript';
-import {
-  BUILT_IN_KINDS,
-  KindRegistry,
-  validateCommand,
-} from '@metad/kinds/rules';
+import { BUILT_IN_KINDS, KindRegistry, validateCommand } from '@metad/kinds/rules';
 import { checkRecordBytesPerCommand } from './checks/work.js';
 import { StateMachineHarness } from './testing/state-machine-harness.js';
 

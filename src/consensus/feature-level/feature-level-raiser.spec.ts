@@ -13,8 +13,6 @@ const hour = 3_600_000;
 let raises: FeatureLevelRaiser;
 /** By node, the highest feature level that its binary supports, or null while it does not reply. */
 let known: Record<string, number | null>;
-/** By node, what prevents it from working at the next level. */
-let obstacles: Record<string, string>;
 let featureLevel: number;
 let backedUpUntil: number;
 let isLeader: boolean;
@@ -24,7 +22,6 @@ let next: () => void;
 
 beforeEach(() => {
   known = { n1: 11, n2: 11, n3: 11 };
-  obstacles = {};
   backedUpUntil = 0;
   [featureLevel, isLeader, time, proposed] = [10, true, 0, []];
   const members = Object.keys(known).map((node) => ({ node }));
@@ -39,8 +36,7 @@ beforeEach(() => {
     },
   };
   const peers = {
-    askOrNull: async (node: string, _noun: string, action: string) => {
-      if (action === 'obstacle') return { obstacle: obstacles[node] ?? null };
+    askOrNull: async (node: string) => {
       const knownLevel = known[node] ?? null;
       if (knownLevel === null) return null;
       return { version: `0.${knownLevel}.0`, knownLevel, featureLevel };
@@ -80,14 +76,6 @@ describe('the feature level', () => {
       details: { rule: 'members-know-level', featureLevel: 11, unaware: ['n2'], silent: ['n3'] },
     });
   });
-
-  it('is not raised while a member reports an obstacle', async () => {
-    obstacles = { n2: 'the role owns no views' };
-    await expect(raises.raise(true)).rejects.toMatchObject({
-      message: expect.stringContaining('on n2, the role owns no views'),
-      details: { rule: 'schema-supports-level', nodes: ['n2'] },
-    });
-  });
 });
 
 describe('a cluster that raises its feature level automatically', () => {
@@ -111,13 +99,6 @@ describe('a cluster that raises its feature level automatically', () => {
     backedUpUntil = time - 25 * hour;
     expect(await pass(0)).toBe(10);
     backedUpUntil = time - 23 * hour;
-    expect(await pass(0)).toBe(11);
-  });
-
-  it('waits until no member reports an obstacle', async () => {
-    obstacles = { n3: 'the role owns no views' };
-    expect([await pass(1), await pass(30)]).toEqual([10, 10]);
-    obstacles = {};
     expect(await pass(0)).toBe(11);
   });
 

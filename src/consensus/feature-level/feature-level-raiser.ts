@@ -19,8 +19,6 @@ import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 
 const roundMs = 60_000;
 const askMs = 1_000;
-/** A member asks its database for the obstacles to a feature level. */
-const askObstacleMs = 2_000;
 /** How long all members must have supported a feature level before it is raised automatically. */
 const knownMsMin = 24 * 3_600_000;
 
@@ -39,12 +37,6 @@ export interface NodeVersionReport {
   readonly lowestLevel?: number;
   /** The cluster's active feature level as the node knows it, or null until the node has joined. */
   readonly featureLevel: number | null;
-}
-
-/** The reply to `node.obstacle`. */
-export interface LevelObstacleReport {
-  /** What an operator must change before the node can work at the feature level, or null. */
-  readonly obstacle: string | null;
 }
 
 interface AskedMember {
@@ -158,7 +150,6 @@ export class FeatureLevelRaiser implements BackgroundTask {
     invariant(before !== undefined, 'the leader of partition 0 knows its cluster');
     if (level <= before) return { outcome: 'unchanged', before, featureLevel: before, brings: [] };
     mustAllKnow(level, members);
-    await this.requireNoObstacle(level, members);
     if (!dryRun) {
       const command = { type: 'RaiseFeatureLevel', level, knownBy: `metad ${version}` } as const;
       const result = await consensus.proposeSystem(
@@ -172,29 +163,6 @@ export class FeatureLevelRaiser implements BackgroundTask {
     }
     const brings = machines.system.levels.slice(before, level);
     return { outcome: 'raised', before, featureLevel: level, brings };
-  }
-
-  /** Throws RULE_VIOLATED if a member's tables could not follow the log at the new level. */
-  private async requireNoObstacle(level: number, members: readonly AskedMember[]): Promise<void> {
-    const asked = members.map(async ({ node }) => {
-      const reply = await this.peers.askOrNull<LevelObstacleReport>(
-        node,
-        'node',
-        'obstacle',
-        { featureLevel: level },
-        askObstacleMs,
-      );
-      return reply?.obstacle ? [{ node, obstacle: reply.obstacle }] : [];
-    });
-    const found = (await Promise.all(asked)).flat();
-    if (!found[0]) return;
-    const nodes = found.map(({ node }) => node);
-    const message = `cannot raise the feature level to ${level}: on ${nodes.join(', ')}, ${found[0].obstacle}`;
-    throw new MetadError('RULE_VIOLATED', message, {
-      rule: 'schema-supports-level',
-      featureLevel: level,
-      nodes,
-    });
   }
 
   private askAll(): Promise<readonly AskedMember[]> {

@@ -208,8 +208,6 @@ it("names the owner's script if the role owns no views, and continues after it",
   const url = Object.assign(new URL(postgres.url), { username: 'metad_node', password: 'secret' });
   await begin({ url: url.href, schema: options.schema });
   const hint = expect.stringContaining('`metad schema print --upgrade --level 10`');
-  expect(await node.projections.findLevelObstacle(9)).toBeNull();
-  expect(await node.projections.findLevelObstacle(10)).toEqual(hint);
   level = 10;
   expect(await eventually('a warning', () => node.status('history').viewWait)).toEqual(hint);
   append(moved());
@@ -229,7 +227,6 @@ it("names the owner's script if the role owns no views, and continues after it",
   await expect(upgrade(revised)).rejects.toThrow('has another declaration');
   await upgrade(allDefinitions());
   await upgrade(allDefinitions());
-  expect(await node.projections.findLevelObstacle(10)).toBeNull();
   await node.proven();
   expect(node.status('history').viewWait).toBeUndefined();
   expect((await historyOf())[1]).toMatchObject(origin);

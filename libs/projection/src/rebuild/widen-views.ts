@@ -64,21 +64,3 @@ export async function widenViews(database: SqlDatabase, version: ProjectionVersi
     throw Object.assign(error as Error, { message: version.wideningFailure });
   }
 }
-
-/** Returns which privilege `widenViews` would lack, or null. It reads only catalogs, and locks no view. */
-export async function findWideningObstacle(
-  session: SqlSession,
-  definition: ProjectionDefinition,
-): Promise<string | null> {
-  const narrow = await listNarrowTables(session, definition);
-  if (narrow.length === 0) return null;
-  const further = narrow.flatMap(({ furtherViews = [] }) => furtherViews);
-  const { rows } = await session.run({
-    text: `SELECT FROM (
-        SELECT relowner AS owner FROM unnest($1::text[]) name JOIN pg_class ON oid = to_regclass(name)
-        UNION SELECT proowner FROM unnest($2::text[]) name JOIN pg_proc ON oid = to_regprocedure(name)
-      ) owners WHERE NOT (pg_has_role(owner, 'USAGE') AND has_schema_privilege(current_schema(), 'CREATE'))`,
-    values: [narrow.flatMap(viewNamesOf), further.flatMap((view) => view.function ?? [])],
-  });
-  return rows.length > 0 ? describeMissingPrivilege(narrow) : null;
-}
