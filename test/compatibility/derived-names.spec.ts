@@ -3,7 +3,7 @@ import { machine, partitionWith, reservation, workload } from '@metad/state-mach
 import {
   isRemovedColumn,
   keepRemovedColumns,
-} from '../../libs/projection/src/table/view-columns.js';
+} from '../../libs/projection/src/views/view-columns.js';
 import { KnownKinds } from '../../src/consensus/state/known-kinds.js';
 import { listProjectionDefinitions } from '../../src/projection/projection-definition-provider.js';
 import { CASCADING_KINDS } from './level-5-scenarios.js';

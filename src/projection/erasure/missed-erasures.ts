@@ -9,6 +9,7 @@ import {
   type ProjectionJobThrottle,
   type ProjectionVersion,
   type VerificationReport,
+  listVersionsBehind,
 } from '@metad/projection';
 import { hashErasureScope, type RememberedErasure } from '@metad/state-machine';
 import { incarnationsSharing } from '../history/forked-incarnation.js';
@@ -21,7 +22,6 @@ import {
 } from '../history/former-layouts.js';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
 import { endRetainedHistory, RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
-import { listVersionsBehind } from './stored-versions.js';
 import { findHistoryTables, findRetainedHistory, pageRangesOf } from './unversioned-copies.js';
 
 /*

@@ -8,13 +8,13 @@ import {
   receiveRecords,
   type ProjectionVersion,
   type Row,
+  HistoryVacuum,
 } from '@metad/projection';
 import { PositionCompacted } from '../../events/event-source.js';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
 import type { ProjectionJobRunner } from '../jobs/projection-job-runner.js';
 import { trimRetainedHistory } from '../jobs/retained-history.js';
 import type { Lineage } from './former-layouts.js';
-import { HistoryVacuum } from './history-vacuum.js';
 import { publishSnapshotHorizon } from './snapshot-horizon.js';
 
 interface HistoryRetentionDependencies

@@ -24,7 +24,7 @@ import type { ProjectionVersion } from './projection-version.js';
 import { RejectedRows } from './rejected-rows.js';
 import { isDatabaseOutage } from '../postgres/database-outage.js';
 import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
-import { widenViews } from '../rebuild/widen-views.js';
+import { widenViews } from '../views/widen-views.js';
 import { SharedCursors } from '../shared/shared-cursors.js';
 import { InterruptibleSleep } from './interruptible-sleep.js';
 import type { Watermark } from './watermark.js';

@@ -4,7 +4,7 @@ import { classifySqlError, runTogether, type SqlSession } from '../postgres/sql-
 import { describeFailure } from '../processor/delivery.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import { tableName, type ProjectionTableDefinition } from '../table/table-shape.js';
-import { withSavepoint } from '../table/table-view.js';
+import { withSavepoint } from '../views/table-view.js';
 import { IndexBuildFailed, type DeferredIndexes } from './deferred-indexes.js';
 import {
   dropIndexSql,

@@ -12,8 +12,8 @@ import { ProjectionVersion, type ProjectionStopReason } from '../processor/proje
 import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { statisticsTargetStatements } from '../table/table-statistics.js';
-import { readViewColumns, viewHasAllColumns } from '../table/view-columns.js';
-import { dropViewFeedSql, hasViewFeed, startViewFeed } from '../table/view-feed.js';
+import { readViewColumns, viewHasAllColumns } from '../views/view-columns.js';
+import { dropViewFeedSql, hasViewFeed, startViewFeed } from '../views/view-feed.js';
 import {
   createOrReplaceView,
   extendView,
@@ -21,9 +21,9 @@ import {
   replacePointInTimeFunction,
   viewSubstituteSql,
   withSavepoint,
-} from '../table/table-view.js';
+} from '../views/table-view.js';
 import { tableName, type Column, type ProjectionTableDefinition } from '../table/table-shape.js';
-import { listTablesAsShown } from '../table/wide-views.js';
+import { listTablesAsShown } from '../views/wide-views.js';
 import { ProjectionJobEntity } from './projection-job.entity.js';
 import {
   ProjectionVersionEntity,

@@ -1,4 +1,4 @@
-// @covers libs/projection/src/rebuild libs/projection/src/table
+// @covers libs/projection/src/rebuild libs/projection/src/table libs/projection/src/views
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { findViewDefects } from '@metad/projection';

@@ -7,9 +7,9 @@ import {
 } from '../postgres/sql-database.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import type { ProjectionTableDefinition } from '../table/table-shape.js';
-import { createOrReplaceView } from '../table/table-view.js';
-import { hasWideViews, viewNamesOf, withWideViews } from '../table/wide-views.js';
-import { liveProjectionVersions, SCHEMA_LOCK_TIMEOUT } from './version-catalog.js';
+import { createOrReplaceView } from './table-view.js';
+import { hasWideViews, viewNamesOf, withWideViews } from './wide-views.js';
+import { liveProjectionVersions, SCHEMA_LOCK_TIMEOUT } from '../rebuild/version-catalog.js';
 
 /** Keeps a rebuild from redirecting the views meanwhile. It blocks neither readers nor writers of rows. */
 export const LOCK_VERSION_CATALOG = 'LOCK TABLE projection_version IN SHARE ROW EXCLUSIVE MODE';

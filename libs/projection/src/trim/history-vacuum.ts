@@ -1,10 +1,7 @@
 import type { Clock } from '@metad/foundation';
-import {
-  quoteIdentifier,
-  sqlStateOf,
-  type ProjectionVersion,
-  type SqlDatabase,
-} from '@metad/projection';
+import { sqlStateOf, type SqlDatabase } from '../postgres/sql-database.js';
+import type { ProjectionVersion } from '../processor/projection-version.js';
+import { quoteIdentifier } from '../table/statements.js';
 
 /** The share of dead rows at which a trimmed table is vacuumed. PostgreSQL's default is 0.2. */
 const deadShare = 0.05;

@@ -1,10 +1,8 @@
 import { parseJson, type PartitionId } from '@metad/foundation';
-import {
-  isHistoryTable,
-  type ProjectionTableDefinition,
-  type ProjectionVersionEntity,
-  type SqlSession,
-} from '@metad/projection';
+import type { SqlSession } from '../postgres/sql-database.js';
+import type { ProjectionVersionEntity } from '../rebuild/projection-version.entity.js';
+import type { ProjectionTableDefinition } from '../table/table-shape.js';
+import { isHistoryTable } from './history-rows.js';
 
 /** A version of a projection's tables that has not reached a given log index. */
 export interface VersionBehind {

@@ -16,11 +16,11 @@ import {
   type FurtherView,
   type ProjectionTableDefinition,
 } from '../table/table-shape.js';
-import { isRemovedColumn, readViewColumns } from '../table/view-columns.js';
-import { hasViewFeed } from '../table/view-feed.js';
-import { pointInTimeSignature, replaceFurtherView, viewSelectSql } from '../table/table-view.js';
-import { listTablesAsShown } from '../table/wide-views.js';
-import { hasOtherDeclaration, ignoreAccessRuleViolation } from './version-catalog.js';
+import { isRemovedColumn, readViewColumns } from './view-columns.js';
+import { hasViewFeed } from './view-feed.js';
+import { pointInTimeSignature, replaceFurtherView, viewSelectSql } from './table-view.js';
+import { listTablesAsShown } from './wide-views.js';
+import { hasOtherDeclaration, ignoreAccessRuleViolation } from '../rebuild/version-catalog.js';
 
 /** How long a check or a repair waits for a table or a view that another session has locked. */
 const lockMs = 250;

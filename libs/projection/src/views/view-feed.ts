@@ -8,9 +8,9 @@
  */
 import { parseJson } from '@metad/foundation';
 import { runTogether, type SqlSession } from '../postgres/sql-database.js';
-import { quoteIdentifier } from './statements.js';
-import { PARTITION_COLUMN } from './table-definition.js';
-import { hasColumn, tableName, type ProjectionTableDefinition } from './table-shape.js';
+import { quoteIdentifier } from '../table/statements.js';
+import { PARTITION_COLUMN } from '../table/table-definition.js';
+import { hasColumn, tableName, type ProjectionTableDefinition } from '../table/table-shape.js';
 import { isRemovedColumn, readViewColumns } from './view-columns.js';
 
 type Named = Pick<ProjectionTableDefinition, 'name'>;

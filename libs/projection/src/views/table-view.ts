@@ -1,7 +1,7 @@
 import { runTogether, sqlStateOf, type SqlSession } from '../postgres/sql-database.js';
 import { pointInTimeSqlFunctionName, createPointInTimeFunctionSql } from './as-of-function.js';
-import { PARTITION_COLUMN, sqlTypeOf } from './table-definition.js';
-import { quoteIdentifier } from './statements.js';
+import { PARTITION_COLUMN, sqlTypeOf } from '../table/table-definition.js';
+import { quoteIdentifier } from '../table/statements.js';
 import {
   derivedColumnSql,
   hasColumn,
@@ -9,7 +9,7 @@ import {
   type Column,
   type FurtherView,
   type ProjectionTableDefinition,
-} from './table-shape.js';
+} from '../table/table-shape.js';
 import {
   isRemovedColumn,
   keepRemovedColumns,

@@ -1,5 +1,5 @@
-import { quoteIdentifier } from './statements.js';
-import type { ProjectionTableDefinition } from './table-shape.js';
+import { quoteIdentifier } from '../table/statements.js';
+import type { ProjectionTableDefinition } from '../table/table-shape.js';
 
 /**
  * Returns the name of the SQL function, such as `resource_as_of`, that shows a view's past rows.

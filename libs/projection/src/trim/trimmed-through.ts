@@ -1,5 +1,5 @@
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
-import type { SqlSession } from '@metad/projection';
+import type { SqlSession } from '../postgres/sql-database.js';
 
 /**
  * Returns the log index up to which no version of the history table holds a change of a partition.

@@ -1,14 +1,14 @@
 // Decides which columns a table's view has. PostgreSQL can append a column to a view or rename one,
 // but to remove or retype one it must drop the view, which any dependent object prevents.
 import type { SqlSession } from '../postgres/sql-database.js';
-import { quoteIdentifier } from './statements.js';
-import { PARTITION_COLUMN, sqlTypeOf } from './table-definition.js';
+import { quoteIdentifier } from '../table/statements.js';
+import { PARTITION_COLUMN, sqlTypeOf } from '../table/table-definition.js';
 import {
   hasColumn,
   type Column,
   type ColumnType,
   type ProjectionTableDefinition,
-} from './table-shape.js';
+} from '../table/table-shape.js';
 
 /** The comment by which a removed column is recognized. Views in existing databases have this text. */
 const REMOVED_COMMENT = 'No longer declared; kept for the queries and objects that use this view';

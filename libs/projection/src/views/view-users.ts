@@ -1,6 +1,6 @@
 // Finds the sessions that block a schema change, and the users' views that the change affects.
 import type { SqlSession } from '../postgres/sql-database.js';
-import { quoteIdentifier } from './statements.js';
+import { quoteIdentifier } from '../table/statements.js';
 
 /** Maximum number of transactions or views that are returned for one view. */
 const usersMax = 20;

@@ -5,8 +5,8 @@
  */
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import type { SqlSession } from '../postgres/sql-database.js';
-import { quoteIdentifier } from './statements.js';
-import type { ProjectionTableDefinition } from './table-shape.js';
+import { quoteIdentifier } from '../table/statements.js';
+import type { ProjectionTableDefinition } from '../table/table-shape.js';
 
 export const viewNamesOf = (table: ProjectionTableDefinition): readonly string[] =>
   [table, ...(table.furtherViews ?? [])].map(({ name }) => quoteIdentifier(name));
