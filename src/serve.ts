@@ -1,4 +1,4 @@
-import type { UntypedCustomProjection, CustomKindWithRules } from '@metad/kinds/typescript';
+import type { UntypedCustomProjection, TypeScriptKind } from '@metad/kinds/typescript';
 import { repairJsonParse } from '@metad/foundation';
 import type { ApplicationNestComponents } from './common/extensions.js';
 import { handleSighup } from '@metad/settings/sighup.js';
@@ -6,7 +6,7 @@ import { keepSemiSpaceSmall } from './limits/memory/semi-space.js';
 
 export interface ServeOptions extends Partial<ApplicationNestComponents> {
   /** The application's custom kinds, optionally with rules written in code. */
-  readonly kinds?: readonly CustomKindWithRules[];
+  readonly kinds?: readonly TypeScriptKind[];
   /**
    * Set to false to leave out the built-in kinds: tenants, resources, instances, shard maps and
    * routing tables.

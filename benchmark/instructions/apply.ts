@@ -1,7 +1,7 @@
 // Applies the log entries of a load as a follower does. The deduplication table discards full
 // results, but is not yet so full that it evicts commands. Snapshots are not included.
 import { asLogIndex, asLogTime, asPartitionId, asRaftTerm } from '@metad/foundation';
-import { BUILT_IN_KINDS, diffDynamicKinds } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS, diffAppliedKinds } from '@metad/kinds/rules';
 import type { Entry } from '@metad/raft';
 import {
   decideKindCommand,
@@ -67,7 +67,7 @@ function append(replica: Replica, bytes: Uint8Array): Operation {
 function declareKind(written: Record<string, unknown>): void {
   const before = (replicas[0] as Replica).machine.kinds;
   const after = decideKindCommand(before, { type: 'ApplyKind', written });
-  const data = encodeJsonLogEntry('kinds', stampAt(0), diffDynamicKinds(before, after));
+  const data = encodeJsonLogEntry('kinds', stampAt(0), diffAppliedKinds(before, after));
   for (const replica of replicas) replica.machine.apply(append(replica, data).entry, undefined);
 }
 

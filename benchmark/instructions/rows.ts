@@ -8,7 +8,7 @@ import { runInNewContext } from 'node:vm';
 import { crc32 } from 'node:zlib';
 import { EventBus } from '@nestjs/cqrs';
 import { asLogIndex, asLogTime, asRaftTerm, type PartitionId } from '@metad/foundation';
-import { createDynamicKindProjectionClass, LockProjection } from '@metad/kinds/projections';
+import { createAppliedKindProjectionClass, LockProjection } from '@metad/kinds/projections';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import {
   getProjectionDefinition,
@@ -38,7 +38,7 @@ const log = new AppliedPuts(PREPARED_OPERATIONS);
 // The bus needs its collaborators only for sagas and for the handlers of an application.
 const eventBus = new EventBus(null as never, null as never, null as never);
 new OrderedEventPublisher(eventBus, null as never);
-const itemProjection = createDynamicKindProjectionClass(
+const itemProjection = createAppliedKindProjectionClass(
   parseKindDeclaration(declarations.item, []),
 );
 const definitions = [...BUILT_IN_PROJECTIONS, LockProjection, itemProjection].map((type) =>

@@ -42,7 +42,7 @@ const checkBody = z.strictObject({
   partitions: z.array(z.int().min(1)),
 });
 
-/** Lists the kinds, and applies and removes dynamic kinds. */
+/** Lists the kinds, and applies and removes applied kinds. */
 @Injectable()
 export class KindOperations {
   constructor(

@@ -30,7 +30,7 @@ describe('the available queries', () => {
     ['CountBy', { kind: 'gpu-pool', field: 'size' }],
     ['GetGpuPool', { region: 'eu', pool: 'a' }],
     ['ListGpuPools', { region: 'eu', size: '8', state: 'ready', label: 'a=b', owner: 'me' }],
-  ])('include those of a dynamic kind: %s %j', (name, params) => {
+  ])('include those of an applied kind: %s %j', (name, params) => {
     const isGood = (catalog = before) => catalog.find(name)?.params.safeParse(params).success;
     expect([isGood(), isGood(queryCatalogOf(known.now))]).toEqual([
       name.includes('Gpu') ? undefined : false,
@@ -46,7 +46,7 @@ describe('the outcome of a command', () => {
   });
 });
 
-describe('a query about a dynamic kind', () => {
+describe('a query about an applied kind', () => {
   const asked: string[] = [];
   const lookup = {
     map: spreadMap((key) => {

@@ -61,7 +61,7 @@ describe('a watch that was open when a kind was applied', () => {
   });
 });
 
-describe('a watch of a dynamic kind', () => {
+describe('a watch of an applied kind', () => {
   it('can be filtered by any field of the kind', async () => {
     applyTestKind(node.kinds, GPU_POOL_TEST_KIND);
     const value = { region: 'eu', size: 8, state: 'ready', labels: { tier: 'hot' } };

@@ -183,7 +183,7 @@ function recordsSet(send: Send): void {
 }
 
 /**
- * Creates and changes a dynamic kind, attempts an invalid change, and adds and removes another
+ * Creates and changes an applied kind, attempts an invalid change, and adds and removes another
  * kind.
  */
 function ownKinds(log: StateMachineHarness, send: Send): void {

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
 import { sha256Hex } from '@metad/eventsourcing';
-import { diffDynamicKinds } from '@metad/kinds/rules';
+import { diffAppliedKinds } from '@metad/kinds/rules';
 import { encodeJsonLogEntry } from '@metad/state-machine';
 import { machine, partitionWith, reservation, workload } from '@metad/state-machine/testing';
 import { readGoldenJson } from './released-files.js';
@@ -12,7 +12,7 @@ import { readGoldenJson } from './released-files.js';
 
 function fragmentsOf(...declarations) {
   const { kinds } = partitionWith(...declarations).machine;
-  const json = JSON.stringify(diffDynamicKinds({ generation: 0, applied: [] }, kinds));
+  const json = JSON.stringify(diffAppliedKinds({ generation: 0, applied: [] }, kinds));
   const length = Math.ceil(json.length / 3);
   return [0, 1, 2].map((at) => ({
     generation: kinds.generation,

@@ -2,7 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import { expect } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
 import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
-import { diffDynamicKinds } from '@metad/kinds/rules';
+import { diffAppliedKinds } from '@metad/kinds/rules';
 import {
   CascadeSweeper,
   decideKindCommand,
@@ -176,7 +176,7 @@ export class RecordingCluster extends TransactingCluster {
 
   private async changeKinds(command, midway?: () => Promise<void>) {
     const { kinds } = this;
-    const step = diffDynamicKinds(kinds, decideKindCommand(kinds, command, this.featureLevel));
+    const step = diffAppliedKinds(kinds, decideKindCommand(kinds, command, this.featureLevel));
     this.append(0, 'system', { type: 'ChangeKinds', from: kinds.generation, step });
     for (const partition of partitions) {
       this.append(partition, 'kinds', step);

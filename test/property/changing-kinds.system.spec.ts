@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';
 import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
-import { ActiveKinds, BUILT_IN_KINDS, type DynamicKindSet } from '@metad/kinds/rules';
+import { ActiveKinds, BUILT_IN_KINDS, type AppliedKindSet } from '@metad/kinds/rules';
 
 // Partitions load kind declarations on demand, so each may start from a different generation, or
 // from none after a restart. A partition that cannot load them stops on all nodes. Every accepted
@@ -32,7 +32,7 @@ const command = fc.oneof(
  * Applies a kind command and returns the new state, or null if nothing changed. If an earlier
  * change is still pending, completes that change instead.
  */
-function next(now: ActiveKinds, said: object): DynamicKindSet | null {
+function next(now: ActiveKinds, said: object): AppliedKindSet | null {
   const changing = now.applied.find((one) => one.next !== undefined);
   const { kind, generation: begun } = changing ?? {};
   const settle = { type: 'SettleKind', kind, generation: begun, refused: null };
@@ -49,7 +49,7 @@ function next(now: ActiveKinds, said: object): DynamicKindSet | null {
   }
 }
 
-describe('dynamic kinds', () => {
+describe('applied kinds', () => {
   it('load to the same declarations from any earlier generation', () => {
     let changes = 0;
     const property = fc.property(

@@ -183,7 +183,7 @@ const changeOf = (form: WrittenForm) =>
   }));
 type WrittenForm = typeof written extends fc.Arbitrary<infer Form> ? Form : never;
 
-describe('a randomly generated dynamic kind', () => {
+describe('a randomly generated applied kind', () => {
   it('never stops a partition, enforces its declaration, and replays to the same state', async () => {
     let [read, applied, changed] = [0, 0, 0];
     const property = fc.asyncProperty(written, fc.gen(), fc.nat(), async (form, draw, cut) => {

@@ -22,7 +22,7 @@ const referrer = {
   references: [{ kind: 'plan', by: ['node'] }],
 } as const;
 
-/** The benchmark's dynamic kinds, in the format that `metactl kind apply` takes. */
+/** The benchmark's applied kinds, in the format that `metactl kind apply` takes. */
 export const declarations = {
   item: {
     kind: 'item',

@@ -41,7 +41,7 @@ const codeOf = (act: () => void): unknown => {
   return null;
 };
 
-describe('a dynamic kind', () => {
+describe('an applied kind', () => {
   it('is active from its entry on, also after a restore or a replay', async () => {
     const log = new StateMachineHarness(BUILT_IN_KINDS);
     expect(applyResultToError(log.send('PutGpuPool', { ...a100, size: 8 })).code).toBe(
@@ -57,13 +57,13 @@ describe('a dynamic kind', () => {
     expect(log.replay().digest()).toBe(log.machine.digest());
   });
 
-  it('cannot be loaded by a binary that has a custom kind of the same name', () => {
+  it('cannot be loaded by a binary that has a TypeScript kind of the same name', () => {
     const { log } = applied();
     const [entry] = log.entries;
     const brought = buildKindDefinition(parseKindDeclaration(pool, []));
     const other = new StateMachineHarness(new KindRegistry([...BUILT_IN_KINDS.kinds, brought]));
     expect(() => other.commit((entry as { data: Uint8Array }).data)).toThrow(
-      'this server has a custom kind gpu-pool, but the cluster already has a dynamic kind',
+      'this server has a TypeScript kind gpu-pool, but the cluster already has an applied kind',
     );
   });
 

@@ -1,7 +1,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import { invariant, parseJson } from '@metad/foundation';
 import type { LogTime } from '@metad/foundation';
-import { type DynamicKindsDiff } from '@metad/kinds/rules';
+import { type AppliedKindsDiff } from '@metad/kinds/rules';
 import { type CarriedEntry } from './carried/carried-entry.js';
 import type { InheritedAge, LeaderClockReading } from './log-clock.js';
 import { FEATURE_LEVELS, assertFeatureLevelSupported, UnreadableEntry } from './feature-level.js';
@@ -73,8 +73,8 @@ interface Payloads {
   /** A command for the system partition (partition 0). */
   readonly system: SystemCommand;
   readonly digest: StateDigestEntryPayload;
-  /** Payload of a log entry that changes the record types declared at run time (dynamic kinds). */
-  readonly kinds: DynamicKindsDiff;
+  /** Payload of a log entry that changes the record types declared at run time (applied kinds). */
+  readonly kinds: AppliedKindsDiff;
   readonly kindsFragment: KindsFragmentEntryPayload;
   readonly incarnation: RestoreOrRecoveryEntryPayload;
   readonly carried: Omit<CarriedEntry, 'time'>;
@@ -162,7 +162,7 @@ export interface RestoreOrRecoveryEntryPayload {
   readonly keepsReaders?: boolean;
 }
 
-/** A piece of the JSON text of a large `DynamicKindsDiff`. See `kinds-fragments.ts`. */
+/** A piece of the JSON text of a large `AppliedKindsDiff`. See `kinds-fragments.ts`. */
 export interface KindsFragmentEntryPayload {
   readonly generation: number;
   /** Identifies the whole text. Diffs with the same generation can differ, as after a restore. */

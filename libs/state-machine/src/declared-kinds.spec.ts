@@ -242,7 +242,7 @@ describe('a version', () => {
   });
 });
 
-describe('a dynamic kind', () => {
+describe('an applied kind', () => {
   const pool = { region: 'eu', pool: 'a' };
   const written = {
     kind: 'gpu-pool',

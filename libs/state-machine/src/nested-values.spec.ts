@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { accept, hashContent, recordHash } from '@metad/eventsourcing';
-import { buildCustomKind } from '@metad/kinds/typescript';
+import { buildTypeScriptKind } from '@metad/kinds/typescript';
 import { BUILT_IN_KINDS, KindRegistry, validateCommand } from '@metad/kinds/rules';
 import { checkRecordBytesPerCommand } from './checks/work.js';
 import { StateMachineHarness } from './testing/state-machine-harness.js';
@@ -64,7 +64,7 @@ function applied(fields: object = FIELDS, level = 3) {
 }
 
 function compiled(fields, rules?, level = 3) {
-  const registry = new KindRegistry([buildCustomKind({ ...cert(fields), rules }, [])]);
+  const registry = new KindRegistry([buildTypeScriptKind({ ...cert(fields), rules }, [])]);
   return driver(new StateMachineHarness(registry), level);
 }
 

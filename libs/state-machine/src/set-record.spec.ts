@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { validateSetRecordCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
+import { compileKinds, type TypeScriptKind } from '@metad/kinds/typescript';
 import { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
 import { checkNamespaceRecordQuota } from './checks/quota.js';
 import type { ApplyResult } from './outcome.js';
@@ -158,7 +158,7 @@ describe('SetRecord of a shard map', () => {
   });
 });
 
-describe('SetRecord of a dynamic kind', () => {
+describe('SetRecord of an applied kind', () => {
   const written = {
     kind: 'pool',
     about: 'Pools',
@@ -192,7 +192,7 @@ describe('SetRecord of a dynamic kind', () => {
 
 describe('SetRecord of a kind with rules', () => {
   it('calls only the record check of the rules', () => {
-    const even: CustomKindWithRules = {
+    const even: TypeScriptKind = {
       kind: 'pair',
       about: 'Pairs',
       key: ['name'],

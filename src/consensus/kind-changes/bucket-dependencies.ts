@@ -8,7 +8,7 @@ import {
 import { findClosestName } from '@metad/foundation';
 import { fieldAtPath, fieldPaths, secretFieldNames, type KindDeclaration } from '@metad/kinds';
 import { findMatchingKinds, requireMatchingKinds } from '@metad/kinds/queries';
-import type { ActiveKinds, DynamicKindSet } from '@metad/kinds/rules';
+import type { ActiveKinds, AppliedKindSet } from '@metad/kinds/rules';
 
 /** The properties of a record that `fields` may name, unless the kind has a field of that name. */
 const RECORD_PROPERTIES = ['id', 'version', 'createdAt', 'updatedAt', 'owner', 'fence'];
@@ -51,7 +51,7 @@ export function findBucketFieldErrors(
 export function requireBucketsToFit(
   buckets: readonly BucketSettings[],
   before: ActiveKinds,
-  changed: DynamicKindSet,
+  changed: AppliedKindSet,
 ): void {
   if (buckets.length === 0) return;
   const after = before.following(changed);

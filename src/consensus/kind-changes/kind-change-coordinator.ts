@@ -16,8 +16,8 @@ import {
   type KindDeclarationCommand,
 } from '@metad/state-machine';
 import {
-  diffDynamicKinds,
-  type DynamicKind,
+  diffAppliedKinds,
+  type AppliedKind,
   type RecordBlockingKindChange,
   type RejectedKindDeclarationChange,
 } from '@metad/kinds/rules';
@@ -112,7 +112,7 @@ export class KindChangeCoordinator implements BackgroundTask {
         requireBucketsToFit(buckets, now, after);
         this.warnings.delete('kind' in command ? command.kind : String(command.written['kind']));
       }
-      const step = diffDynamicKinds(now, after);
+      const step = diffAppliedKinds(now, after);
       const stamp = createLogEntryHeaderFields(this.clock, featureLevel);
       const change = {
         type: 'ChangeKinds',
@@ -163,7 +163,7 @@ export class KindChangeCoordinator implements BackgroundTask {
     for (const pending of changing) await this.settle(pending);
   }
 
-  private async poll(pending: DynamicKind): Promise<void> {
+  private async poll(pending: AppliedKind): Promise<void> {
     const { kind, generation } = pending;
     const tally = this.tallyOf(pending);
     const led = new Map<NodeName, PartitionId[]>();
@@ -177,7 +177,7 @@ export class KindChangeCoordinator implements BackgroundTask {
     for (const answer of answers) if (answer !== null) tally.add(answer);
   }
 
-  private async settle(pending: DynamicKind): Promise<void> {
+  private async settle(pending: AppliedKind): Promise<void> {
     const { kind, generation } = pending;
     const tally = this.tallyOf(pending);
     const excess = tally.rejection === null ? await this.findExcess(tally) : null;
@@ -222,7 +222,7 @@ export class KindChangeCoordinator implements BackgroundTask {
   }
 
   /** A table stops at the first rewritten record unless it has the columns of the computed fields. */
-  private async awaitsTables(pending: DynamicKind): Promise<boolean> {
+  private async awaitsTables(pending: AppliedKind): Promise<boolean> {
     const { kind, generation } = pending;
     const fields = this.kinds.now.registry.kind(kind)?.next?.declaration.fields ?? {};
     const computes = Object.values(fields).some(({ from }) => from !== undefined);
@@ -242,7 +242,7 @@ export class KindChangeCoordinator implements BackgroundTask {
     return this.peers.askOrNull(leader, 'kind', 'check', question);
   }
 
-  private tallyOf(pending: DynamicKind): KindChangeTally {
+  private tallyOf(pending: AppliedKind): KindChangeTally {
     const { kind, generation } = pending;
     const known = this.tallies.get(kind);
     if (known?.generation === generation) return known;

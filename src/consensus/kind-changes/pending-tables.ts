@@ -1,4 +1,4 @@
-import type { DynamicKind } from '@metad/kinds/rules';
+import type { AppliedKind } from '@metad/kinds/rules';
 import type { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 
 /** The reply to the peer operation `projection.pending-table`. */
@@ -14,7 +14,7 @@ export interface PendingTableStatus {
 export async function arePendingTablesReady(
   peers: Pick<PeerAdminClient, 'askOrNull'>,
   members: readonly string[],
-  { kind, generation }: Pick<DynamicKind, 'kind' | 'generation'>,
+  { kind, generation }: Pick<AppliedKind, 'kind' | 'generation'>,
 ): Promise<boolean> {
   const body = { kind, generation };
   const replies = await Promise.all(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
-import { convertPastRecord, diffDynamicKinds, FIELD_HISTORY_LIMITS } from '@metad/kinds/rules';
+import { convertPastRecord, diffAppliedKinds, FIELD_HISTORY_LIMITS } from '@metad/kinds/rules';
 import { decideKindCommand, encodeJsonLogEntry, SystemStateMachine } from '@metad/state-machine';
 import { KnownKinds } from '../state/known-kinds.js';
 import { FieldHistoryTracer } from './field-history-tracer.js';
@@ -33,7 +33,7 @@ class SystemLog {
   /** Commits a command and all steps of the change that it begins. */
   change(command): this {
     const { now } = this.running;
-    const step = diffDynamicKinds(now, decideKindCommand(now, command, this.level));
+    const step = diffAppliedKinds(now, decideKindCommand(now, command, this.level));
     this.append({ type: 'ChangeKinds', from: now.generation, step });
     const { next, generation } = this.running.now.find('volume') ?? {};
     if (next === undefined) return this;

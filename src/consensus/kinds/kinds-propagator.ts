@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { encodeKindsEntries, kindsBehindError } from '@metad/state-machine';
-import { diffDynamicKinds, type ValidatedCommand } from '@metad/kinds/rules';
+import { diffAppliedKinds, type ValidatedCommand } from '@metad/kinds/rules';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
@@ -47,7 +47,7 @@ export class KindsPropagator {
     const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
     // An earlier step that is still under way may discard the fragments that the partition has.
     const partial = known === undefined ? partialKindsDiff : null;
-    const entries = encodeKindsEntries(stamp, diffDynamicKinds(kinds, now), partial);
+    const entries = encodeKindsEntries(stamp, diffAppliedKinds(kinds, now), partial);
     const applied = Promise.all(entries.map((entry) => this.consensus.propose(partition, entry)));
     const step = { generation: now.generation, applied };
     this.underWay.set(partition, step);

@@ -1,7 +1,7 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import type { DynamicKindSet } from '@metad/kinds/rules';
+import type { AppliedKindSet } from '@metad/kinds/rules';
 import type { SystemState } from '@metad/state-machine';
 import { TRACING_TOKEN } from '../../common/tokens.js';
 import { LocalEntrySource } from '../../events/local-entry-source.js';
@@ -43,7 +43,7 @@ export class StateMachineNotifier implements StateMachineListener, OnModuleInit 
     this.entrySource.restored(partition, index);
   }
 
-  kindsTakenUp(kinds: DynamicKindSet): void {
+  kindsTakenUp(kinds: AppliedKindSet): void {
     this.kinds.learn({ kinds });
   }
 

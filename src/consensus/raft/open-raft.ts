@@ -240,7 +240,7 @@ function isOutsideLeaderZones({ configuration, logger }: OpenRaftOptions): boole
 
 /**
  * Creates the worker thread that replays Raft logs at startup. The thread loads only metad's
- * built-in code, so it is not used if the application defines custom kinds (record types).
+ * built-in code, so it is not used if the application defines TypeScript kinds (record types).
  */
 function replayerOf(
   { configuration, machines }: OpenRaftOptions,

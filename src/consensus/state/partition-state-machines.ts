@@ -10,7 +10,7 @@ import {
   type ReportedMembership,
 } from '@metad/raft';
 import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/typescript';
-import { WorkBudget, type KindRegistry, type DynamicKindSet } from '@metad/kinds/rules';
+import { WorkBudget, type KindRegistry, type AppliedKindSet } from '@metad/kinds/rules';
 import {
   diskIdsOfMembers,
   FEATURE_LEVELS,
@@ -41,7 +41,7 @@ export interface StateMachineListener {
    * the local replica of the system partition has applied the same declarations, so events of the
    * new kinds may arrive first.
    */
-  kindsTakenUp(kinds: DynamicKindSet): void;
+  kindsTakenUp(kinds: AppliedKindSet): void;
 }
 
 /** What applying a command, or a dry run of it, has cost this node. */

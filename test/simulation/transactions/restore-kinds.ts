@@ -1,5 +1,5 @@
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import { BUILT_IN_KINDS, diffDynamicKinds, type DynamicKindSet } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS, diffAppliedKinds, type AppliedKindSet } from '@metad/kinds/rules';
 import {
   encodeJsonLogEntry,
   KindChangeJob,
@@ -14,13 +14,13 @@ import { check, type World } from './world.js';
 /** Chooses the kinds as `metad restore` does, and runs the last step of `user` without faults. */
 export async function restoreKinds(
   world: World,
-  system: DynamicKindSet,
+  system: AppliedKindSet,
   machines: readonly PartitionStateMachine[],
 ) {
   const kinds = await resolveKinds(world, system, machines);
   const user = kinds.applied.find(({ kind }) => kind === 'user');
   for (const machine of machines) {
-    const diff = diffDynamicKinds(machine.kinds, kinds);
+    const diff = diffAppliedKinds(machine.kinds, kinds);
     append(machine, encodeJsonLogEntry('kinds', world.stamp(), diff));
   }
   if (user?.next === undefined) return;
@@ -52,7 +52,7 @@ export async function restoreKinds(
 
 async function resolveKinds(
   world: World,
-  system: DynamicKindSet,
+  system: AppliedKindSet,
   machines: readonly PartitionStateMachine[],
 ) {
   const snapshots = {

@@ -9,9 +9,9 @@ import { keyFieldsOf, partitionKeyOf } from '@metad/kinds';
 import {
   ActiveKinds,
   BUILT_IN_KINDS,
-  diffDynamicKinds,
+  diffAppliedKinds,
   validateCommand,
-  type DynamicKind,
+  type AppliedKind,
 } from '@metad/kinds/rules';
 import {
   decideKindCommand,
@@ -155,14 +155,14 @@ export class SimulatedCluster {
       await this.world.pause(10);
       // The partition may apply another entry first, so the difference is valid for any generation.
       const removed = this.kinds.find('note') === null ? ['note'] : [];
-      const diff = { ...diffDynamicKinds(committed.kinds, this.kinds), removed };
+      const diff = { ...diffAppliedKinds(committed.kinds, this.kinds), removed };
       const entry = encodeJsonLogEntry('kinds', this.world.stamp(), diff);
       await partition.propose(partition.leader, entry).catch(ignoreFault);
     }
   }
 
   /** Runs one step of a change, anew in each term. Returns the records that block the change. */
-  private async runJob(partition: SimulatedPartition, { kind, generation }: DynamicKind) {
+  private async runJob(partition: SimulatedPartition, { kind, generation }: AppliedKind) {
     const { id, committed: machine } = partition;
     const ports = this.world.jobPorts({
       execute: (driven) => this.driverOf(id).execute(driven),

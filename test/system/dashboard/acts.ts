@@ -100,7 +100,7 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       desk.faults.length = 0; // The browser logs every rejected request as an error.
     });
 
-    it('builds the form of a dynamic kind from its declaration and shows errors by field', async () => {
+    it('builds the form of an applied kind from its declaration and shows errors by field', async () => {
       const { desk } = at();
       const page = await desk.show('records/gpu-pool/prod/eu-1%2Fa100');
       await open(page, 'Patch gpu pool');

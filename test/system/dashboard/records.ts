@@ -112,7 +112,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       expect(await page.locator('.record .panel.block').innerText()).toContain('worker-17');
     });
 
-    it('of a dynamic kind can be browsed like any other', async () => {
+    it('of an applied kind can be browsed like any other', async () => {
       const { base, cluster, desk } = at();
       const [about, key] = ['Pools of accelerators', ['region', 'pool']];
       const fields = { size: { type: 'integer' } };

@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ReadConsistencyLevel, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
-import type { DynamicKind, RawKindDeclaration } from '@metad/kinds/rules';
+import { compileKinds, type TypeScriptKind } from '@metad/kinds/typescript';
+import type { AppliedKind, RawKindDeclaration } from '@metad/kinds/rules';
 import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
@@ -12,7 +12,7 @@ import {
   type ProjectedNodeOptions,
 } from '../../fixtures/projection/projected-node.js';
 
-// Adds, changes and removes dynamic kinds while the tables of other kinds are written and read.
+// Adds, changes and removes applied kinds while the tables of other kinds are written and read.
 
 const pool = {
   kind: 'gpu-pool',
@@ -33,10 +33,10 @@ beforeAll(async () => {
 afterAll(() => postgres.close());
 afterEach(() => node.dispose());
 
-/** Sets the dynamic kinds to `applied`, as a new generation from partition 0 would. */
+/** Sets the applied kinds to `applied`, as a new generation from partition 0 would. */
 function apply(...applied: RawKindDeclaration[]): void {
   const generation = kinds.now.generation + 1;
-  const changed = applied.map((written): DynamicKind => {
+  const changed = applied.map((written): AppliedKind => {
     const kind = String(written['kind']);
     const before = kinds.now.find(kind);
     if (before && JSON.stringify(before.written) === JSON.stringify(written)) return before;
@@ -146,7 +146,7 @@ describe('a kind that is applied', () => {
   });
 
   it('also gets a table when it is compiled into the application', async () => {
-    const { registry } = compileKinds([pool as CustomKindWithRules]);
+    const { registry } = compileKinds([pool as TypeScriptKind]);
     kinds = new KnownKinds(registry);
     begin();
     put('a');

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { recordView, builtInViewEntitiesForSchema } from '@metad/client/typeorm';
 import { asCumulativeLeaderTimeMs, asLogIndex, asLogTime, asPartitionId } from '@metad/foundation';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
+import { compileKinds, type TypeScriptKind } from '@metad/kinds/typescript';
 import { DataSource } from 'typeorm';
 import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
@@ -49,7 +49,7 @@ const one = asPartitionId(1);
 
 beforeAll(async () => {
   postgres = await OwnPostgres.start();
-  kinds = new KnownKinds(compileKinds([pool as CustomKindWithRules]).registry);
+  kinds = new KnownKinds(compileKinds([pool as TypeScriptKind]).registry);
   node = new ProjectedNode({ url: postgres.url, kinds, incarnation: 'c7f3' });
   const written = { kind: 'rack', written: rack, generation: 1, since: 1 };
   node.log.append(one, placed('acme', 'eu-1'));

@@ -7,7 +7,7 @@ import { applyTestKind } from '../../../src/consensus/kinds/testing/applied.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
-// Writes every field type of a dynamic kind to SQL and reads it back.
+// Writes every field type of an applied kind to SQL and reads it back.
 const written = {
   kind: 'gpu-pool',
   about: 'Pools of accelerators',
@@ -92,7 +92,7 @@ afterAll(async () => {
 /** A record that was written before the kind had labels and lists. */
 const old = { region: 'eu', pool: 'c', size: 7, state: 'ready' };
 
-describe('the table of a dynamic kind', () => {
+describe('the table of an applied kind', () => {
   it('matches the records when verified', () => node.proven());
 
   it.each([

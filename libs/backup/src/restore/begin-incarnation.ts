@@ -6,7 +6,7 @@ import {
   type SystemCommand,
   type SystemState,
 } from '@metad/state-machine';
-import type { DynamicKindSet } from '@metad/kinds/rules';
+import type { AppliedKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode, NodeWriteAheadLog, SnapshotMeta } from '@metad/raft';
 import { CLOCK_ERROR_MS_MAX } from './incarnation-id.js';
 import { RestoreRefused } from './restore-time.js';
@@ -29,7 +29,7 @@ interface NewIncarnation {
   readonly disks: DiskIdsByNode;
   readonly expected: readonly string[];
   /** The newest record kind declarations found in any restored partition. */
-  readonly kinds: DynamicKindSet;
+  readonly kinds: AppliedKindSet;
   /** Hashes of the record kinds that the application defines in code, keyed by kind name. */
   readonly rules: Readonly<Record<string, string>>;
 }

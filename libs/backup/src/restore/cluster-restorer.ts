@@ -11,7 +11,7 @@ import {
   type LayoutEnd,
   type SystemState,
 } from '@metad/state-machine';
-import type { KindRegistry, DynamicKindSet } from '@metad/kinds/rules';
+import type { KindRegistry, AppliedKindSet } from '@metad/kinds/rules';
 import type { DiskIdsByNode, LogEntryArchive, SnapshotMeta } from '@metad/raft';
 import { type Layout, PartitionMap, type TranscriptBounds } from '@metad/contract';
 import { BackupFault, partitionFault, type BackupManifest } from '../manifest.js';
@@ -234,7 +234,7 @@ export class ClusterRestorer {
   private async changeLayout(
     layout: Layout,
     system: SystemState,
-    kinds: DynamicKindSet,
+    kinds: AppliedKindSet,
   ): Promise<void> {
     const { restored: partitions, moment: restoredUntil, disks, stores, first } = this;
     const { program, layoutChange = {}, onTranscribed, onWarning } = this.options;

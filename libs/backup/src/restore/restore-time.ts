@@ -5,7 +5,7 @@ import {
   type LogTime,
   type PartitionId,
 } from '@metad/foundation';
-import type { DynamicKindsDiff } from '@metad/kinds/rules';
+import type { AppliedKindsDiff } from '@metad/kinds/rules';
 import {
   decodeStateMachineEntry,
   readEntryTime,
@@ -36,7 +36,7 @@ export class RestoreRefused extends Error {
 export interface RestoreCutoff {
   /** Latest entry timestamp to restore, or null for no time limit. */
   readonly moment: LogTime | null;
-  /** Highest generation of the dynamic kinds to restore. Only `retryUntilKindsAgree` sets it. */
+  /** Highest generation of the applied kinds to restore. Only `retryUntilKindsAgree` sets it. */
   readonly generationMax?: number | null;
   /** Entries that must not be restored. Only `retryWithoutOverruledDecisions` sets them. */
   readonly overruled?: readonly EntryReference[];
@@ -84,10 +84,10 @@ export async function checkLayoutUnchangedAfter(
 
 const timeOf = (text: string): LogTime => (parseIsoTime(text) ?? 0) as LogTime;
 
-/** Returns the generation of the dynamic kinds that a log entry sets, or 0 if it sets none. */
+/** Returns the generation of the applied kinds that a log entry sets, or 0 if it sets none. */
 function kindsGenerationOf(data: Uint8Array): number {
   const { type, body } = decodeStateMachineEntry(data, false);
-  if (type === 'kinds') return (parseJson(body) as DynamicKindsDiff).generation;
+  if (type === 'kinds') return (parseJson(body) as AppliedKindsDiff).generation;
   if (type === 'kindsFragment') {
     const { isLast, generation } = parseJson(body) as KindsFragmentEntryPayload;
     return isLast ? generation : 0;

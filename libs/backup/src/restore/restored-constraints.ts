@@ -1,7 +1,7 @@
 import {
   CLAIM_KIND,
   constraintName,
-  type DynamicKind,
+  type AppliedKind,
   type UniqueConstraint,
 } from '@metad/kinds/rules';
 import { claimsOfRecord, type PartitionStateMachine } from '@metad/state-machine';
@@ -9,26 +9,26 @@ import { claimsOfRecord, type PartitionStateMachine } from '@metad/state-machine
 /** What the restored partitions know of one kind. */
 export interface RestoredVersions {
   /** The version that each partition, including partition 0, applied last. */
-  readonly all: readonly DynamicKind[];
+  readonly all: readonly AppliedKind[];
   /** The version in the newest set of kinds, or undefined if that set has removed the kind. */
-  readonly latest: DynamicKind | undefined;
+  readonly latest: AppliedKind | undefined;
   /** The versions of the partitions that have records of the kind. */
-  readonly withRecords: readonly DynamicKind[];
+  readonly withRecords: readonly AppliedKind[];
   /** The generation of the kinds that every user partition has reached. */
   readonly reachedGeneration: number;
 }
 
 interface RestoredConstraints {
-  readonly kind: DynamicKind;
+  readonly kind: AppliedKind;
   /** The constraints of the chosen declaration that the restore has removed. */
   readonly removed: readonly UniqueConstraint[];
 }
 
-export const constraintsOf = ({ written }: DynamicKind): UniqueConstraint[] =>
+export const constraintsOf = ({ written }: AppliedKind): UniqueConstraint[] =>
   ((written['uniqueInNamespace'] ?? []) as (string | string[])[]).map((names) => [names].flat());
 
 /** Returns true if a kind's constraints are changing, or have changed, by the rules of level 5. */
-export const hasSyncedClaims = ({ claiming, releasing, constraintsSince }: DynamicKind): boolean =>
+export const hasSyncedClaims = ({ claiming, releasing, constraintsSince }: AppliedKind): boolean =>
   (claiming ?? releasing ?? constraintsSince) !== undefined;
 
 /**
@@ -47,7 +47,7 @@ export function isInEffectEverywhere(
   );
 }
 
-const newestOf = (versions: readonly DynamicKind[]): DynamicKind =>
+const newestOf = (versions: readonly AppliedKind[]): AppliedKind =>
   versions.reduce((a, b) => (b.generation > a.generation ? b : a));
 
 /** Returns true if each value of a constraint belongs to one record, which holds its claim. */
@@ -76,7 +76,7 @@ export async function hasAllClaims(
  * Returns `chosen` itself if there can be none.
  */
 export function restoreConstraints(
-  chosen: DynamicKind,
+  chosen: AppliedKind,
   { all }: RestoredVersions,
   intact: readonly UniqueConstraint[],
   generation: number,

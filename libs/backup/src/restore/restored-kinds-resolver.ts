@@ -17,8 +17,8 @@ import {
   unknownRemainderErrors,
   usesManagedFields,
   withoutRemovedDefaults,
-  type DynamicKind,
-  type DynamicKindSet,
+  type AppliedKind,
+  type AppliedKindSet,
   type KindDefinition,
   type KindRegistry,
   type UniqueConstraint,
@@ -105,11 +105,11 @@ export async function retryUntilKindsAgree<Result extends { readonly notes: read
 interface Holder {
   readonly partition: PartitionId;
   readonly kinds: ActiveKinds;
-  readonly declared: DynamicKind;
+  readonly declared: AppliedKind;
 }
 
 /**
- * Chooses the dynamic kinds of a restored cluster so that every restored record stays valid.
+ * Chooses the applied kinds of a restored cluster so that every restored record stays valid.
  *
  * A change to a kind spans all partitions, but each log is cut by its own leader's clock, or ends
  * where its surviving copy ends. One partition can therefore have finished a change while another
@@ -128,12 +128,12 @@ interface Holder {
 export class RestoredKindsResolver {
   /** Messages that tell the operator which changes the restore has cancelled. */
   readonly notes: string[] = [];
-  private newest: DynamicKindSet;
+  private newest: AppliedKindSet;
   private readonly holders = new Map<string, Holder[]>();
   private readonly partitions = new Map<PartitionId, ActiveKinds>();
 
   constructor(
-    system: DynamicKindSet,
+    system: AppliedKindSet,
     private readonly builtIn: KindRegistry,
     /** The store to which the restore writes each partition's snapshot. */
     private readonly snapshots: SnapshotStore,
@@ -156,7 +156,7 @@ export class RestoredKindsResolver {
   }
 
   /** Returns the kinds of the restored cluster. Call it after all partitions have been added. */
-  async resolve(): Promise<DynamicKindSet> {
+  async resolve(): Promise<AppliedKindSet> {
     const kinds = await this.withRestoredConstraints(await this.chooseAll());
     if (kinds !== this.newest && !this.hasValidReferences(kinds))
       throw new KindsConflict(this.newest.generation);
@@ -171,9 +171,9 @@ export class RestoredKindsResolver {
     return this.kindSetOf(generation, applied);
   }
 
-  private async withRestoredConstraints(chosen: DynamicKindSet): Promise<DynamicKindSet> {
+  private async withRestoredConstraints(chosen: AppliedKindSet): Promise<AppliedKindSet> {
     const generation = chosen.generation + 1;
-    const applied: DynamicKind[] = [];
+    const applied: AppliedKind[] = [];
     for (const one of chosen.applied) {
       const versions = this.versionsOf(one);
       const unique = restoreConstraints(
@@ -209,13 +209,13 @@ export class RestoredKindsResolver {
     return isSame ? chosen : this.kindSetOf(generation, applied);
   }
 
-  private parse(kinds: DynamicKindSet, name: string): KindDeclaration {
+  private parse(kinds: AppliedKindSet, name: string): KindDeclaration {
     const { registry } = ActiveKinds.only(this.builtIn).following(kinds);
     return (registry.kind(name) as KindDefinition).declaration;
   }
 
   /** Returns the unique constraints of a declaration for which every restored value has its claim. */
-  private async intactConstraintsOf(declared: DynamicKind): Promise<UniqueConstraint[]> {
+  private async intactConstraintsOf(declared: AppliedKind): Promise<UniqueConstraint[]> {
     const versions = this.versionsOf(declared);
     const intact: UniqueConstraint[] = [];
     for (const fields of constraintsOf(declared)) {
@@ -229,12 +229,12 @@ export class RestoredKindsResolver {
   }
 
   /** Returns false if a target kind was reverted to a declaration with a TTL or without a remainder. */
-  private hasValidReferences(kinds: DynamicKindSet): boolean {
+  private hasValidReferences(kinds: AppliedKindSet): boolean {
     const { declarations } = ActiveKinds.only(this.builtIn).following(kinds);
     return declarations.every((one) => referenceTargetErrors(one, declarations).length === 0);
   }
 
-  private versionsOf({ kind, since }: DynamicKind): RestoredVersions {
+  private versionsOf({ kind, since }: AppliedKind): RestoredVersions {
     const partitions = [...this.partitions.values()];
     return {
       all: [this.newest, ...partitions].flatMap(({ applied }) =>
@@ -246,7 +246,7 @@ export class RestoredKindsResolver {
     };
   }
 
-  private kindSetOf(generation: number, applied: readonly DynamicKind[]): DynamicKindSet {
+  private kindSetOf(generation: number, applied: readonly AppliedKind[]): AppliedKindSet {
     const { removedWithoutHistory } = this.newest;
     return { generation, applied, ...(removedWithoutHistory && { removedWithoutHistory }) };
   }
@@ -255,7 +255,7 @@ export class RestoredKindsResolver {
    * Returns the kinds whose last step must be repeated for all records to be up to date.
    * Throws if the chosen declarations, each of which fits by itself, overcommit a record together.
    */
-  private async findKindsToRewrite(chosen: DynamicKindSet): Promise<Set<string>> {
+  private async findKindsToRewrite(chosen: AppliedKindSet): Promise<Set<string>> {
     const names = new Set<string>();
     for (const [partition, before] of this.partitions) {
       const { registry } = before.following(chosen);
@@ -279,7 +279,7 @@ export class RestoredKindsResolver {
         if (own !== undefined) scans.push(findConstraintViolations);
         if (!scans.some((scan) => findsAny(scan(records, kind)))) continue;
         // A compiled-in kind never changes, so the last step of another kind's change corrects its remainders.
-        const isChild = (one: DynamicKind): boolean =>
+        const isChild = (one: AppliedKind): boolean =>
           registry.kind(one.kind)?.declaration.parent?.kind === kind.kind;
         const rewriter =
           own ??
@@ -292,7 +292,7 @@ export class RestoredKindsResolver {
     return names;
   }
 
-  private async chooseAll(): Promise<DynamicKindSet> {
+  private async chooseAll(): Promise<AppliedKindSet> {
     const { newest } = this;
     // Partitions adopt a declaration only if its generation is higher than their own.
     const generation = newest.generation + 1;
@@ -302,7 +302,7 @@ export class RestoredKindsResolver {
     }
     const applied = [...chosen.values()]
       .sort((a, b) => a.since - b.since)
-      .map((one): DynamicKind => {
+      .map((one): AppliedKind => {
         const { kind, written, next } = one;
         const isLastStep = isInFinalRewrite(one);
         if (newest.applied.includes(one) && (next === undefined || isLastStep)) return one;
@@ -330,16 +330,16 @@ export class RestoredKindsResolver {
    * different constraint with all its claims.
    */
   private async choose(
-    newest: DynamicKind | undefined,
+    newest: AppliedKind | undefined,
     holders: readonly Holder[],
-  ): Promise<DynamicKind> {
+  ): Promise<AppliedKind> {
     if (newest !== undefined && holders.some(({ declared }) => declared.since !== newest.since)) {
       // The kind was removed and created again, and records of the removed kind remain.
       throw new KindsConflict(newest.since);
     }
     const older = new Map(holders.map(({ declared }) => [declared.generation, declared]));
     if (newest !== undefined) older.set(newest.generation, newest);
-    let first: DynamicKind | null = null;
+    let first: AppliedKind | null = null;
     for (const candidate of [...older.values()].sort((a, b) => b.generation - a.generation)) {
       if (first !== null && !hasOtherConstraint(candidate, first)) continue;
       if (!(await this.fitsAll(candidate, holders))) continue;
@@ -351,14 +351,14 @@ export class RestoredKindsResolver {
     throw new KindsConflict((newest ?? this.newest).generation);
   }
 
-  private async fitsAll(candidate: DynamicKind, holders: readonly Holder[]): Promise<boolean> {
+  private async fitsAll(candidate: AppliedKind, holders: readonly Holder[]): Promise<boolean> {
     for (const holder of holders) if (!(await this.fits(candidate, holder))) return false;
     return true;
   }
 
   /** Returns true if a partition's records of a kind are valid under the candidate declaration. */
   private async fits(
-    candidate: DynamicKind,
+    candidate: AppliedKind,
     { partition, kinds, declared }: Holder,
   ): Promise<boolean> {
     if (candidate.generation === declared.generation) return true;
@@ -412,7 +412,7 @@ export class RestoredKindsResolver {
    * name that the newest ones did not share, and every child kind has a parent kind whose records do
    * not expire, and required ancestors with the remainders that the child consumes.
    */
-  private isCoherent(kinds: DynamicKindSet): boolean {
+  private isCoherent(kinds: AppliedKindSet): boolean {
     const registry = compile(ActiveKinds.only(this.builtIn), kinds);
     if (registry === null) return false;
     const declarations = registry.kinds.map(({ declaration }) => declaration);
@@ -430,7 +430,7 @@ export class RestoredKindsResolver {
   }
 }
 
-function hasOtherConstraint(kind: DynamicKind, other: DynamicKind): boolean {
+function hasOtherConstraint(kind: AppliedKind, other: AppliedKind): boolean {
   const known = constraintsOf(other).map(constraintName);
   return constraintsOf(kind).some((fields) => !known.includes(constraintName(fields)));
 }
@@ -475,7 +475,7 @@ function findsAny(scan: Iterable<object | null>): boolean {
 }
 
 /** Returns the registry of `kinds`, or null if one of the declarations is invalid among the others. */
-function compile(base: ActiveKinds, kinds: DynamicKindSet): KindRegistry | null {
+function compile(base: ActiveKinds, kinds: AppliedKindSet): KindRegistry | null {
   try {
     return base.following(kinds).registry;
   } catch {

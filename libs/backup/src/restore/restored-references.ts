@@ -2,15 +2,15 @@ import { isBeingDeleted, type ReferenceDeclaration, type CapacityUse } from '@me
 import {
   referenceName,
   targetIdOf,
-  type DynamicKind,
-  type DynamicKindSet,
+  type AppliedKind,
+  type AppliedKindSet,
   type RawKindDeclaration,
   consumedNameOf,
 } from '@metad/kinds/rules';
 import type { PartitionStateMachine } from '@metad/state-machine';
 import type { RestoredVersions } from './restored-constraints.js';
 
-const referencesOf = (kind: DynamicKind | undefined): ReferenceDeclaration[] =>
+const referencesOf = (kind: AppliedKind | undefined): ReferenceDeclaration[] =>
   (kind?.written['references'] ?? []) as ReferenceDeclaration[];
 
 /**
@@ -18,7 +18,7 @@ const referencesOf = (kind: DynamicKind | undefined): ReferenceDeclaration[] =>
  * older reference to the same kind, which the chosen declaration lacks.
  */
 export function movedReferencesOf(
-  chosen: DynamicKind,
+  chosen: AppliedKind,
   { all }: RestoredVersions,
 ): ReferenceDeclaration[] {
   const names = referencesOf(chosen).map(referenceName);
@@ -52,11 +52,11 @@ export async function hasAllTargets(
  * are kept. Returns `chosen` itself if every reference is kept.
  */
 export function restoreReferences(
-  chosen: DynamicKind,
+  chosen: AppliedKind,
   { latest, reachedGeneration }: RestoredVersions,
   checked: readonly ReferenceDeclaration[],
   generation: number,
-): { readonly kind: DynamicKind; readonly removed: readonly ReferenceDeclaration[] } {
+): { readonly kind: AppliedKind; readonly removed: readonly ReferenceDeclaration[] } {
   const isKept = (name: string): boolean =>
     checked.map(referenceName).includes(name) ||
     (referencesOf(latest).map(referenceName).includes(name) &&
@@ -75,10 +75,10 @@ export function restoreReferences(
 
 /** Removes from `consumes` the names that lead through removed references, and returns those names. */
 export function withoutUsesThrough(
-  kind: DynamicKind,
+  kind: AppliedKind,
   references: readonly ReferenceDeclaration[],
   uses: readonly CapacityUse[] = [],
-): { readonly kind: DynamicKind; readonly removed: readonly string[] } {
+): { readonly kind: AppliedKind; readonly removed: readonly string[] } {
   const removed = uses
     .filter((use) => use.reference && references.map(referenceName).includes(referenceName(use)))
     .map(consumedNameOf);
@@ -101,7 +101,7 @@ export function withoutUsesThrough(
 }
 
 /** Returns the warnings of `--keep-partial-transactions`, which can keep a referrer without its target. */
-export const describeUncheckedReferences = ({ applied }: DynamicKindSet): string[] =>
+export const describeUncheckedReferences = ({ applied }: AppliedKindSet): string[] =>
   applied
     .filter((one) => referencesOf(one).length > 0)
     .map(

@@ -5,7 +5,7 @@ import type { Clock, PartitionId } from '@metad/foundation';
 import {
   ActiveKinds,
   BUILT_IN_KINDS,
-  diffDynamicKinds,
+  diffAppliedKinds,
   type RequestStep,
 } from '@metad/kinds/rules';
 import type { Entry } from '@metad/raft';
@@ -67,7 +67,7 @@ export class TransactingCluster implements BackupSource {
     const began = { partitions: 3, disks: { n1: 'd1' } };
     this.append(0, 'system', { type: 'InitCluster', ...this.identity, began });
     const before = ActiveKinds.only(BUILT_IN_KINDS);
-    const step = diffDynamicKinds(
+    const step = diffAppliedKinds(
       before,
       decideKindCommand(before, { type: 'ApplyKind', written: NOTE }),
     );

@@ -16,7 +16,7 @@ import type {
   QueryParamsOf,
   Queries,
 } from '../kinds/catalog.js';
-import type { DynamicKindQueryName } from '../kinds/dynamic-kinds.js';
+import type { CustomKindQueryName } from '../kinds/custom-kinds.js';
 import { defineEventClass, defineEventClasses } from './event-classes.js';
 import type {
   DeclaredEventClass,
@@ -97,7 +97,7 @@ export const queriesOf = memoizeByObject((kind: KindDeclaration) =>
   classes([...Object.values(queryNames(kind)), ...(kind.lookUps ?? [])], defineRequestClass),
 ) as <const K extends KindDeclaration>(
   kind: K,
-) => { readonly [Name in DynamicKindQueryName<K>]: QueryClass<Name, K> };
+) => { readonly [Name in CustomKindQueryName<K>]: QueryClass<Name, K> };
 
 /**
  * Returns a class for each standard event of a kind, and for each event of its declared commands.
@@ -115,7 +115,7 @@ type DeclaredEventClasses<K extends KindDeclaration> = {
 
 type KindClasses<K extends KindDeclaration> = {
   readonly [Name in keyof K['commands'] & string]: CommandClass<Name, K>;
-} & { readonly [Name in DynamicKindQueryName<K>]: QueryClass<Name, K> } & {
+} & { readonly [Name in CustomKindQueryName<K>]: QueryClass<Name, K> } & {
   readonly [Name in keyof K['events'] & string]: K['events'][Name] extends 'rule'
     ? EventClass<Name, K>
     : StandardEventClass<Name, K>;

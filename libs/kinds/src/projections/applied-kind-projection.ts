@@ -1,7 +1,7 @@
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { RecordProjection } from '@metad/projection';
 import { fieldAtPath, viewColumns, type KindDeclaration } from '../index.js';
-import { dynamicKindTableDefinition } from '../queries/table.js';
+import { appliedKindTableDefinition } from '../queries/table.js';
 import { convertsRecords } from '../rules/computed-fields/convert-record.js';
 import { columnNameErrors } from '../rules/declaration-parser/column-names.js';
 import { createKindProjectionClass } from './projection.js';
@@ -19,12 +19,12 @@ export const addsComputedField = (current: KindDeclaration, next: KindDeclaratio
  * Creates the projection class of a kind that is declared at run time. If the pending declaration
  * `next` adds a computed field, the table already has columns for the fields that `next` adds.
  */
-export function createDynamicKindProjectionClass(
+export function createAppliedKindProjectionClass(
   current: KindDeclaration,
   next: KindDeclaration = current,
 ): new () => RecordProjection<JsonRecordData> {
   const stored = addsComputedField(current, next) ? withPendingFields(current, next) : current;
-  const shape = dynamicKindTableDefinition(stored);
+  const shape = appliedKindTableDefinition(stored);
   const declared = new Set(viewColumns(current).map(({ name }) => name));
   const columns = shape.columns.map((column) =>
     declared.has(column.name) ? column : { ...column, isPending: true },

@@ -42,4 +42,4 @@ export {
   TenantEvicted,
   TenantPlaced,
 } from './built-in-events.js';
-export { addsComputedField, createDynamicKindProjectionClass } from './applied-kind-projection.js';
+export { addsComputedField, createAppliedKindProjectionClass } from './applied-kind-projection.js';

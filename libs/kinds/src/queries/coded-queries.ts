@@ -12,7 +12,7 @@ import { SHARD_MAP_QUERIES } from './shard-map.queries.js';
  */
 const CODED: readonly KindQueries[] = [INSTANCE_QUERIES, SHARD_MAP_QUERIES, ROUTING_TABLE_QUERIES];
 
-/** Returns the queries that a kind supports, whether it is built in, custom or dynamic. */
+/** Returns the queries that a kind supports, whether it is built in or custom. */
 export const queriesForKind = memoizeByObject(
   (kind: KindDeclaration): KindQueries =>
     CODED.find((coded) => coded.kind === kind.kind) ?? derivedQueriesOf(kind),

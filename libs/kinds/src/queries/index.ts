@@ -15,7 +15,7 @@ export type { CursorKey, CursorOrigin } from './page-cursor.js';
 export { findMatchingKinds, requireMatchingKinds } from './search/record-search.js';
 export { resolveListOrder } from './search/sorting.js';
 export type { ListOrder } from './search/sorting.js';
-export { dynamicKindTableDefinition, tableDefinitionForKind } from './table.js';
+export { appliedKindTableDefinition, tableDefinitionForKind } from './table.js';
 export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/history-queries.js';
 export {
   changeLeavesFilter,

@@ -3,7 +3,7 @@ import type { JsonRecordData } from '@metad/eventsourcing';
 import { createTestRecord } from '@metad/eventsourcing/testing';
 import { PendingTableChange } from '@metad/projection';
 import { createKindProjectionClass } from '../projections/projection.js';
-import { dynamicKindTableDefinition } from './table.js';
+import { appliedKindTableDefinition } from './table.js';
 import { parseKindDeclaration } from '../rules/declaration-parser/parse-kind.js';
 
 const pool = parseKindDeclaration(
@@ -16,7 +16,7 @@ const pool = parseKindDeclaration(
   [],
 );
 
-const shape = dynamicKindTableDefinition(pool);
+const shape = appliedKindTableDefinition(pool);
 const projection = new (createKindProjectionClass(pool, shape))();
 
 /** Returns the leading cells of a row: the namespace, the key and the fields. */
@@ -25,7 +25,7 @@ const cellsOf = (value: object) =>
     .rowsOf(createTestRecord({ kind: 'gpu-pool', key: 'eu/a', value: value as JsonRecordData }))
     .flatMap(({ rows }) => rows.map((row) => row.slice(1, 6)));
 
-describe('the table of a dynamic kind', () => {
+describe('the table of an applied kind', () => {
   it('accepts records that were written under another declaration', () => {
     const full = { region: 'eu', pool: 'a', size: 8, since: '1970-01-01T00:00:01Z', zones: ['z'] };
     expect(cellsOf(full)).toEqual([['eu', 'a', 8, 1_000, '["z"]']]);
@@ -46,7 +46,7 @@ describe('the old table of a changed kind', () => {
   const definitionOf = (fields: object, indexes: string[] = []) => {
     const written = { kind: 'cert', about: 'Certificates', key: ['name'], fields, indexes };
     const kind = parseKindDeclaration(written, []);
-    const table = dynamicKindTableDefinition(kind);
+    const table = appliedKindTableDefinition(kind);
     return { tables: [table], handler: new (createKindProjectionClass(kind, table))() } as never;
   };
   const fields = {

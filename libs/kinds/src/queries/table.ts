@@ -126,7 +126,7 @@ export const tableDefinitionForKind = (kind: KindDeclaration): ProjectionTableDe
  * nullable, because the kind's fields can change. The table must still accept events that were
  * written under an earlier declaration and are projected later.
  */
-export function dynamicKindTableDefinition(kind: KindDeclaration): ProjectionTableDefinition {
+export function appliedKindTableDefinition(kind: KindDeclaration): ProjectionTableDefinition {
   const shape = tableDefinitionForKind(kind);
   const columns = shape.columns.map((column, at) =>
     at < shape.keyColumns ? column : { ...column, optional: true },

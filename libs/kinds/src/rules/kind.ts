@@ -119,10 +119,10 @@ export interface KindDefinition extends Decider {
    * satisfy in addition to the current one. Null while the kind is being removed.
    */
   readonly next?: KindDefinition | null;
-  /** See `DynamicKind.droppedSecrets`. */
+  /** See `AppliedKind.droppedSecrets`. */
   readonly droppedSecrets?: readonly string[];
-  /** See `DynamicKind.claiming`. */
+  /** See `AppliedKind.claiming`. */
   readonly claiming?: KindDeclaration['uniqueInNamespace'];
-  /** See `DynamicKind.releasing`. */
+  /** See `AppliedKind.releasing`. */
   readonly releasing?: KindDeclaration['uniqueInNamespace'];
 }

@@ -22,7 +22,7 @@ export const CLAIM_KIND: KindDefinition = buildKindDefinition(
 /** The fields or paths of one entry of `uniqueInNamespace`. */
 export type UniqueConstraint = readonly string[];
 
-/** Fingerprints and `DynamicKind.constraintsSince` store this name. */
+/** Fingerprints and `AppliedKind.constraintsSince` store this name. */
 export const constraintName = (fields: UniqueConstraint): string => fields.join(' ');
 
 /** Names a kind's `uniqueInNamespace` constraints in a fixed order. */

@@ -42,7 +42,7 @@ import {
   parseKindDeclaration,
   parseNewKindDeclaration,
 } from '../rules/declaration-parser/parse-kind.js';
-import type { UntypedCustomKindRules, CustomKind, CustomKindWithRules } from './define-kind.js';
+import type { UntypedKindRules, CustomKind, TypeScriptKind } from './define-kind.js';
 import { withManagedEvents } from './managed-events.js';
 import { parseTransientFields } from './transient-fields.js';
 
@@ -59,8 +59,8 @@ const NEEDS_APPLIED_KIND = 'is possible only in a kind that is applied with meta
  * `others` are the kinds that already exist. Throws INVALID_ARGUMENT, listing every error in the
  * declaration.
  */
-export function buildCustomKind(
-  { rules, ...written }: CustomKindWithRules,
+export function buildTypeScriptKind(
+  { rules, ...written }: TypeScriptKind,
   others: readonly KindDeclaration[],
   onFailure: CommandLogicErrorHandler = () => undefined,
 ): KindDefinition {
@@ -140,7 +140,7 @@ function assertNamesAvailable(
 function formOf(
   name: string,
   { kind, key }: CustomKind,
-  commands: NonNullable<UntypedCustomKindRules['commands']>,
+  commands: NonNullable<UntypedKindRules['commands']>,
   declared: KindDeclaration,
 ): CommandDefinition {
   const written = { kind, about: name, key, fields: commands[name] };
@@ -186,7 +186,7 @@ export function withErrorPrefix<T>(what: string, read: () => T): T {
 }
 
 function decideBy(
-  rules: UntypedCustomKindRules,
+  rules: UntypedKindRules,
   plain: KindDefinition,
   ownCommands: readonly CommandDefinition[],
   onFailure: CommandLogicErrorHandler,

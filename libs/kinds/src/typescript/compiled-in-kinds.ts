@@ -2,10 +2,14 @@ import { hashContent } from '@metad/eventsourcing';
 import type { ProjectionDefinition } from '@metad/projection';
 import type { KindDeclaration } from '../index.js';
 import { BUILT_IN_KINDS, KindRegistry } from '../rules/index.js';
-import type { CustomKindWithRules } from './define-kind.js';
+import type { TypeScriptKind } from './define-kind.js';
 import type { UntypedCustomProjection } from './define-projection.js';
 import { buildCustomProjection } from './build-projection.js';
-import { withErrorPrefix, buildCustomKind, type CommandLogicErrorHandler } from './build-kind.js';
+import {
+  withErrorPrefix,
+  buildTypeScriptKind,
+  type CommandLogicErrorHandler,
+} from './build-kind.js';
 import { validateProjections } from './validate-projections.js';
 import { permanentTypeScriptOptions } from '../rules/declaration-parser/declaration-level.js';
 
@@ -22,7 +26,7 @@ export interface CompiledInKinds {
    */
   readonly fingerprint: Readonly<Record<string, string>>;
   /**
-   * The application's custom projections. Unlike custom kinds, they need not match the rest of the
+   * The application's custom projections. Unlike TypeScript kinds, they need not match the rest of the
    * cluster for this node to execute commands.
    */
   readonly projections: readonly ProjectionDefinition[];
@@ -42,12 +46,12 @@ export const BUILT_IN_COMPILED_KINDS: CompiledInKinds = {
 const LEFT_OUT = 'left out';
 
 /**
- * Validates and compiles an application's custom kinds and projections. A parent kind must be
+ * Validates and compiles an application's TypeScript kinds and projections. A parent kind must be
  * listed before its children. Throws INVALID_ARGUMENT with all errors of the first invalid kind, or
  * with the errors of all projections.
  */
 export function compileKinds(
-  kinds: readonly CustomKindWithRules[],
+  kinds: readonly TypeScriptKind[],
   withBuiltIn = true,
   onFailure?: CommandLogicErrorHandler,
   projections: readonly UntypedCustomProjection[] = [],
@@ -60,7 +64,7 @@ export function compileKinds(
   for (const kind of kinds) {
     const others = definitions.map(({ declaration }): KindDeclaration => declaration);
     const definition = withErrorPrefix(`kind ${kind.kind}`, () =>
-      buildCustomKind(kind, others, onFailure),
+      buildTypeScriptKind(kind, others, onFailure),
     );
     definitions.push(definition);
     fingerprint[kind.kind] = fingerprintOf(kind) + permanentOptionsSuffix(definition.declaration);
@@ -72,10 +76,10 @@ export function compileKinds(
 }
 
 /**
- * Computes a custom kind's fingerprint. The hash covers the declaration before defaults are filled
+ * Computes a TypeScript kind's fingerprint. The hash covers the declaration before defaults are filled
  * in, so that a release with different defaults produces the same fingerprint.
  */
-function fingerprintOf({ rules, ...written }: CustomKindWithRules): string {
+function fingerprintOf({ rules, ...written }: TypeScriptKind): string {
   const { version = 0, commands = {}, events = [], enforceMoves } = rules ?? {};
   const { high, low } = hashContent({
     written,

@@ -6,7 +6,7 @@ import {
   applyResultToReply,
 } from '@metad/state-machine/testing';
 import { validateCommand } from '../rules/index.js';
-import { defineKind, defineRules, compileKinds, type UntypedCustomKindRules } from './index.js';
+import { defineKind, defineRules, compileKinds, type UntypedKindRules } from './index.js';
 
 const pool = defineKind({
   kind: 'gpu-pool',
@@ -36,13 +36,13 @@ const rules = defineRules(pool, {
 });
 
 const name = { region: 'eu-1', pool: 'a100' };
-const logOf = (changed: Partial<UntypedCustomKindRules> = {}, heard: unknown[] = []) => {
+const logOf = (changed: Partial<UntypedKindRules> = {}, heard: unknown[] = []) => {
   const kind = { ...pool, rules: { ...rules, ...changed } };
   const { registry } = compileKinds([kind], true, (...about) => heard.push(about));
   return new StateMachineHarness(registry);
 };
 
-describe('a custom kind with rules', () => {
+describe('a TypeScript kind with rules', () => {
   it('has custom commands whose events carry the record', () => {
     const log = logOf();
     expect(applyResultToError(log.send('ReserveGpus', { ...name, count: 3 })).message).toBe(
@@ -145,7 +145,7 @@ describe('a custom kind with rules', () => {
     [{ events: ['GpuPoolDeleted'] }, /rules.events.GpuPoolDeleted/],
     [{ commands: { Fill: { by: { type: 'int' } } } }, /command Fill: .*by/],
   ])('says what is wrong with %j', (changed, reason) => {
-    expect(() => logOf(changed as Partial<UntypedCustomKindRules>)).toThrow(reason);
+    expect(() => logOf(changed as Partial<UntypedKindRules>)).toThrow(reason);
   });
 });
 
@@ -174,7 +174,7 @@ describe('the kinds compiled into a binary', () => {
 
   it('have the same fingerprint regardless of how the declaration is laid out', () => {
     const { kind, about, ...rest } = pool;
-    const decide: UntypedCustomKindRules['decide'] = (_state, _command) => null;
+    const decide: UntypedKindRules['decide'] = (_state, _command) => null;
     expect(fingerprintOf([{ ...rest, about, kind, rules: { ...rules, decide } }])).toEqual(
       fingerprintOf([{ ...pool, rules }]),
     );

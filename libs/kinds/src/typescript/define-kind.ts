@@ -125,7 +125,7 @@ export const defineRules = <
 ): KindRules<K, C, E> => rules;
 
 /** The business rules of any custom kind: `KindRules` without its type parameters. */
-export interface UntypedCustomKindRules {
+export interface UntypedKindRules {
   readonly version: number;
   readonly commands?: CustomCommands;
   readonly events?: readonly string[];
@@ -133,4 +133,6 @@ export interface UntypedCustomKindRules {
   decide(state: RecordState, command: RecordCommand, context: DecideContext): Decision | null;
   check?(record: JsonRecordData, now?: number): Rejection | null;
 }
-export type CustomKindWithRules = CustomKind & { readonly rules?: UntypedCustomKindRules };
+
+/** A custom kind that is compiled into the server, with its rules if it has any. */
+export type TypeScriptKind = CustomKind & { readonly rules?: UntypedKindRules };

@@ -164,7 +164,7 @@ describe('a custom projection', () => {
       'gpus_per_node.from must be a function',
       'gpus_per_node.sum is not a known field; did you mean sums?',
       'GpusPerNode.name must consist of lower-case letters, digits and underscores, such as node_load',
-      'gpus_per_node.of names gpu-pools, which is not a built-in or custom kind of this server; for an applied kind, use a read model of @metad/client',
+      'gpus_per_node.of names gpu-pools, which is not a built-in or TypeScript kind of this server; for an applied kind, use a read model of @metad/client',
       'gpus_per_node.key.load must not be optional, and must have one of the types id, text, integer, boolean, time, enum',
       'gpus_per_node.indexes.0 refers to column gpus, which is not declared in "key" or "columns"',
       'gpus_per_node.name is the name of another table',

@@ -9,7 +9,7 @@ import type { CustomKind, RecordOf } from './define-kind.js';
 type Fields = NonNullable<CustomKind['fields']>;
 type BuiltIn = (typeof BUILT_IN_DECLARATIONS)[number];
 
-/** A kind that a custom projection reads: a custom kind, or the name of a built-in kind. */
+/** A kind that a custom projection reads: a TypeScript kind, or the name of a built-in kind. */
 export type ProjectionSourceKind = CustomKind | BuiltIn['kind'];
 
 interface Coded {

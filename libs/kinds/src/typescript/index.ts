@@ -1,18 +1,18 @@
 /**
- * Custom kinds (record types) and projections, which an application writes in TypeScript and
- * compiles into its own server binary. The command logic of a custom kind must be deterministic. A
- * node executes commands only if the fingerprint of its custom kinds matches the cluster's.
+ * The kinds (record types) and custom projections that an application writes in TypeScript and
+ * compiles into its own server binary. The command logic of a TypeScript kind must be deterministic. A
+ * node executes commands only if the fingerprint of its TypeScript kinds matches the cluster's.
  */
 export { defineKind, defineRules } from './define-kind.js';
 export type {
-  UntypedCustomKindRules,
+  UntypedKindRules,
   CommandOf,
   EventOf,
   KindRules,
   CustomCommands,
   CustomKind,
   RecordOf,
-  CustomKindWithRules,
+  TypeScriptKind,
 } from './define-kind.js';
 export { defineProjection } from './define-projection.js';
 export type {
@@ -21,7 +21,7 @@ export type {
   ProjectionSourceKind,
   ProjectedRecord,
 } from './define-projection.js';
-export { buildCustomKind } from './build-kind.js';
+export { buildTypeScriptKind } from './build-kind.js';
 export {
   BUILT_IN_COMPILED_KINDS,
   compileKinds,

@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
-import { buildCustomKind } from './build-kind.js';
+import { buildTypeScriptKind } from './build-kind.js';
 import { parseTransientFields } from './transient-fields.js';
 
 const checks = { c: { rule: 'true' } };
 const fields = { sizes: { type: 'list', of: { type: 'integer', checks } } };
 const build = (options) => () =>
-  buildCustomKind({ kind: 'disk', about: 'A disk', key: ['name'], ...options }, []);
+  buildTypeScriptKind({ kind: 'disk', about: 'A disk', key: ['name'], ...options }, []);
 
 it.each([{ checks }, { fields }])('rejects checks in a TypeScript kind', (options) => {
   expect(build(options)).toThrow('checks is possible only in a kind that is applied');

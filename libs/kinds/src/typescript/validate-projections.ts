@@ -86,7 +86,7 @@ export function validateProjections(
       if (!isKnown)
         add(
           'of',
-          `names ${name}, which is not a built-in or custom kind of this server; for an applied kind, use a read model of @metad/client`,
+          `names ${name}, which is not a built-in or TypeScript kind of this server; for an applied kind, use a read model of @metad/client`,
         );
     }
     const { name } = written;

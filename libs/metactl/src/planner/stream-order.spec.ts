@@ -4,7 +4,7 @@ import { KindDeclarationResolver } from '../session/kind-declaration-resolver.js
 import { PathLayouts, pathsOf } from './line-paths.js';
 import { StreamOrder } from './stream-order.js';
 
-/** Dynamic kinds for the test: slots belong to pools, which belong to tenants. */
+/** Applied kinds for the test: slots belong to pools, which belong to tenants. */
 const APPLIED: Readonly<Record<string, object>> = {
   pool: {
     kind: 'pool',
@@ -82,7 +82,7 @@ describe('the ordering of import lines', () => {
     expect(asked).toEqual([]);
   });
 
-  it('places a dynamic kind under its parents, and fetches each kind once', async () => {
+  it('places an applied kind under its parents, and fetches each kind once', async () => {
     const slot = { tenant: 'acme', name: 'a100', slot: '7' };
     expect(await path('PutSlot', slot)).toEqual(['prod', 'tenant', 'acme', 'a100', '7']);
     const pool = await path('DeletePool', { pool: 'a100', tenant: 'acme' });

@@ -182,7 +182,7 @@ async function openLive(
   // A custom projection's new declaration may have nothing in common with its old tables, so leave
   // its views unchanged until the tables are rebuilt.
   const isCustom = definition.applied?.since === null;
-  // The view of a dynamic kind may lack columns that were pending when its table was built.
+  // The view of an applied kind may lack columns that were pending when its table was built.
   const mayLackColumns = !isCustom && (!isSame || definition.applied !== undefined);
   for (const table of mayLackColumns ? definition.tables : []) {
     if (table.view) continue;
@@ -498,7 +498,7 @@ export async function dropProjectionVersion(
  * the old tables or the new ones. It first blocks the writers of the old tables, and then calls
  * `catchUp` to bring the new tables to the same log position. Finally it locks the views briefly to
  * redirect them. If a long query holds a lock on a view, the switch fails with SQLSTATE 55P03
- * instead of making new queries wait, and the caller retries. A dynamic kind's table with a new
+ * instead of making new queries wait, and the caller retries. An applied kind's table with a new
  * shape becomes live nevertheless, because lists need it; see `startViewFeed`.
  *
  * Every statement costs the writers a round trip, and the views come last because they block queries.
@@ -538,8 +538,8 @@ async function markLive(
 }
 
 /**
- * Returns true if the live table is that of a dynamic kind and has another shape than `definition`.
- * Only the table of a dynamic kind accepts rows that lack some of its columns.
+ * Returns true if the live table is that of an applied kind and has another shape than `definition`.
+ * Only the table of an applied kind accepts rows that lack some of its columns.
  */
 async function mayFeedView(
   session: SqlSession,

@@ -123,8 +123,8 @@ async function checkViewsOfTable(
 ): Promise<readonly string[]> {
   // A view with a feed shows another table on purpose, until it can be replaced.
   if (await hasViewFeed(database, table)) return [];
-  const isDynamic = (applied?.since ?? null) !== null;
-  const columns = isDynamic ? await listSettledColumns(database, table) : undefined;
+  const isApplied = (applied?.since ?? null) !== null;
+  const columns = isApplied ? await listSettledColumns(database, table) : undefined;
   const source = quoteIdentifier(tableName(table, version));
   const defects = [
     (await compareView(database, table.name, viewSelectSql(table, version), columns)) ??
@@ -136,7 +136,7 @@ async function checkViewsOfTable(
 }
 
 /**
- * Returns the columns on which a dynamic kind's view and its declaration agree. The others belong to
+ * Returns the columns on which an applied kind's view and its declaration agree. The others belong to
  * a change of the kind, which may have reached either this node or the view first.
  */
 async function listSettledColumns(

@@ -5,7 +5,7 @@ import {
   onlyReleasesClaims,
   referencesOnlyIn,
   replacesDefault,
-  type DynamicKind,
+  type AppliedKind,
   type KindDefinition,
   type RecordBlockingKindChange,
 } from '@metad/kinds/rules';
@@ -43,7 +43,7 @@ export type KindChangeJobState = 'running' | 'waiting' | 'finished' | 'obsolete'
 type Slices<Result = void> = AsyncGenerator<'running' | 'waiting', Result, void>;
 type Scan<Found = RecordName> = Iterable<Found | null>;
 
-export const kindChangeStepOf = (pending: DynamicKind): KindChangeProgress['step'] =>
+export const kindChangeStepOf = (pending: AppliedKind): KindChangeProgress['step'] =>
   isInFinalRewrite(pending) ? 'rewrite' : pending.withRecords === true ? 'remove' : 'check';
 
 /**
@@ -96,7 +96,7 @@ export class KindChangeJob {
     const { machine, kind: name, generation } = this.target;
     while (partsDelayingKindCheck(machine.transactions, generation).length > 0) yield 'waiting';
     const kind = machine.kinds.registry.kind(name) as KindDefinition;
-    const pending = machine.kinds.find(name) as DynamicKind;
+    const pending = machine.kinds.find(name) as AppliedKind;
     const step = kindChangeStepOf(pending);
     // The checks of one record can take as long as many slices of other records.
     if ([kind, kind.next].some((one) => one && hasChecks(one.declaration))) this.readsPerSlice = 1;

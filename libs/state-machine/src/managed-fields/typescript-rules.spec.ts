@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { accept, rejection, type JsonRecordData } from '@metad/eventsourcing';
-import { compileKinds, type CustomKindWithRules } from '@metad/kinds/typescript';
+import { compileKinds, type TypeScriptKind } from '@metad/kinds/typescript';
 import { machine, reservation, resultOf, workload } from '../testing/control-plane.js';
 import { StateMachineHarness } from '../testing/state-machine-harness.js';
 
 /** Rules that decide every write and deletion themselves, and try to set managed fields. */
-const rulesOf = (name: string, forged: object): NonNullable<CustomKindWithRules['rules']> => ({
+const rulesOf = (name: string, forged: object): NonNullable<TypeScriptKind['rules']> => ({
   version: 1,
   commands: { [`Double${name}`]: {} },
   decide({ value }, command) {

@@ -1,7 +1,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import { invariant, parseJson, type LogIndex, type Term } from '@metad/foundation';
 import { hashContent } from '@metad/eventsourcing';
-import type { DynamicKindSet } from '@metad/kinds/rules';
+import type { AppliedKindSet } from '@metad/kinds/rules';
 import type { SnapshotMeta, StateSnapshot } from '@metad/raft';
 import { assertFeatureLevelSupported, type FeatureLevels } from '../feature-level.js';
 import type { LogClock } from '../log-clock.js';
@@ -78,7 +78,7 @@ interface Header {
   readonly grace?: LeaseSchedule['granted'];
   readonly forgotten: EvictedCommandIdsSnapshot;
   readonly settings: StateMachineSettings;
-  readonly kinds: DynamicKindSet;
+  readonly kinds: AppliedKindSet;
   /** Present only if it is later than `clock.time`, and never below feature level 3. */
   readonly latestTime?: number;
   /** Never present below feature level 3. */

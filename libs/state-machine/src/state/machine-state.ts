@@ -41,7 +41,7 @@ export interface UserPartitionState {
   isPaused: boolean;
   /**
    * Null outside a transcript; see `transcript.ts`. Inside one, `kinds` are those of a later time, so the
-   * dynamic kinds that had `history: false` are learned from the marks of the records and changes.
+   * applied kinds that had `history: false` are learned from the marks of the records and changes.
    */
   transcript: { readonly kindsWithoutHistory: Set<string> } | null;
 }
@@ -56,7 +56,7 @@ export interface PartialKindsDiff {
 export const hasIdsPerNamespace = ({ level }: UserPartitionState): boolean =>
   level >= LEVEL_OF.commandIdsPerNamespace;
 
-/** Updates the record kinds that a partition accepts. `step` is a `DynamicKindsDiff` encoded as JSON. */
+/** Updates the record kinds that a partition accepts. `step` is an `AppliedKindsDiff` encoded as JSON. */
 export function applyKindDeclarationsChange(state: UserPartitionState, step: string): void {
   const before = state.kinds;
   state.kinds = before.after(step);

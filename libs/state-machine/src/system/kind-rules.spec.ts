@@ -139,7 +139,7 @@ describe('two kinds to which an earlier leader has given one name', () => {
   });
 });
 
-it('a program cannot load a dynamic kind that has a name of one of its own kinds', () => {
+it('a program cannot load an applied kind that has a name of one of its own kinds', () => {
   const own = buildKindDefinition(parseKindDeclaration(declare('human', PEOPLE), []));
   const program = ActiveKinds.only(new KindRegistry([...BUILT_IN_KINDS.kinds, own]));
   expect(() => program.following(create(declare('person', PEOPLE)))).toThrow('name ListPeople');

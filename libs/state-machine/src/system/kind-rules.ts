@@ -36,9 +36,9 @@ import {
   referenceTargetErrors,
   rememberedFieldNames,
   storedDefaultHistoryOf,
-  type DynamicKind,
+  type AppliedKind,
   type ActiveKinds,
-  type DynamicKindSet,
+  type AppliedKindSet,
   type RejectedKindDeclarationChange,
   type RawKindDeclaration,
   type TakenNames,
@@ -50,7 +50,7 @@ const kindsMax = 200;
 const removedWithoutHistoryMax = 1_000;
 
 /**
- * A command that creates, changes or removes a dynamic kind (a record type declared at run time).
+ * A command that creates, changes or removes an applied kind (a record type declared at run time).
  */
 export type KindDeclarationCommand =
   | { readonly type: 'ApplyKind'; readonly written: RawKindDeclaration }
@@ -87,7 +87,7 @@ export function decideKindCommand(
   state: ActiveKinds,
   command: KindDeclarationCommand,
   featureLevel = FEATURE_LEVELS.length,
-): DynamicKindSet {
+): AppliedKindSet {
   switch (command.type) {
     case 'ApplyKind':
       return applyKind(state, command, featureLevel);
@@ -107,7 +107,7 @@ function applyKind(
   state: ActiveKinds,
   { written }: CommandOf<'ApplyKind'>,
   featureLevel: number,
-): DynamicKindSet {
+): AppliedKindSet {
   const { registry } = state;
   const name = written['kind'];
   const known = state.applied.find(({ kind }) => kind === name);
@@ -124,7 +124,7 @@ function applyKind(
   const { kind } = after;
   if (known === undefined) {
     if (state.applied.length >= kindsMax) {
-      const message = `cannot add a kind: the cluster already has ${kindsMax} dynamic kinds (kindsMax)`;
+      const message = `cannot add a kind: the cluster already has ${kindsMax} applied kinds (kindsMax)`;
       throw new MetadError('TOO_LARGE', message, { limit: 'kindsMax', max: kindsMax });
     }
     if (after.history !== false && state.removedWithoutHistory?.includes(kind)) {
@@ -171,9 +171,9 @@ export const withoutChange = (
     fieldHistory,
     defaultHistory,
     droppedSecrets,
-  }: DynamicKind,
+  }: AppliedKind,
   generation: number,
-): DynamicKind => ({
+): AppliedKind => ({
   kind,
   written,
   since,
@@ -187,21 +187,21 @@ export const withoutChange = (
 
 /** Stores the default history, because a new generation no longer shows that the kind was never changed. */
 const beginChange = (
-  known: DynamicKind,
+  known: AppliedKind,
   generation: number,
   featureLevel: number,
-): DynamicKind => ({
+): AppliedKind => ({
   ...withoutChange(known, generation),
   ...(featureLevel >= LEVEL_OF.defaultHistory && { defaultHistory: storedDefaultHistoryOf(known) }),
 });
 
 /** Replaces a kind's declaration, and remembers the computations, fields and defaults that end with it. */
 function withDeclaration(
-  known: DynamicKind,
+  known: AppliedKind,
   written: RawKindDeclaration,
   [before, after]: readonly [KindDeclaration, KindDeclaration],
   featureLevel: number,
-): DynamicKind {
+): AppliedKind {
   if (featureLevel < LEVEL_OF.fieldHistory) return { ...known, written };
   const { fieldHistory: earlier = [], droppedSecrets: earlierSecrets = [], ...kind } = known;
   const fields = (known.written['fields'] ?? {}) as RawKindDeclaration;
@@ -230,7 +230,7 @@ const otherDeclarations = ({ registry }: ActiveKinds, except: string): KindDecla
  * Returns the names that a new kind, or a change of `known`, may not use. A kind keeps the names that it
  * already has, so that one which shares a name with another kind can still be applied.
  */
-function namesUnavailableTo(state: ActiveKinds, known: DynamicKind | undefined): TakenNames {
+function namesUnavailableTo(state: ActiveKinds, known: AppliedKind | undefined): TakenNames {
   const pending = state.registry.kinds.flatMap(({ next }) => next?.declaration ?? []);
   const taken = namesTakenBy(state.declarations, pending);
   const own = [...state.declarations, ...pending].filter(({ kind }) => kind === known?.kind);
@@ -252,7 +252,7 @@ function assertParentRemains(state: ActiveKinds, { parent }: KindDeclaration): v
  */
 function findLateConflict(
   state: ActiveKinds,
-  known: DynamicKind,
+  known: AppliedKind,
 ): RejectedKindDeclarationChange | null {
   const definition = state.registry.kind(known.kind);
   if (definition === null || isInFinalRewrite(known)) return null;
@@ -298,7 +298,7 @@ function removeKind(
   state: ActiveKinds,
   { kind, withRecords }: CommandOf<'RemoveKind'>,
   featureLevel: number,
-): DynamicKindSet {
+): AppliedKindSet {
   const known = state.applied.find((one) => one.kind === kind);
   if (known === undefined) {
     const names = state.applied.map((one) => one.kind);
@@ -335,7 +335,7 @@ function settleKind(
   state: ActiveKinds,
   { kind, generation: begun, refused: reported }: CommandOf<'SettleKind'>,
   featureLevel: number,
-): DynamicKindSet {
+): AppliedKindSet {
   const known = state.applied.find((one) => one.kind === kind);
   if (known?.next === undefined || known.generation !== begun) return state;
   const generation = state.generation + 1;
@@ -362,10 +362,10 @@ function settleKind(
 /** Returns a kind after all partitions have finished the check or the last step of its change. */
 function afterStep(
   state: ActiveKinds,
-  known: DynamicKind,
+  known: AppliedKind,
   next: RawKindDeclaration,
   featureLevel: number,
-): DynamicKind {
+): AppliedKind {
   const { claiming, refused } = known;
   const generation = state.generation + 1;
   const current = { ...withoutChange(known, generation), ...(refused && { refused }) };
@@ -390,7 +390,7 @@ function afterStep(
   return { ...settled, next, constraintsSince, ...(releasing.length > 0 && { releasing }) };
 }
 
-function assertNoPendingChange({ kind, next }: DynamicKind): void {
+function assertNoPendingChange({ kind, next }: AppliedKind): void {
   if (next === undefined) return;
   const message = `another change to kind ${kind} is in progress; wait until it has finished`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-change-at-a-time', kind });
@@ -430,7 +430,7 @@ const detachesAncestor = (
       !parent?.required && consumers.flatMap(intermediateKindNames).includes(kind),
   );
 
-function becomes({ applied }: DynamicKindSet, now: DynamicKind): DynamicKindSet {
+function becomes({ applied }: AppliedKindSet, now: AppliedKind): AppliedKindSet {
   const isKnown = applied.some(({ kind }) => kind === now.kind);
   return {
     generation: now.generation,

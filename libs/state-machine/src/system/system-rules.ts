@@ -1,5 +1,5 @@
 import { LEVEL_OF } from '@metad/contract';
-import { applyDynamicKindsDiff } from '@metad/kinds/rules';
+import { applyAppliedKindsDiff } from '@metad/kinds/rules';
 import { initialBusinessRulesFingerprints } from './active-rules.js';
 import { declaredBucketsOf, removeBucket, setBucket } from './bucket-rules.js';
 import {
@@ -96,7 +96,7 @@ function applyRule(state: SystemState | null, command: SystemCommand): SystemCom
 }
 
 /**
- * Applies a change to the dynamic kinds only if neither they nor the buckets have changed since it was
+ * Applies a change to the applied kinds only if neither they nor the buckets have changed since it was
  * prepared. If two changes are submitted concurrently, the second one is rejected.
  */
 function changeKinds(
@@ -108,7 +108,7 @@ function changeKinds(
   if (bucketsRevision !== declaredBucketsOf(state).revision)
     return rejectSystemCommand('kinds-move-on', 'the buckets were changed concurrently; try again');
   if (generation === from)
-    return acceptSystemCommand({ ...state, kinds: applyDynamicKindsDiff(state.kinds, step) });
+    return acceptSystemCommand({ ...state, kinds: applyAppliedKindsDiff(state.kinds, step) });
   return rejectSystemCommand(
     'kinds-move-on',
     `the kinds were changed concurrently (generation ${generation}, expected ${from}); try again`,

@@ -12,7 +12,7 @@ import { isJsonEqual, type AppliedEntry } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { keyFieldsOf, toPascalCase } from '@metad/kinds';
 import {
-  diffDynamicKinds,
+  diffAppliedKinds,
   isInFinalRewrite,
   replacesDefault,
   type KindRegistry,
@@ -106,12 +106,12 @@ export class StateMachineHarness {
   }
 
   /**
-   * Creates, changes or removes a dynamic kind in the partition under test. Throws if the command
+   * Creates, changes or removes an applied kind in the partition under test. Throws if the command
    * is rejected. A removal or a stricter declaration stays pending until `settleKinds` is called.
    */
   kinds(command: KindDeclarationCommand, featureLevel?: number): void {
     const after = decideKindCommand(this.machine.kinds, command, featureLevel);
-    const step = diffDynamicKinds(this.machine.kinds, after);
+    const step = diffAppliedKinds(this.machine.kinds, after);
     this.commit(encodeJsonLogEntry('kinds', this.stamp(), step));
   }
 

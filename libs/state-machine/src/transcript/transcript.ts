@@ -18,7 +18,7 @@ import {
   type LogTime,
   type Term,
 } from '@metad/foundation';
-import { CLAIM_KIND, diffDynamicKinds, type DynamicKindSet } from '@metad/kinds/rules';
+import { CLAIM_KIND, diffAppliedKinds, type AppliedKindSet } from '@metad/kinds/rules';
 import { raisePartitionFeatureLevel } from '../machine-settings.js';
 import { initialRetention, type Horizon } from '../retention/partition-retention.js';
 import { NOTHING_DONE, type EntryEffect } from '../state/entry-effect.js';
@@ -35,7 +35,7 @@ export interface TranscriptBase {
   readonly horizon: Horizon;
   readonly term: Term;
   readonly level: number;
-  readonly kinds: DynamicKindSet;
+  readonly kinds: AppliedKindSet;
 }
 
 export function beginTranscriptAt(
@@ -48,7 +48,7 @@ export function beginTranscriptAt(
   state.term = state.clock.term = term;
   state.latestTime = state.clock.time = horizon.at as LogTime;
   state.retention = { ...initialRetention(horizon.index), horizon };
-  applyKindDeclarationsChange(state, JSON.stringify(diffDynamicKinds(state.kinds, kinds)));
+  applyKindDeclarationsChange(state, JSON.stringify(diffAppliedKinds(state.kinds, kinds)));
   openTranscript(state);
 }
 

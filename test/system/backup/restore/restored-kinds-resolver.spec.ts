@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
 import { asLogIndex, asLogTime, asPartitionId, asRaftTerm, type Clock } from '@metad/foundation';
-import { ActiveKinds, BUILT_IN_KINDS, convertRecord, diffDynamicKinds } from '@metad/kinds/rules';
+import { ActiveKinds, BUILT_IN_KINDS, convertRecord, diffAppliedKinds } from '@metad/kinds/rules';
 import type { Entry } from '@metad/raft';
 import {
   decideKindCommand,
@@ -49,7 +49,7 @@ class SkewedCluster {
   }
 
   change(command: KindDeclarationCommand): void {
-    this.commit(diffDynamicKinds(this.kinds, decideKindCommand(this.kinds, command)));
+    this.commit(diffAppliedKinds(this.kinds, decideKindCommand(this.kinds, command)));
   }
 
   commit(step): void {
@@ -121,7 +121,7 @@ class SkewedCluster {
     const log = this.users[partition - 1]!;
     if (log.machine.kinds.generation === this.kinds.generation) return log;
     this.tick(partition);
-    const step = diffDynamicKinds(log.machine.kinds, this.kinds);
+    const step = diffAppliedKinds(log.machine.kinds, this.kinds);
     log.commit(encodeJsonLogEntry('kinds', log.stamp(), step));
     return log;
   }
@@ -178,7 +178,7 @@ async function restore(backup: string, moment: number | null) {
   expect(kinds.applied.filter(({ next }) => next === null)).toEqual([]);
   for (const user of users) {
     const stamp = { time: user.logTime(), monotonic: 0, level: 1 };
-    const data = encodeJsonLogEntry('kinds', stamp, diffDynamicKinds(user.kinds, kinds));
+    const data = encodeJsonLogEntry('kinds', stamp, diffAppliedKinds(user.kinds, kinds));
     const index = asLogIndex(user.appliedIndex() + 1);
     user.apply({ index, term: user.appliedTerm(), kind: 'command', data, change: null }, undefined);
     expect(new Set(user.kinds.applied)).toEqual(new Set(kinds.applied));

@@ -93,7 +93,7 @@ export function kindsChapter(operator: () => Operator): void {
       expect((await watching.ended).code).toBe(0);
     });
 
-    it('exports and reimports records of dynamic kinds together with their parents', async () => {
+    it('exports and reimports records of applied kinds together with their parents', async () => {
       const file = join(operator().folder, 'all.ndjson');
       await metactl('export', ...inProd, '--as', 'commands', '--file', file);
       const csv = await metactl('export', 'gpu-pools', ...inProd, '--as', 'csv');

@@ -14,7 +14,7 @@ import { asLogIndex, asLogTime, asRaftTerm, invariant } from '@metad/foundation'
 import type { KindDeclaration } from '@metad/kinds';
 import {
   CLAIM_KIND,
-  type DynamicKindSet,
+  type AppliedKindSet,
   type KindRegistry,
   whyGathered,
 } from '@metad/kinds/rules';
@@ -63,7 +63,7 @@ export const describeEmptyNamespaces = (
 export interface FormerCluster {
   /** The kinds that are compiled into the binary. */
   readonly registry: KindRegistry;
-  readonly kinds: DynamicKindSet;
+  readonly kinds: AppliedKindSet;
   readonly system: Pick<SystemState, 'quotas' | 'retention'>;
   readonly restoredUntil: number;
   readonly partitions: readonly FormerPartition[];

@@ -1,7 +1,7 @@
 import type { PartitionMap } from '@metad/contract';
 import { formatIsoTime, type RecordChange, type StoredRecord } from '@metad/eventsourcing';
 import type { LogTime, PartitionId } from '@metad/foundation';
-import { ActiveKinds, diffDynamicKinds, type KindRegistry } from '@metad/kinds/rules';
+import { ActiveKinds, diffAppliedKinds, type KindRegistry } from '@metad/kinds/rules';
 import type { DiskIdsByNode } from '@metad/raft';
 import {
   encodeJsonLogEntry,
@@ -78,7 +78,7 @@ export class TranscriptWriter {
     for (const log of this.logs) {
       if (horizon.index > 0) await log.writeBase(disks, stores);
       if (log.machine.kinds.generation === kinds.generation) continue;
-      const diff = diffDynamicKinds(log.machine.kinds, kinds);
+      const diff = diffAppliedKinds(log.machine.kinds, kinds);
       for (const entry of encodeKindsEntries({ ...stamp, time }, diff, null)) log.append(entry);
     }
   }

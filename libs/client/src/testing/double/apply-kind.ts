@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { invalidFieldError, MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
-import type { DynamicKind, RawKindDeclaration } from '@metad/kinds/rules';
+import type { AppliedKind, RawKindDeclaration } from '@metad/kinds/rules';
 import {
   BlockingRecords,
   decideKindCommand,
@@ -20,9 +20,9 @@ import { toWrittenKind } from './written-kind.js';
 export async function applyKind(partitions: MemoryPartitions, declaration: unknown): Promise<void> {
   const written = writtenFormOf(partitions, declaration);
   const kind = String(written['kind']);
-  const commit = (command: KindDeclarationCommand): DynamicKind => {
+  const commit = (command: KindDeclarationCommand): AppliedKind => {
     partitions.changeKinds(decideKindCommand(partitions.now, command, partitions.level));
-    return partitions.now.find(kind) as DynamicKind;
+    return partitions.now.find(kind) as AppliedKind;
   };
   let state = commit({ type: 'ApplyKind', written });
   while (state.next !== undefined) {
@@ -45,7 +45,7 @@ function writtenFormOf({ now }: MemoryPartitions, given: unknown): RawKindDeclar
 
 async function runStep(
   partitions: MemoryPartitions,
-  pending: DynamicKind,
+  pending: AppliedKind,
 ): Promise<BlockingRecords> {
   const { kind, generation } = pending;
   const ports: KindChangePorts = {

@@ -11,7 +11,7 @@ import {
 import { toWrittenKind } from './written-kind.js';
 
 /**
- * Returns the initial kinds. Those that a file could declare are dynamic, so that they can change.
+ * Returns the initial kinds. Those that a file could declare are applied, so that they can change.
  * The others are compiled in, together with their ancestors.
  */
 export function createMemoryKinds(kinds: readonly KindDeclaration[]): ActiveKinds {
@@ -19,7 +19,7 @@ export function createMemoryKinds(kinds: readonly KindDeclaration[]): ActiveKind
     referenceTargetErrors(one, [...BUILT_IN_DECLARATIONS, ...kinds]),
   );
   if (errors.length > 0) throw invalidArgumentError(errors);
-  const dynamic = new Map(
+  const declarable = new Map(
     kinds.flatMap((one, at) => {
       const written = toWrittenKind(one, [...BUILT_IN_DECLARATIONS, ...kinds.slice(0, at)]);
       return written === null ? [] : [[one, written] as const];
@@ -27,13 +27,13 @@ export function createMemoryKinds(kinds: readonly KindDeclaration[]): ActiveKind
   );
   const compileWithAncestors = ({ parent }: KindDeclaration): void => {
     const found = kinds.find(({ kind }) => kind === parent?.kind);
-    if (found !== undefined && dynamic.delete(found)) compileWithAncestors(found);
+    if (found !== undefined && declarable.delete(found)) compileWithAncestors(found);
   };
-  for (const one of kinds) if (!dynamic.has(one)) compileWithAncestors(one);
+  for (const one of kinds) if (!declarable.has(one)) compileWithAncestors(one);
   const compiled = kinds
-    .filter((one) => !dynamic.has(one))
+    .filter((one) => !declarable.has(one))
     .map((one) => withRecordValidation(buildKindDefinition(one)));
-  const applied = [...dynamic].map(([{ kind }, written], at) => {
+  const applied = [...declarable].map(([{ kind }, written], at) => {
     return { kind, written, since: at + 1, generation: at + 1 };
   });
   const registry = new KindRegistry([...BUILT_IN_KINDS.kinds, ...compiled]);

@@ -14,9 +14,9 @@ import { asLogIndex, asLogTime, asRaftTerm, type PartitionId } from '@metad/foun
 import type { KindDeclaration } from '@metad/kinds';
 import {
   createTemporaryKeyRing,
-  diffDynamicKinds,
+  diffAppliedKinds,
   type ActiveKinds,
-  type DynamicKindSet,
+  type AppliedKindSet,
 } from '@metad/kinds/rules';
 import { PartitionMap, type Layout } from '@metad/contract';
 import { MEMORY_INCARNATION_LENGTH } from '../../test-marks.js';
@@ -92,12 +92,12 @@ export class MemoryPartitions {
     this.changeKinds(this.now);
   }
 
-  changeKinds(state: DynamicKindSet): void {
+  changeKinds(state: AppliedKindSet): void {
     this.now = this.now.following(state);
     for (const partition of this.states.keys()) {
       const { kinds } = this.machine(partition);
       if (kinds.generation === state.generation) continue;
-      const entries = encodeKindsEntries(this.stamp(), diffDynamicKinds(kinds, this.now), null);
+      const entries = encodeKindsEntries(this.stamp(), diffAppliedKinds(kinds, this.now), null);
       for (const entry of entries) this.apply(partition, entry);
     }
     for (const listener of this.kindsListeners) listener();

@@ -2,7 +2,7 @@ import type { KindDeclaration, ReferenceDeclaration } from '../../declaration.js
 
 type Referring = Pick<KindDeclaration, 'references'>;
 
-/** Identifies a reference within its kind. Parts and `DynamicKind.referencesSince` store the name. */
+/** Identifies a reference within its kind. Parts and `AppliedKind.referencesSince` store the name. */
 export const referenceName = ({ kind, by }: ReferenceDeclaration): string =>
   `${kind}(${by.join()})`;
 

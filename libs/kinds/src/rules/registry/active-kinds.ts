@@ -18,11 +18,11 @@ import { withRecordValidation } from '../kind-changes/record-validation.js';
 import { parseKindDeclaration } from '../declaration-parser/parse-kind.js';
 import { namesTakenBy, type TakenNames } from './shared-names.js';
 
-/** A dynamic kind's declaration as the application submitted it: plain JSON, already validated. */
+/** An applied kind's declaration as the application submitted it: plain JSON, already validated. */
 export type RawKindDeclaration = Readonly<Record<string, unknown>>;
 
-/** A dynamic kind (a record type declared at run time), as the cluster stores it. */
-export interface DynamicKind {
+/** An applied kind (a record type declared at run time), as the cluster stores it. */
+export interface AppliedKind {
   readonly kind: string;
   readonly written: RawKindDeclaration;
   /**
@@ -63,11 +63,11 @@ export interface DynamicKind {
 }
 
 /** Returns what the stored state of a kind says about its first defaults. */
-export const storedDefaultHistoryOf = (kind: DynamicKind): DefaultHistory =>
+export const storedDefaultHistoryOf = (kind: AppliedKind): DefaultHistory =>
   kind.defaultHistory ?? (kind.generation === kind.since ? NO_REPLACED_DEFAULTS : UNKNOWN_DEFAULTS);
 
 /** What is known about the earlier declarations of a kind. */
-export type KindHistories = Required<Pick<DynamicKind, 'fieldHistory' | 'defaultHistory'>>;
+export type KindHistories = Required<Pick<AppliedKind, 'fieldHistory' | 'defaultHistory'>>;
 
 /**
  * Returns true during the last step of a change for which `needsFinalRewrite` holds. The new
@@ -75,11 +75,11 @@ export type KindHistories = Required<Pick<DynamicKind, 'fieldHistory' | 'default
  * rewritten. The records are rewritten with ordinary commands, so replicas of every release apply
  * this step alike.
  */
-export const isInFinalRewrite = ({ written, next }: DynamicKind): boolean =>
+export const isInFinalRewrite = ({ written, next }: AppliedKind): boolean =>
   next !== undefined && isJsonEqual(next, written);
 
 /** Returns true in the last step of a rejected or cancelled change, which must rewrite no record. */
-export const onlyReleasesClaims = ({ releasing, refused }: DynamicKind): boolean =>
+export const onlyReleasesClaims = ({ releasing, refused }: AppliedKind): boolean =>
   releasing !== undefined && refused !== undefined;
 
 export interface RejectedKindDeclarationChange {
@@ -101,24 +101,24 @@ export interface RecordBlockingKindChange {
 }
 
 /**
- * The dynamic kinds that were added, changed or removed between two versions (generations) of the
+ * The applied kinds that were added, changed or removed between two versions (generations) of the
  * cluster's set of kinds.
  */
-export interface DynamicKindsDiff {
+export interface AppliedKindsDiff {
   readonly generation: number;
-  readonly changed: readonly DynamicKind[];
+  readonly changed: readonly AppliedKind[];
   readonly removed: readonly string[];
-  /** Replaces `DynamicKindSet.removedWithoutHistory`, if present. */
+  /** Replaces `AppliedKindSet.removedWithoutHistory`, if present. */
   readonly removedWithoutHistory?: readonly string[];
 }
 
 /**
- * All dynamic kinds, in order of creation, and a generation number that increases with every change
+ * All applied kinds, in order of creation, and a generation number that increases with every change
  * to them.
  */
-export interface DynamicKindSet {
+export interface AppliedKindSet {
   readonly generation: number;
-  readonly applied: readonly DynamicKind[];
+  readonly applied: readonly AppliedKind[];
   /**
    * The names of removed kinds that had `history: false`. The history table may hold outdated rows
    * under these names, so a new kind of such a name cannot keep history.
@@ -126,11 +126,11 @@ export interface DynamicKindSet {
   readonly removedWithoutHistory?: readonly string[] | undefined;
 }
 
-/** Returns the change that turns an earlier set of dynamic kinds into a later one. */
-export function diffDynamicKinds(
-  before: DynamicKindSet,
-  { generation, applied, removedWithoutHistory }: DynamicKindSet,
-): DynamicKindsDiff {
+/** Returns the change that turns an earlier set of applied kinds into a later one. */
+export function diffAppliedKinds(
+  before: AppliedKindSet,
+  { generation, applied, removedWithoutHistory }: AppliedKindSet,
+): AppliedKindsDiff {
   const left = new Set(applied.map(({ kind }) => kind));
   return {
     generation,
@@ -141,13 +141,13 @@ export function diffDynamicKinds(
 }
 
 /**
- * Applies a change to the list of dynamic kinds. A kind that was removed and recreated moves to the
+ * Applies a change to the list of applied kinds. A kind that was removed and recreated moves to the
  * end of the list, because every kind must come after its parent kind and the parent may be new.
  */
-export function applyDynamicKindsDiff(
-  before: DynamicKindSet,
-  step: DynamicKindsDiff,
-): DynamicKindSet {
+export function applyAppliedKindsDiff(
+  before: AppliedKindSet,
+  step: AppliedKindsDiff,
+): AppliedKindSet {
   const now = new Map(step.changed.map((one) => [one.kind, one]));
   const kept = before.applied.filter(
     ({ kind, since }) => !step.removed.includes(kind) && (now.get(kind)?.since ?? since) === since,
@@ -167,7 +167,7 @@ export function applyDynamicKindsDiff(
  * The kinds (record types) that are available at one time: those compiled into the binary and those
  * declared at run time. Instances are immutable, so thousands of partitions can share one.
  */
-export class ActiveKinds implements DynamicKindSet {
+export class ActiveKinds implements AppliedKindSet {
   /**
    * Caches the argument and the result of the last call to the `after` method. The result is held
    * weakly, so that an outdated set of kinds can be garbage-collected.
@@ -179,7 +179,7 @@ export class ActiveKinds implements DynamicKindSet {
     /** The kinds that are compiled into the binary. */
     readonly builtIn: KindRegistry,
     readonly generation: number,
-    readonly applied: readonly DynamicKind[],
+    readonly applied: readonly AppliedKind[],
     readonly removedWithoutHistory?: readonly string[],
   ) {}
 
@@ -193,7 +193,7 @@ export class ActiveKinds implements DynamicKindSet {
     return known;
   }
 
-  /** Declarations of the compiled-in and dynamic kinds, without the `_lock` kind. */
+  /** Declarations of the compiled-in and applied kinds, without the `_lock` kind. */
   get declarations(): readonly KindDeclaration[] {
     return this.registry.kinds.map(({ declaration }) => declaration);
   }
@@ -203,7 +203,7 @@ export class ActiveKinds implements DynamicKindSet {
     return this.registry.kindsWithLocks.map(({ declaration }) => declaration);
   }
 
-  find(kind: string): DynamicKind | null {
+  find(kind: string): AppliedKind | null {
     return this.applied.find((one) => one.kind === kind) ?? null;
   }
 
@@ -211,19 +211,19 @@ export class ActiveKinds implements DynamicKindSet {
    * Returns a set of available kinds that is updated to `state`, a newer list of the kinds declared
    * at run time. Returns this instance if it is already up to date.
    */
-  following(state: DynamicKindSet): ActiveKinds {
+  following(state: AppliedKindSet): ActiveKinds {
     if (state.generation === this.generation) return this;
-    return this.after(JSON.stringify(diffDynamicKinds(this, state)));
+    return this.after(JSON.stringify(diffAppliedKinds(this, state)));
   }
 
   /**
-   * Returns the set of kinds that results from applying a `DynamicKindsDiff`, given as JSON. Returns
+   * Returns the set of kinds that results from applying an `AppliedKindsDiff`, given as JSON. Returns
    * this instance if the change has already been applied.
    */
   after(text: string): ActiveKinds {
     const known = this.lastStep?.text === text ? this.lastStep.kinds.deref() : undefined;
     if (known !== undefined) return known;
-    const change = parseJson(text) as DynamicKindsDiff;
+    const change = parseJson(text) as AppliedKindsDiff;
     if (change.generation <= this.generation) return this;
     const kinds = this.changed(change);
     this.lastStep = { text, kinds: new WeakRef(kinds) };
@@ -231,7 +231,7 @@ export class ActiveKinds implements DynamicKindSet {
   }
 
   /** Returns these kinds with other histories, or this instance if no history differs. */
-  withHistories(historiesOf: (kind: DynamicKind) => KindHistories): ActiveKinds {
+  withHistories(historiesOf: (kind: AppliedKind) => KindHistories): ActiveKinds {
     const changed = this.applied.flatMap((one) => {
       const { fieldHistory, defaultHistory } = historiesOf(one);
       const differing = {
@@ -246,21 +246,21 @@ export class ActiveKinds implements DynamicKindSet {
     return this.changed({ generation: this.generation, changed, removed: [] });
   }
 
-  /** Throws if the binary has a compiled-in kind with the same name as an existing dynamic kind. */
+  /** Throws if the binary has a compiled-in kind with the same name as an existing applied kind. */
   private assertNotCompiledIn(kind: string): void {
     if (this.builtIn.kind(kind) === null) return;
     throw new Error(
-      `this server has a custom kind ${kind}, but the cluster already has a dynamic kind of that ` +
-        'name; start the server without the custom kind, or remove the dynamic kind first',
+      `this server has a TypeScript kind ${kind}, but the cluster already has an applied kind of that ` +
+        'name; start the server without the TypeScript kind, or remove the applied kind first',
     );
   }
 
-  private changed(step: DynamicKindsDiff): ActiveKinds {
-    const { generation, applied, removedWithoutHistory } = applyDynamicKindsDiff(this, step);
+  private changed(step: AppliedKindsDiff): ActiveKinds {
+    const { generation, applied, removedWithoutHistory } = applyAppliedKindsDiff(this, step);
     const isNew = new Set(step.changed.map(({ kind }) => kind));
     const written = new Set(this.applied.map(({ kind }) => kind));
     const definitions = this.registry.kinds.filter(({ kind }) => !written.has(kind));
-    // A shared name among dynamic kinds is already in the log, so it must not stop the node.
+    // A shared name among applied kinds is already in the log, so it must not stop the node.
     const taken = namesTakenBy(this.builtIn.kinds.map(({ declaration }) => declaration));
     for (const one of applied) {
       this.assertNotCompiledIn(one.kind);
@@ -284,7 +284,7 @@ const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
  * parent kind, `before` must contain the parent's definition.
  */
 function definitionOf(
-  { written, next, claiming, releasing, fieldHistory, defaultHistory, droppedSecrets }: DynamicKind,
+  { written, next, claiming, releasing, fieldHistory, defaultHistory, droppedSecrets }: AppliedKind,
   before: readonly KindDefinition[],
   taken: TakenNames,
 ): KindDefinition {

@@ -12,7 +12,7 @@ import {
 import {
   storedDefaultHistoryOf,
   type ActiveKinds,
-  type DynamicKind,
+  type AppliedKind,
   type KindHistories,
   type RawKindDeclaration,
 } from './active-kinds.js';
@@ -75,7 +75,7 @@ export class TracedKinds {
 
   private historyIn(
     later: ActiveKinds,
-    { kind, since, generation }: DynamicKind,
+    { kind, since, generation }: AppliedKind,
   ): KindHistories | undefined {
     if (generation === since) return NO_CHANGES;
     const [known, history] = [this.kinds.find(kind), this.histories.get(kind)];

@@ -15,13 +15,13 @@ type Named<Name extends string, K extends KindDeclaration, All> = string extends
     : never;
 
 /** The `data` type of a command of one of the kinds `K`. `never` if no kind has the command. */
-export type DynamicKindCommandData<
+export type CustomKindCommandData<
   Name extends string,
   K extends KindDeclaration,
 > = K extends unknown ? Named<Name, K, CommandDataByName<K>> : never;
 
 /** The `data` type of an event of one of the kinds `K`. `never` if no kind has the event. */
-export type DynamicKindEventData<Name extends string, K extends KindDeclaration> = K extends unknown
+export type CustomKindEventData<Name extends string, K extends KindDeclaration> = K extends unknown
   ? Named<Name, K, EventDataByName<K>>
   : never;
 
@@ -32,12 +32,12 @@ type PluralOf<K extends KindDeclaration> = K extends {
   : `${Pascal<K['kind']>}s`;
 
 /** The names of the `Get…` and `List…` queries that every kind has. */
-export type DynamicKindQueryName<K extends KindDeclaration> =
+export type CustomKindQueryName<K extends KindDeclaration> =
   | `Get${Pascal<K['kind']>}`
   | `List${PluralOf<K>}`;
 
 /** The parameter and result types of a `Get…` or `List…` query of one of the kinds `K`. */
-export type DynamicKindQuery<Name extends string, K extends KindDeclaration> = K extends unknown
+export type CustomKindQuery<Name extends string, K extends KindDeclaration> = K extends unknown
   ? Name extends `Get${Pascal<K['kind']>}`
     ? GetRecordQueryTypes<K>
     : Name extends `List${PluralOf<K>}`
