@@ -40,6 +40,7 @@ async function answer(calls) {
   };
   const consensus = { termOf: () => 1, serves: () => true, proposeSystem };
   const directory = {
+    known: true,
     cluster: () => ({ featureLevel: 5 }),
     map: () => ({ partitions: () => [1] }),
   };

@@ -20,7 +20,7 @@ const place = (cell, tenantId = 'acme') => ({ command: 'PlaceTenant', data: { te
 const filterOf = (filter) => parseWatchFilter('prod', filter, new KnownKinds());
 
 /** Connects the read side to one partition, in which the tenant acme is in the cell `old`. */
-function createNode(isLocal = true, featureLevel = 5) {
+function createNode(isLocal = true) {
   const clock = new ManualClock();
   const log = new PartitionWithParts();
   log.send('PlaceTenant', place('old').data);
@@ -37,7 +37,7 @@ function createNode(isLocal = true, featureLevel = 5) {
   const consensus = { node, readIndex, linearize: readIndex, reach: async () => undefined };
   const directory = {
     map: () => ({ ...spreadMap(() => 1)(), partitions: () => [1] }),
-    cluster: () => ({ incarnation: 'abc', featureLevel }),
+    cluster: () => ({ incarnation: 'abc' }),
   };
   const atReplica = { isLocal: () => true };
   const local = new TransactionBarrier(consensus, machines, atReplica, null, clock);
@@ -56,9 +56,7 @@ function createNode(isLocal = true, featureLevel = 5) {
     },
   };
   const remote = new RemotePartitions(null, locator, null, null, { hints: () => '' }, {}, clock);
-  const barrier = isLocal
-    ? local
-    : new TransactionBarrier(null, null, locator, remote, clock, directory);
+  const barrier = isLocal ? local : new TransactionBarrier(null, null, locator, remote, clock);
   /** The tables are never further than a list has waited for. */
   const at = new Map();
   const tables = {
@@ -265,11 +263,4 @@ describe.each([
     const committed = log.commitPart(part);
     expect(await read).toBe(committed);
   });
-});
-
-it('sends only the namespace to a replica that may run release 0.4', async () => {
-  const { log, service, answerOf, peerCalls } = createNode(false, 4);
-  const index = log.prepare(place('new'));
-  expect(await answerOf(service.execute('prod', 'ListResources', {}))).toBe('waiting');
-  expect(peerCalls).toEqual([{ partition: 1, index, namespace: 'prod' }]);
 });

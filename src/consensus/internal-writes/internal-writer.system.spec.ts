@@ -70,6 +70,7 @@ beforeEach(() => {
     },
   };
   const directory = {
+    known: true,
     isGathered: () => false,
     cluster: () => cluster,
     members: () => ['n1', 'n2'],

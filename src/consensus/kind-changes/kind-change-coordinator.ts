@@ -154,7 +154,9 @@ export class KindChangeCoordinator implements BackgroundTask {
   }
 
   private async round(): Promise<void> {
-    const changing = this.consensus.serves(SYSTEM_PARTITION)
+    // A change that an earlier release left pending waits until `LevelFloor` has raised the level.
+    const coordinates = this.consensus.serves(SYSTEM_PARTITION) && this.directory.known;
+    const changing = coordinates
       ? this.kinds.now.applied.filter(({ next }) => next !== undefined)
       : [];
     if (changing.length === 0) this.tallies.clear();
