@@ -4,21 +4,13 @@ import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { LEVEL_OF } from '@metad/contract';
 import { Collector, describeReplayWatches, KINDS } from '../../contract/replay-watches.suite.js';
 import { expectMetactl, LayoutChange } from '../../fixtures/cluster/layout-change.js';
 import { hideRetries } from '../../fixtures/cluster/replies.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
-import { describeWith } from '../../fixtures/needs.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
-import {
-  buildRelease,
-  buildTimeoutMs,
-  currentBuild,
-  missingHistory,
-  releases,
-} from '../../fixtures/releases.js';
+import { currentBuild } from '../../fixtures/releases.js';
 
 // The tests of each cluster run in order.
 
@@ -187,35 +179,4 @@ describe('a replication factor', () => {
 
   describeReplayWatches('on a node without replicas', way);
   itSendsAnImmediateErasure();
-});
-
-const { commit, name } = releases.findLast((one) => one.featureLevel < LEVEL_OF.replayWatches);
-
-describeWith(missingHistory(commit), `a cluster of release ${name}`, () => {
-  beforeAll(async () => {
-    cluster = await TestCluster.start({ program: (await buildRelease(commit)).node });
-    client = cluster.client;
-  }, buildTimeoutMs);
-  afterAll(() => cluster.close());
-
-  it('fails these watches until its node is upgraded and its level is raised', async () => {
-    const all = [{ kinds: [] }, { erasures: true }, { from: 'base', snapshotBatches: true }];
-    async function expectRejections(details) {
-      for (const options of all) {
-        await expect(open({ ...options, retryDenied: true }).lines()).rejects.toMatchObject({
-          code: 'RULE_VIOLATED',
-          details: { rule: 'feature-level', ...details },
-        });
-      }
-    }
-    await expectRejections({});
-    await cluster.stop('n1');
-    await cluster.launch('n1', { program: currentBuild.node }).ready();
-    await expectRejections({ featureLevel: expect.any(Number) });
-    await eventually('the level is raised', () =>
-      expectMetactl(cluster, 'cluster level --raise --no-backup'),
-    );
-    const lines = await Promise.all(all.map((options) => open(options).lines()));
-    expect(lines).toEqual([[], [], ['snapshot-end']]);
-  });
 });

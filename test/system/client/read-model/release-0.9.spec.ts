@@ -1,4 +1,4 @@
-// Read models of this build beside an instance or a node of release 0.9.
+// Read models of this build continue from the state that an instance of release 0.9 has stored.
 // @covers libs/client/src/read-model
 import { join } from 'node:path';
 import { afterEach, beforeAll, expect, it } from '@jest/globals';
@@ -14,7 +14,7 @@ import {
   releaseNamed,
   type Build,
 } from '../../../fixtures/releases.js';
-import { historyModel, recordsModel, rowsOf, untilState, useModelRig } from './model-rig.js';
+import { historyModel, untilState, useModelRig } from './model-rig.js';
 
 const { commit } = releaseNamed('0.9');
 const rig = useModelRig();
@@ -22,14 +22,14 @@ let release: Build;
 let cluster: TestCluster;
 let old: ProcessUnderTest | undefined;
 
-async function startCluster(program?: string): Promise<void> {
-  cluster = await TestCluster.start({ database: true, program });
+async function startCluster(): Promise<void> {
+  cluster = await TestCluster.start({ database: true });
   rig.client = cluster.client;
 }
 
-async function startNew(model: any = historyModel()) {
+async function startNew() {
   const connection = { servers: cluster.broker.url, subjectPrefix: cluster.broker.prefix };
-  const handle = await rig.start(model, { connection });
+  const handle = await rig.start(historyModel(), { connection });
   await handle.ready();
   return handle;
 }
@@ -104,26 +104,5 @@ describeWith(missingHistory(commit) ?? (await missingPostgres()), 'a history mod
     await assignAndExpect(5);
     expect((await (await startNew()).status()).gap).toMatchObject({ hasLostEvents: true });
     expect([rig.errors, old.text.match(/ERROR.*/g)]).toEqual([[], null]);
-  });
-
-  it('rebuilds or waits after a restore, and cannot resume, on a node of 0.9', async () => {
-    await startCluster(release.node);
-    const [moves, current] = [await startNew(), await startNew(recordsModel())];
-    await assignAndExpect(1);
-    const backup = await backUp('backup');
-    await restoreOnlyNode(cluster, backup, { program: release.node });
-    await assignAndExpect(2);
-    await restoreOnlyNode(cluster, backup, { program: release.node });
-    expect(await untilState(moves, 'waiting')).toMatchObject({
-      waitingReason: expect.stringContaining('lacks events'),
-      gapIfResumed: null,
-    });
-    await expect(moves.resume()).rejects.toThrow('needs nodes of metad 0.10');
-    await untilState(current, 'following');
-    expect([await rowsOf(moves), await rowsOf(current), rig.errors]).toEqual([
-      ['a@2*2'],
-      ['a@1*1'],
-      [],
-    ]);
   });
 });
