@@ -15,7 +15,7 @@ import {
   buildRelease,
   buildTimeoutMs,
   missingHistory,
-  releaseNamed,
+  newestRelease,
 } from '../../fixtures/releases.js';
 import { startGeneratedBroker } from '../../fixtures/secured/generated-broker.js';
 import { openTestDatabase } from '../../fixtures/test-database.js';
@@ -31,7 +31,7 @@ const ACCOUNT = {
     password: { type: 'text', secret: true },
   },
 };
-const { commit } = releaseNamed('0.9');
+const { name: releaseName, commit } = newestRelease;
 const missing = missingNatsServer() ?? (await missingPostgres());
 
 let cluster: TestCluster;
@@ -265,23 +265,25 @@ describeWith(missing, 'metactl cluster report', () => {
   });
 });
 
-describeWith(missing ?? missingHistory(commit), 'metactl cluster report on release 0.9', () => {
-  beforeAll(async () => {
-    login = {};
-    const { node: program } = await buildRelease(commit);
-    cluster = await TestCluster.start({ program, database: true });
-  }, buildTimeoutMs);
-  afterAll(() => cluster.close());
+describeWith(
+  missing ?? missingHistory(commit),
+  `metactl cluster report on release ${releaseName}`,
+  () => {
+    beforeAll(async () => {
+      login = {};
+      const { node: program } = await buildRelease(commit);
+      cluster = await TestCluster.start({ program, database: true });
+    }, buildTimeoutMs);
+    afterAll(() => cluster.close());
 
-  it('lacks only the settings', async () => {
-    const { report } = await writeReport();
-    expect(report).toMatchObject({
-      missing: [
-        { node: 'n1', operation: 'node.settings', cause: "the node's release lacks the operation" },
-      ],
-      health: { faults: [] },
-      nodes: [{ node: 'n1', version: expect.stringMatching(/^0\.9\./), settings: null }],
-      members: [{ node: 'n1' }],
+    it('lacks nothing', async () => {
+      const { report } = await writeReport();
+      expect(report).toMatchObject({
+        missing: [],
+        health: { faults: [] },
+        nodes: [{ node: 'n1', version: `${releaseName}.0` }],
+        members: [{ node: 'n1' }],
+      });
     });
-  });
-});
+  },
+);

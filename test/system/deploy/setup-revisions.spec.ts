@@ -16,13 +16,13 @@ import {
   buildRelease,
   currentBuild,
   missingHistory,
-  releaseNamed,
+  newestRelease,
 } from '../../fixtures/releases.js';
 
 // Runs `metactl check setup` against nodes that have their files from install.sh. The suite of the maintenance
 // page does so with several machines. Each test continues where the one before has ended.
 
-const { commit } = releaseNamed('0.9');
+const { commit } = newestRelease;
 let folder: TestSetup;
 let broker: NatsServer;
 let node: ProcessUnderTest;
@@ -103,11 +103,9 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
     folder.close();
   });
 
-  it('names a node of release 0.9, which starts with the new files', async () => {
+  it('accepts a node of the newest release, which starts with the new files', async () => {
     expect(node.text).not.toContain('configuration warning');
-    expect(await check('setup setup --revision 2')).toMatch(
-      /^7 degraded: n1 runs release 0\.9\.0, .*; to revoke anyway, run the remaining commands/,
-    );
+    await passes('setup setup --revision 2');
     expect(await check('setup setup --copy-only')).toBe(OK);
     await restart();
     await passes();

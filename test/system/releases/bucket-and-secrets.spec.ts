@@ -1,8 +1,7 @@
-// Upgrades three nodes of a release one by one and raises the feature level if it can, while the release's
-// client and the current one write records that have a secret field and are copied into a KV bucket.
+// Rolls three nodes of the newest release forward, back and forward, and raises the feature level. Meanwhile the
+// release's client and the current one write records that have a secret field and are copied into a KV bucket.
 // @covers src/bucket src/secrets
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { FEATURE_LEVELS } from '@metad/state-machine';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { generateFieldKey, keyFileOf, writeKeys } from '../../fixtures/cluster/field-keys.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
@@ -13,10 +12,10 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  testedReleasesWith,
+  newestRelease,
 } from '../../fixtures/releases.js';
 import { JetStreamBrokers } from '../bucket/jetstream-brokers.js';
-import { Cluster, members } from './cluster.js';
+import { Cluster, members, rollingRestarts } from './cluster.js';
 
 const ACCOUNT = {
   kind: 'account',
@@ -108,92 +107,83 @@ async function expectAcknowledgedRecords() {
   });
 }
 
-function testUpgradeFrom(commit, featureLevel) {
-  const keys = [generateFieldKey(), generateFieldKey()];
+const { name: releaseName, commit } = newestRelease;
+const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
 
-  beforeAll(async () => {
-    [acknowledged, published, isWriting] = [new Map(), [], true];
-    release = await buildRelease(commit);
-    brokers = await JetStreamBrokers.start();
-    brokers.nats.subscribe('$KV.accounts.>', {
-      callback: (_error, message) => void published.push(message.string()),
-    });
-    cluster = await Cluster.open(members, {
-      url: brokers.url,
-      ...DEFAULT_NAMES,
-      close: () => brokers.close(),
-    });
-    writeKeys(cluster.nodes, [keys[0]]);
-    await Promise.all(members.map((node) => launch(node, release)));
-    await cluster.nodes.settled();
-    expect(
-      await cluster.nodes.admin('_any', 'kind.apply', { written: ACCOUNT }),
-    ).not.toHaveProperty('error');
-    await cluster.metactl(release, 'bucket set accounts --kind account -n prod');
-    clients = [await cluster.connect(release), await cluster.connect(currentBuild)];
-  }, buildTimeoutMs);
+describeWith(
+  missing,
+  `a rolling upgrade from release ${releaseName} with a bucket and secrets`,
+  () => {
+    const keys = [generateFieldKey(), generateFieldKey()];
 
-  afterAll(async () => {
-    isWriting = false;
-    await cluster?.close();
-  });
-
-  it('keeps every acknowledged write and secret, also in the bucket', async () => {
-    load = Promise.all([...clients, ...clients].map(write));
-    await expectProgress();
-    for (const node of members) {
-      await cluster.nodes.stop(node);
-      await pace.slowlyDuring(launch(node, currentBuild));
-      // While n3 runs the release, each build takes the bucket over from the other.
-      for (const writer of new Set([node, 'n3'])) {
-        await moveBucketWriter(writer);
-        await expectProgress();
-      }
-    }
-    if (FEATURE_LEVELS.length > featureLevel) {
-      expect(
-        await cluster.tryMetactl(currentBuild, 'cluster level --raise --backup backup'),
-      ).toMatchObject({
-        code: 0,
-        out: expect.stringContaining(`raised from ${featureLevel} to ${FEATURE_LEVELS.length}`),
+    beforeAll(async () => {
+      [acknowledged, published, isWriting] = [new Map(), [], true];
+      release = await buildRelease(commit);
+      brokers = await JetStreamBrokers.start();
+      brokers.nats.subscribe('$KV.accounts.>', {
+        callback: (_error, message) => void published.push(message.string()),
       });
-      await expectProgress();
-    }
-    isWriting = false;
-    await load;
-    await expectAcknowledgedRecords();
-  });
+      cluster = await Cluster.open(members, {
+        url: brokers.url,
+        ...DEFAULT_NAMES,
+        close: () => brokers.close(),
+      });
+      writeKeys(cluster.nodes, [keys[0]]);
+      await Promise.all(members.map((node) => launch(node, release)));
+      await cluster.nodes.settled();
+      expect(
+        await cluster.nodes.admin('_any', 'kind.apply', { written: ACCOUNT }),
+      ).not.toHaveProperty('error');
+      await cluster.metactl(release, 'bucket set accounts --kind account -n prod');
+      clients = [await cluster.connect(release), await cluster.connect(currentBuild)];
+    }, buildTimeoutMs);
 
-  it("lets the release's metactl rotate the key afterwards", async () => {
-    writeKeys(cluster.nodes, keys);
-    await eventually('the new key seals all values', async () => {
-      await cluster.metactl(release, 'secret rotate');
-      return (await metactl('secret status')).keys[1].values === acknowledged.size;
+    afterAll(async () => {
+      isWriting = false;
+      await cluster?.close();
     });
-    await expectAcknowledgedRecords();
-  });
 
-  it('leaves replicas, tables and a bucket that pass their verifications', async () => {
-    await cluster.nodes.settled();
-    await eventually('the replicas are equal', () => metactl('check digest'));
-    for (const line of ['projection verify --all', 'bucket verify accounts'])
-      expect(await cluster.tryMetactl(currentBuild, line)).toMatchObject({ code: 0 });
-  });
+    it('keeps every acknowledged write and secret, also in the bucket', async () => {
+      load = Promise.all([...clients, ...clients].map(write));
+      await expectProgress();
+      for (const { node, build } of rollingRestarts(release)) {
+        await cluster.nodes.stop(node);
+        await pace.slowlyDuring(launch(node, build));
+        // Until n3 has restarted too, each build takes the bucket over from the other.
+        for (const writer of new Set([node, 'n3'])) {
+          await moveBucketWriter(writer);
+          await expectProgress();
+        }
+      }
+      await cluster.raiseLevel();
+      await expectProgress();
+      isWriting = false;
+      await load;
+      await expectAcknowledgedRecords();
+    });
 
-  it('has written no clear secret to the bucket or the table', async () => {
-    const rows = await cluster.sql('SELECT account::text AS text FROM account');
-    expect(rows).toHaveLength(acknowledged.size);
-    expect(published.length).toBeGreaterThan(acknowledged.size);
-    const texts = [...published, ...rows.map(({ text }) => text)];
-    expect(texts.filter((text) => text.includes(CLEAR))).toEqual([]);
-  });
-}
+    it("lets the release's metactl rotate the key afterwards", async () => {
+      writeKeys(cluster.nodes, keys);
+      await eventually('the new key seals all values', async () => {
+        await cluster.metactl(release, 'secret rotate');
+        return (await metactl('secret status')).keys[1].values === acknowledged.size;
+      });
+      await expectAcknowledgedRecords();
+    });
 
-const missingServers = missingNatsServer() ?? (await missingPostgres());
+    it('leaves replicas, tables and a bucket that pass their verifications', async () => {
+      await cluster.nodes.settled();
+      await eventually('the replicas are equal', () => metactl('check digest'));
+      for (const line of ['projection verify --all', 'bucket verify accounts'])
+        expect(await cluster.tryMetactl(currentBuild, line)).toMatchObject({ code: 0 });
+    });
 
-for (const { name, commit, featureLevel } of testedReleasesWith(7)) {
-  const title = `a rolling upgrade from release ${name} with a bucket and secrets`;
-  describeWith(missingHistory(commit) ?? missingServers, title, () =>
-    testUpgradeFrom(commit, featureLevel),
-  );
-}
+    it('has written no clear secret to the bucket or the table', async () => {
+      const rows = await cluster.sql('SELECT account::text AS text FROM account');
+      expect(rows).toHaveLength(acknowledged.size);
+      expect(published.length).toBeGreaterThan(acknowledged.size);
+      const texts = [...published, ...rows.map(({ text }) => text)];
+      expect(texts.filter((text) => text.includes(CLEAR))).toEqual([]);
+    });
+  },
+);

@@ -8,7 +8,7 @@ import {
   type MetactlRun,
 } from '../../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
-import type { Build } from '../../fixtures/releases.js';
+import { currentBuild, type Build } from '../../fixtures/releases.js';
 import { startOwnBroker, type TestBroker } from '../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { execute } from '../../fixtures/test-database.js';
@@ -19,6 +19,12 @@ export const members = ['n1', 'n2', 'n3'];
 
 /** This is low enough that a small data set produces snapshots and archive files. */
 export const snapshotEntries = 50;
+
+/** Returns the restarts of a rolling upgrade from a release, of the way back, and of a second upgrade. */
+export const rollingRestarts = (release: Build): { node: string; build: Build }[] =>
+  [currentBuild, release, currentBuild].flatMap((build) =>
+    members.map((node) => ({ node, build })),
+  );
 
 /** Runs the nodes, the client and the executables of any build on the data of one `TestCluster`. */
 export class Cluster {
@@ -45,6 +51,19 @@ export class Cluster {
   /** Starts a stopped node with the build and the settings of the last `start`. */
   async restart(name: string): Promise<void> {
     await this.nodes.start(name);
+    await this.nodes.settled();
+  }
+
+  /** Returns the feature level that a node knows. */
+  async levelOn(node: string): Promise<unknown> {
+    return (await this.nodes.admin(node, 'node.describe'))['featureLevel'];
+  }
+
+  /** Raises the feature level to the highest of the current build, unless the cluster has it. */
+  async raiseLevel(): Promise<void> {
+    await eventually('the level is raised', () =>
+      this.metactl(currentBuild, 'cluster level --raise --no-backup'),
+    );
     await this.nodes.settled();
   }
 

@@ -1,4 +1,4 @@
-// Runs the current build with the deployment files of a release from 0.7 on, as an operator does who
+// Runs the current build with the deployment files of the newest release, as an operator does who
 // replaces only the image or the package. Only addresses, paths and the database's URL differ.
 // manual.spec.ts tests the release's broker roles and alerts.
 // @covers deploy libs/settings/src
@@ -24,7 +24,7 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  testedReleasesWith,
+  newestRelease,
 } from '../../fixtures/releases.js';
 import { makeAccount } from '../../fixtures/secured/broker-accounts.js';
 import { openTestDatabase } from '../../fixtures/test-database.js';
@@ -72,7 +72,10 @@ async function expectService(env) {
   await metactl('check health');
 }
 
-function testFilesOf(commit) {
+const { name, commit } = newestRelease;
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingProgram('helm');
+
+describeWith(missing, `the deployment files of release ${name}`, () => {
   beforeAll(async () => {
     ({ root } = await buildRelease(commit));
   }, buildTimeoutMs);
@@ -110,12 +113,10 @@ function testFilesOf(commit) {
       .replaceAll(' ', '\n');
     const settings = parseEnv(read(root, 'deploy/systemd/n1.env'));
 
-    const [account, key] = [makeAccount(), createUser()];
-    const [variable, secret, users] = settings.NATS_CREDS
-      ? ['NATS_CREDS', account.credentials, account.configuration]
-      : ['NATS_NKEY', key.getSeed(), `authorization { users = [{ nkey: ${key.getPublicKey()} }] }`];
-    const login = { NATS_URL: await startBroker(users), [variable]: join(folder, 'login') };
-    writeFileSync(login[variable], secret, { mode: 0o600 });
+    const key = createUser();
+    const users = `authorization { users = [{ nkey: ${key.getPublicKey()} }] }`;
+    const login = { NATS_URL: await startBroker(users), NATS_NKEY: join(folder, 'login') };
+    writeFileSync(login.NATS_NKEY, key.getSeed(), { mode: 0o600 });
 
     const nodes = settings.METAD_MEMBERS.split(',').map((node) => {
       const own = parseEnv(variables.replaceAll('%i', node));
@@ -179,9 +180,4 @@ function testFilesOf(commit) {
     cpSync(valuesFile, join(chart, 'values.yaml'));
     expect(await render(chart)).toEqual(released);
   });
-}
-
-for (const { name, commit } of testedReleasesWith(7)) {
-  const missing = missingHistory(commit) ?? missingNatsServer() ?? missingProgram('helm');
-  describeWith(missing, `the deployment files of release ${name}`, () => testFilesOf(commit));
-}
+});

@@ -7,10 +7,10 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  releaseNamed,
+  newestRelease,
 } from '../../fixtures/releases.js';
 
-const { commit } = releaseNamed('0.8');
+const { name, commit } = newestRelease;
 
 describeWith(missingHistory(commit), 'a cursor of the history', () => {
   let cluster, release;
@@ -20,7 +20,7 @@ describeWith(missingHistory(commit), 'a cursor of the history', () => {
   }, buildTimeoutMs);
   afterAll(() => cluster?.close());
 
-  it('passes from release 0.8 to the current build and back', async () => {
+  it(`passes from release ${name} to the current build and back`, async () => {
     for (const cell of ['a', 'b', 'c'])
       await cluster.client.command('PlaceTenant', { tenantId: 'acme', cell });
     const params = { kind: 'tenant', id: 'acme' };

@@ -2,9 +2,20 @@
 // build. The release's own suites run them, in a copy of this checkout that has the release's files.
 // @covers test/compatibility/releases.json
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import {
   describeWith,
@@ -54,7 +65,7 @@ const RELEASED_PATHS = [
   // These fixtures depend on the text of the broker's configuration.
   'test/fixtures/secured',
   // One of them generates the broker's roles with this.
-  'libs/setup/src',
+  'src/cli/setup',
   'test/system',
 ];
 /** Jest compiles only the sources below its root, so links would not do for these. */
@@ -72,10 +83,38 @@ const suiteTimeoutMs = 1_200_000;
 
 const { name, commit } = newestRelease;
 
-function exampleSuites(): string[] {
-  const args = ['ls-tree', '-r', '--name-only', commit, 'examples'];
-  const { stdout } = spawnSync('git', args, { cwd: currentBuild.root, encoding: 'utf8' });
-  return (stdout ?? '').split('\n').filter((path) => path.endsWith('.spec.ts'));
+function git(...args: string[]): string[] {
+  const options = { cwd: currentBuild.root, encoding: 'utf8' } as const;
+  return (spawnSync('git', args, options).stdout ?? '').split('\n');
+}
+
+const exampleSuites = (): string[] =>
+  git('ls-tree', '-r', '--name-only', commit, 'examples').filter((path) =>
+    path.endsWith('.spec.ts'),
+  );
+
+/** The release's suites also import internal modules, so each moved module gets a forwarder at its old path. */
+function forwardMovedModules(root: string): void {
+  const flags = ['--find-renames=30%', '-l0', '--diff-filter=R', '--name-status'];
+  for (const line of git('diff', ...flags, commit, '--', 'src', 'libs', 'test/fixtures')) {
+    const [, from = '', to] = line.split('\t');
+    const file = join(root, from);
+    if (!from.endsWith('.ts') || existsSync(file)) continue;
+    mkdirSync(dirname(file), { recursive: true });
+    const target = relative(dirname(from), to).replace(/\.ts$/, '.js');
+    writeFileSync(file, `export * from './${target}';\n`);
+  }
+}
+
+/** Some of the release's suites start metactl by a path that its manual does not show. */
+function useDocumentedMetactl(root: string): void {
+  for (const path of [...exampleSuites(), ...Object.keys(SUITES)]) {
+    const text = readFileSync(join(root, path), 'utf8');
+    writeFileSync(
+      join(root, path),
+      text.replaceAll('dist/src/cli/metactl/main.js', 'src/cli/bin/metactl.mjs'),
+    );
+  }
 }
 
 const missing =
@@ -94,6 +133,8 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
       cpSync(join(from, path), join(root, path), { recursive: true });
     for (const path of COPIED_PATHS) copy(currentBuild.root, path);
     for (const path of RELEASED_PATHS) copy(release.root, path);
+    forwardMovedModules(root);
+    useDocumentedMetactl(root);
     for (const path of listLinkedPaths().filter((one) => !RELEASED_PATHS.includes(one))) {
       rmSync(join(root, path), { recursive: true, force: true });
       symlinkSync(join(currentBuild.root, path), join(root, path));

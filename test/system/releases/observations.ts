@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import type { MetadClient } from '@metad/client';
+import type { MetadClient, Watch, WatchMessage } from '@metad/client';
 import type { Build } from '../../fixtures/releases.js';
 import type { Cluster, Row } from './cluster.js';
 import { accountKind, dayMs, namespaces, type DataSet } from './data-set.js';
@@ -175,6 +175,22 @@ const volatileLines = [
   'projection list',
 ];
 
+/** Up to 0.10, `cluster status` also had these fields for the scripts of 0.1. No manual since has shown them. */
+const firstReleaseStatusFields = [
+  ...['away', 'cluster', 'featureLevel', 'knownLevel', 'lagEntries', 'pid', 'startedAt'].map(
+    (name) => `nodes.${name}`,
+  ),
+  ...['commitIndex', 'lagEntries'].map((name) => `partitions.${name}`),
+];
+
+/** Returns the fields that scripts can read from the output of `volatileLines`. */
+export async function observeOutputFields(cluster: Cluster, build: Build): Promise<Observations> {
+  const seen: Observations = {};
+  for (const line of volatileLines) seen[line] = fieldNames(await cluster.metactl(build, line));
+  for (const name of firstReleaseStatusFields) delete seen['cluster status'][name];
+  return seen;
+}
+
 export async function observeMetactl(
   cluster: Cluster,
   build: Build,
@@ -182,7 +198,6 @@ export async function observeMetactl(
 ): Promise<Observations> {
   const seen: Observations = {};
   for (const line of stableLines) seen[line] = withoutFreshness(await cluster.metactl(build, line));
-  for (const line of volatileLines) seen[line] = fieldNames(await cluster.metactl(build, line));
   if (data.featureLevel >= 3) {
     const { keepMs } = await cluster.metactl(build, 'retention show');
     const { factor } = await cluster.metactl(build, 'cluster replicas');
@@ -196,6 +211,25 @@ export async function observeMetactl(
     seen['verifications of backups'] = items;
   }
   return seen;
+}
+
+/** Compares one answer at a time, so that a failure names its question. */
+export function expectUnchanged(later: Observations, earlier: Observations): void {
+  for (const [question, answer] of Object.entries(earlier)) {
+    expect({ [question]: withoutAllowedChanges(later[question], answer) }).toEqual({
+      [question]: answer,
+    });
+  }
+}
+
+/** Reads up to and including the first message with this event name, and closes the watch. */
+export async function readUntil(watch: Watch, event: string): Promise<WatchMessage[]> {
+  const messages = [];
+  for await (const message of watch) {
+    messages.push(message);
+    if (message.event === event) break;
+  }
+  return messages;
 }
 
 /** Removes `position` and `lagMs`, which describe the answering node and not the record. */

@@ -10,7 +10,7 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  releaseNamed,
+  newestRelease,
   type Build,
 } from '../../fixtures/releases.js';
 import { accessibilityFaults } from '../dashboard/accessibility.js';
@@ -20,8 +20,7 @@ import { Cluster, type Row } from './cluster.js';
 // Four nodes share one user partition with replication factor 3, so one node holds no records. The
 // tests share that cluster and run in order.
 
-// The client and metactl of release 0.2 assume that every node has every partition.
-const { commit } = releaseNamed('0.2');
+const { name: releaseName, commit } = newestRelease;
 const missing =
   missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres()) ?? missingChromium();
 const names = ['n1', 'n2', 'n3', 'n4'];
@@ -92,7 +91,7 @@ describeWith(missing, 'a cluster with a replication factor', () => {
 
   afterAll(() => cluster?.close());
 
-  describe('serves release 0.2', () => {
+  describe(`serves release ${releaseName}`, () => {
     it('with look-ups, lists and history from the node that lacks the partition', async () => {
       expect(holders).toHaveLength(3);
       expect(await metric(outsider, 'metad_placement_partitions{')).toBe(0);

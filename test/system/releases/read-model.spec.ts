@@ -1,11 +1,11 @@
-// Upgrades three nodes of a release one by one, raises the feature level, and then replaces the application
-// of the release with a current one. Meanwhile writes go on, and two read models follow them.
+// Upgrades three nodes of a release, raises the feature level, and then replaces the application of the
+// release with a current one. Meanwhile writes go on, and two read models follow them.
 // @covers libs/client/src/read-model src/watch/readers libs/state-machine/src/readers
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { FEATURE_LEVELS } from '@metad/state-machine';
+import { LEVEL_OF } from '@metad/contract';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
@@ -14,9 +14,10 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  testedReleasesWith,
+  newestRelease,
+  raisedReleasesWith,
 } from '../../fixtures/releases.js';
-import { Cluster, members } from './cluster.js';
+import { Cluster, members, rollingRestarts } from './cluster.js';
 
 const NEEDS = ['history', 'records'];
 const pauseMs = 20;
@@ -115,13 +116,28 @@ async function expectModelsToFollow() {
     expect((await readRows(needs)).get('awaited')).toBe(cells.get('awaited'));
 }
 
-function testUpgradeFrom(commit, featureLevel) {
+async function rollForwardAndBack(release) {
+  for (const { node, build } of rollingRestarts(release)) {
+    await cluster.nodes.stop(node);
+    await pace.slowlyDuring(cluster.nodes.launch(node, { program: build.node }).ready());
+    await expectModelsToFollow();
+  }
+}
+
+async function stopAllAndStart() {
+  await cluster.nodes.stop(...members);
+  await pace.slowlyDuring(cluster.start(currentBuild));
+}
+
+function testUpgradeFrom(commit, upgradeNodes) {
+  let release;
+
   beforeAll(async () => {
     [cells, applications, errors, isWriting] = [new Map(), [], [], true];
-    const release = await buildRelease(commit);
+    release = await buildRelease(commit);
     cluster = await Cluster.open();
     await cluster.start(release);
-    client = await cluster.connect(release);
+    client = await cluster.connect(await buildRelease(newestRelease.commit));
     await place('untouched');
     await startApplication(release);
   }, buildTimeoutMs);
@@ -138,15 +154,8 @@ function testUpgradeFrom(commit, featureLevel) {
     const untouched = await readUntouchedRows();
     expect(untouched.flat()).toHaveLength(NEEDS.length);
 
-    for (const node of members) {
-      await cluster.nodes.stop(node);
-      await pace.slowlyDuring(cluster.nodes.launch(node, { program: currentBuild.node }).ready());
-      await expectModelsToFollow();
-    }
-    if (FEATURE_LEVELS.length > featureLevel) {
-      const raise = 'cluster level --raise --backup backup';
-      expect(await cluster.tryMetactl(currentBuild, raise)).toMatchObject({ code: 0 });
-    }
+    await upgradeNodes(release);
+    await cluster.raiseLevel();
     await expectModelsToFollow();
     await startApplication(currentBuild);
     await expectModelsToFollow();
@@ -176,9 +185,11 @@ function testUpgradeFrom(commit, featureLevel) {
 
 const missingServers = missingNatsServer() ?? (await missingPostgres());
 
-for (const { name, commit, featureLevel } of testedReleasesWith(9)) {
-  const title = `a rolling upgrade from release ${name} under load`;
-  describeWith(missingHistory(commit) ?? missingServers, title, () =>
-    testUpgradeFrom(commit, featureLevel),
+for (const [{ name, commit }, way, upgradeNodes] of [
+  [newestRelease, 'a rolling upgrade', rollForwardAndBack],
+  ...raisedReleasesWith(LEVEL_OF.replayWatches).map((one) => [one, 'a raise', stopAllAndStart]),
+]) {
+  describeWith(missingHistory(commit) ?? missingServers, `${way} from release ${name}`, () =>
+    testUpgradeFrom(commit, upgradeNodes),
   );
 }

@@ -1,11 +1,10 @@
-// Upgrades three nodes of a release one by one and raises the feature level if it can. Meanwhile an
+// Rolls three nodes of the newest release forward, back and forward, and raises the feature level. Meanwhile an
 // application of the release and a current one each write, keep a named cache and run a subscription.
 // @covers src/watch src/consensus/kinds src/consensus/kind-changes libs/client/src/cqrs libs/state-machine/src/readers
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { FEATURE_LEVELS } from '@metad/state-machine';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
@@ -14,9 +13,9 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  testedReleasesWith,
+  newestRelease,
 } from '../../fixtures/releases.js';
-import { Cluster, members } from './cluster.js';
+import { Cluster, rollingRestarts } from './cluster.js';
 
 const disks = 100;
 const diskKind = (...computed) => ({
@@ -32,7 +31,7 @@ const pauseMs = 50;
 const pace = new LoadPace();
 /** The last acknowledged cell of each tenant. A tenant's cells count up from 1. */
 let cells;
-let cluster, applications, load, isWriting;
+let release, cluster, applications, load, isWriting;
 
 /** Starts a Nest application with the packages of a build, which records the events that it gets. */
 async function startApplication(build, name) {
@@ -105,87 +104,81 @@ async function changeDisks(...computed) {
   });
 }
 
-function testUpgradeFrom(commit, featureLevel) {
-  beforeAll(async () => {
-    [cells, applications, isWriting] = [new Map(), [], true];
-    const release = await buildRelease(commit);
-    cluster = await Cluster.open();
-    await cluster.start(release);
-    await changeDisks();
-    applications.push(await startApplication(release, 'released'));
-    applications.push(await startApplication(currentBuild, 'current'));
-    const commands = Array.from({ length: disks }, (_, gb) => ({
-      command: 'PutDisk',
-      data: { rack: 'r', slot: `s${gb}`, gb },
-    }));
-    await applications[0].client.command('Batch', { commands });
-  }, buildTimeoutMs);
+const { name: releaseName, commit } = newestRelease;
+const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
 
-  afterAll(async () => {
-    isWriting = false;
-    for (const { nest } of applications) await nest.close();
-    await cluster?.close();
-  });
+describeWith(
+  missing,
+  `a rolling upgrade from release ${releaseName} with a named reader and a subscription`,
+  () => {
+    beforeAll(async () => {
+      [cells, applications, isWriting] = [new Map(), [], true];
+      release = await buildRelease(commit);
+      cluster = await Cluster.open();
+      await cluster.start(release);
+      await changeDisks();
+      applications.push(await startApplication(release, 'released'));
+      applications.push(await startApplication(currentBuild, 'current'));
+      const commands = Array.from({ length: disks }, (_, gb) => ({
+        command: 'PutDisk',
+        data: { rack: 'r', slot: `s${gb}`, gb },
+      }));
+      await applications[0].client.command('Batch', { commands });
+    }, buildTimeoutMs);
 
-  it('covers both caches with every wait, and changes a kind before and after the raise', async () => {
-    load = Promise.all(applications.map(write));
-    await expectWaitsToCoverBothCaches();
-    for (const node of members) {
-      await cluster.nodes.stop(node);
-      await pace.slowlyDuring(cluster.nodes.launch(node, { program: currentBuild.node }).ready());
+    afterAll(async () => {
+      isWriting = false;
+      for (const { nest } of applications) await nest.close();
+      await cluster?.close();
+    });
+
+    it('covers both caches with every wait, and changes a kind before and after the raise', async () => {
+      load = Promise.all(applications.map(write));
       await expectWaitsToCoverBothCaches();
-      if (node === 'n2') await changeDisks('before');
-    }
-    if (FEATURE_LEVELS.length > featureLevel) {
-      const raised = await cluster.tryMetactl(
-        currentBuild,
-        'cluster level --raise --backup backup',
-      );
-      expect(raised).toMatchObject({ code: 0 });
-    }
-    await expectWaitsToCoverBothCaches();
-    await changeDisks('before', 'after');
-    isWriting = false;
-    await load;
-    await expectWaitsToCoverBothCaches();
-    for (const { cache } of applications)
-      for (const [tenantId, cell] of cells) expect(cache.get(tenantId).data.cell).toBe(`${cell}`);
-  });
-
-  it('has delivered each placement and each rewrite once, in order, to both subscriptions', async () => {
-    const upTo = (last) => Array.from({ length: last }, (_, at) => at + 1);
-    const expected = new Map([...cells].map(([tenantId, last]) => [tenantId, upTo(last)]));
-    const countOf = (map) => [...map.values()].flat().length;
-    for (const { placed, diskStates } of applications) {
-      await eventually('the subscription has caught up', () => {
-        expect([countOf(placed), diskStates.length]).toEqual([countOf(expected), 3 * disks]);
-        return true;
-      });
-      expect(placed).toEqual(expected);
-      for (let gb = 0; gb < disks; gb += 1) {
-        const states = diskStates.filter((disk) => disk.gb === gb);
-        expect(states.map(({ before, after }) => [before, after])).toEqual([
-          [undefined, undefined],
-          [2 * gb, undefined],
-          [2 * gb, 2 * gb],
-        ]);
+      for (const { node, build } of rollingRestarts(release)) {
+        await cluster.nodes.stop(node);
+        await pace.slowlyDuring(cluster.nodes.launch(node, { program: build.node }).ready());
+        await expectWaitsToCoverBothCaches();
+        if (node === 'n1' && build === release) await changeDisks('before');
       }
-    }
-  });
+      await cluster.raiseLevel();
+      await expectWaitsToCoverBothCaches();
+      await changeDisks('before', 'after');
+      isWriting = false;
+      await load;
+      await expectWaitsToCoverBothCaches();
+      for (const { cache } of applications)
+        for (const [tenantId, cell] of cells) expect(cache.get(tenantId).data.cell).toBe(`${cell}`);
+    });
 
-  it('leaves replicas and tables that pass their verifications', async () => {
-    await cluster.nodes.settled();
-    await eventually('the replicas are equal', () => cluster.metactl(currentBuild, 'check digest'));
-    const verified = await cluster.tryMetactl(currentBuild, 'projection verify --all');
-    expect(verified).toMatchObject({ code: 0 });
-  });
-}
+    it('has delivered each placement and each rewrite once, in order, to both subscriptions', async () => {
+      const upTo = (last) => Array.from({ length: last }, (_, at) => at + 1);
+      const expected = new Map([...cells].map(([tenantId, last]) => [tenantId, upTo(last)]));
+      const countOf = (map) => [...map.values()].flat().length;
+      for (const { placed, diskStates } of applications) {
+        await eventually('the subscription has caught up', () => {
+          expect([countOf(placed), diskStates.length]).toEqual([countOf(expected), 3 * disks]);
+          return true;
+        });
+        expect(placed).toEqual(expected);
+        for (let gb = 0; gb < disks; gb += 1) {
+          const states = diskStates.filter((disk) => disk.gb === gb);
+          expect(states.map(({ before, after }) => [before, after])).toEqual([
+            [undefined, undefined],
+            [2 * gb, undefined],
+            [2 * gb, 2 * gb],
+          ]);
+        }
+      }
+    });
 
-const missingServers = missingNatsServer() ?? (await missingPostgres());
-
-for (const { name, commit, featureLevel } of testedReleasesWith(8)) {
-  const title = `a rolling upgrade from release ${name} with a named reader and a subscription`;
-  describeWith(missingHistory(commit) ?? missingServers, title, () =>
-    testUpgradeFrom(commit, featureLevel),
-  );
-}
+    it('leaves replicas and tables that pass their verifications', async () => {
+      await cluster.nodes.settled();
+      await eventually('the replicas are equal', () =>
+        cluster.metactl(currentBuild, 'check digest'),
+      );
+      const verified = await cluster.tryMetactl(currentBuild, 'projection verify --all');
+      expect(verified).toMatchObject({ code: 0 });
+    });
+  },
+);

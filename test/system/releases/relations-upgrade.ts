@@ -32,7 +32,7 @@ const violation = (rule: string, more = {}) => ({ details: { rule, ...more } });
 /**
  * Kinds that a release has filled, and that gain a reference, a check and a cascade after the
  * upgrade. All the while, the release's client and the current one send and watch transactions.
- * If the cluster has tables, they also list the records.
+ * They also list the records.
  */
 export class RelationsUpgrade {
   private readonly clients: readonly MetadClient[];
@@ -46,18 +46,12 @@ export class RelationsUpgrade {
   private constructor(
     private readonly cluster: TestCluster,
     private readonly released: MetadClient,
-    private readonly hasTables: boolean,
   ) {
     this.clients = [released, cluster.client.in('hosting')];
   }
 
-  static async start(
-    cluster: TestCluster,
-    releasedClient: MetadClient,
-    pace: LoadPace,
-    hasTables: boolean,
-  ) {
-    const upgrade = new RelationsUpgrade(cluster, releasedClient.in('hosting'), hasTables);
+  static async start(cluster: TestCluster, releasedClient: MetadClient, pace: LoadPace) {
+    const upgrade = new RelationsUpgrade(cluster, releasedClient.in('hosting'));
     for (const kind of [plan, project, disk])
       expect(await upgrade.apply(kind)).not.toHaveProperty('error');
     await cluster.settled();
@@ -79,7 +73,6 @@ export class RelationsUpgrade {
     const round = this.round + this.clients.length;
     await eventually('transactions commit', () => this.isStopped || this.round > round);
     if (this.isStopped) await this.load;
-    if (!this.hasTables) return;
     for (const client of this.clients) {
       const acknowledged = this.round;
       const { items } = await client.query('ListProjects', {});
@@ -90,7 +83,7 @@ export class RelationsUpgrade {
     }
   }
 
-  /** From level 6, the tables that the release has created show only whole transactions. */
+  /** The tables that the release has created show only whole transactions. */
   async expectWholeReads() {
     const statement = `SELECT metad.is_whole('project') AS whole, array_agg(DISTINCT round) AS rounds
       FROM metad.project WHERE namespace = 'hosting' AND round > 0`;
@@ -118,14 +111,6 @@ export class RelationsUpgrade {
         'json',
       ]);
       expect(JSON.parse(out)).toMatchObject({ report: { verification: { equal: true } } });
-    }
-  }
-
-  /** The leader of partition 0 either does not know the option, or names the level. */
-  async expectRejectedByLevel() {
-    for (const option of [reference, check, cascade]) {
-      const { error } = await this.apply({ ...project, ...option });
-      expect(error.message).toContain(Object.keys(option)[0]);
     }
   }
 

@@ -25,7 +25,7 @@ const violation = (rule: string) => ({ code: 'RULE_VIOLATED', details: { rule } 
 
 /**
  * An application that keeps the client of a release, a watch and a lock while its cluster is
- * upgraded, beside one that begins to use transactions.
+ * upgraded, beside one that uses transactions.
  */
 export class TransactionUpgrade {
   /** The changes that the released client's watch has delivered, and any interruption of it. */
@@ -58,27 +58,12 @@ export class TransactionUpgrade {
     return upgrade;
   }
 
-  /** A node of the release does not know the command, and an upgraded node names the level. */
-  async expectRejectedByMixedNodes() {
-    await expect(this.transfer(-1)).rejects.toMatchObject({
-      code: expect.stringMatching(/^(UNKNOWN_COMMAND|RULE_VIOLATED)$/),
-    });
-  }
-
-  async expectRejectedByLevel() {
-    await expect(this.transfer(-1)).rejects.toMatchObject(violation('feature-level'));
-    expect(await this.cluster.admin('_any', 'kind.apply', { written: siteKind })).toMatchObject({
-      error: violation('feature-level'),
-    });
-  }
-
   /**
    * Each write is sent just behind a transaction that locks its key. If a write passed the lock, the
    * commit would overwrite it.
    */
   async writeBesideTransactions() {
-    // A leader may learn of the new level a moment after it was raised.
-    const { position } = await eventually('a transaction is accepted', () => this.transfer(0));
+    const { position } = await this.transfer(0);
     expect(parseLogPosition(position).indexes.size).toBe(2);
     for (let round = 1; round <= rounds; round += 1) {
       await Promise.all([

@@ -13,16 +13,17 @@ import {
   buildRelease,
   buildTimeoutMs,
   missingHistory,
-  testedReleases,
+  newestRelease,
 } from '../../fixtures/releases.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { RelationsUpgrade } from './relations-upgrade.js';
 import { TransactionUpgrade } from './transaction-upgrade.js';
 
-// Upgrades three nodes of each release one by one, with one downgrade in between, while the release's
-// client and the current one write. If the current code has no feature level beyond the release's, one
-// is injected, so that there is a level to raise. From release 0.5 on, the nodes share their SQL tables.
+// Rolls three nodes of the newest release forward, back and forward, while the release's client and the
+// current one write. The nodes share their SQL tables. If the current code has no feature level beyond
+// the release's, one is injected, so that there is a level to raise.
 
+const { name: releaseName, commit, featureLevel } = newestRelease;
 const members = ['n1', 'n2', 'n3'];
 /** The pause between commands limits how many records are read back at the end. */
 const pauseMs = 20;
@@ -34,15 +35,15 @@ const withNextLevel = {
   METAD_PLANT: 'next-level',
 };
 
-const highestLevel = FEATURE_LEVELS.length;
+const raisedLevel = Math.max(FEATURE_LEVELS.length, Number(featureLevel) + 1);
+const laterEnvironment = raisedLevel > FEATURE_LEVELS.length ? withNextLevel : {};
 
 type Release = 'earlier' | 'later';
 
 const pace = new LoadPace();
 let cluster: TestCluster;
 let earlier: string;
-let laterEnvironment: Record<string, string>;
-let hosting: RelationsUpgrade | null = null;
+let hosting: RelationsUpgrade;
 let releasedClient: ClientModule.MetadClient;
 const launch = (name: string, release: Release) =>
   release === 'earlier'
@@ -54,7 +55,7 @@ async function roll(release: Release, ...names: string[]): Promise<void> {
   for (const name of names) {
     await cluster.stop(name);
     await pace.slowlyDuring(launch(name, release).ready());
-    await hosting?.awaitProgress();
+    await hosting.awaitProgress();
   }
 }
 
@@ -71,12 +72,16 @@ async function splitLeaders(...names: string[]): Promise<void> {
 
 const metactl = (...args: string[]): Promise<MetactlRun> => cluster.metactl(args);
 
-function testUpgradeFrom(commit: string, featureLevel: number): void {
-  const hasTables = featureLevel >= 5;
-  const raisedLevel = Math.max(highestLevel, featureLevel + 1);
+/** Checks the tables that the other release has written, and leaves a history table of the running one. */
+async function verifyAndRebuildHistory(): Promise<void> {
+  await hosting.expectTablesVerified();
+  expect(await metactl('projection', 'rebuild', 'history')).toMatchObject({ code: 0 });
+  await cluster.jobsEnded();
+}
+
+describeWith(missingHistory(commit), `a rolling upgrade from release ${releaseName}`, () => {
   beforeEach(async () => {
-    laterEnvironment = raisedLevel > highestLevel ? withNextLevel : {};
-    cluster = await TestCluster.open({ nodes: members, ...(hasTables && { database: true }) });
+    cluster = await TestCluster.open({ nodes: members, database: true });
     const build = await buildRelease(commit);
     earlier = build.node;
     for (const name of members) launch(name, 'earlier');
@@ -96,11 +101,8 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
   });
 
   it('upgrades, downgrades and upgrades, and raises the level once all nodes support it', async () => {
-    const bank = featureLevel >= 3 ? await TransactionUpgrade.start(cluster, releasedClient) : null;
-    const hasTransactions = featureLevel >= 4;
-    hosting = hasTransactions
-      ? await RelationsUpgrade.start(cluster, releasedClient, pace, hasTables)
-      : null;
+    const bank = await TransactionUpgrade.start(cluster, releasedClient);
+    hosting = await RelationsUpgrade.start(cluster, releasedClient, pace);
     let isOver = false;
     let written = 0;
     const writing = (async (): Promise<void> => {
@@ -115,26 +117,22 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
     await roll('later', 'n1', 'n2');
     const refused = await metactl('cluster', 'level', '--raise');
     expect(refused).toMatchObject({ code: 4, err: expect.stringMatching(/n3 \(metad .*does not/) });
-    if (hasTransactions) {
-      await splitLeaders('n1', 'n3');
-      await bank?.writeBesideTransactions();
-      if (featureLevel < 5) await hosting?.expectRejectedByLevel();
-    } else await bank?.expectRejectedByMixedNodes();
-    await roll('earlier', 'n2');
-    await roll('later', 'n2', 'n3');
-    if (!hasTransactions) await bank?.expectRejectedByLevel();
+    await splitLeaders('n1', 'n3');
+    await bank.writeBesideTransactions();
+    await roll('later', 'n3');
+    await verifyAndRebuildHistory();
+    await roll('earlier', ...members);
+    await verifyAndRebuildHistory();
+    await roll('later', ...members);
     const backup = join(cluster.folder, 'backup');
     const raised = await metactl('cluster', 'level', '--raise', '--backup', backup);
     expect(raised).toMatchObject({
       code: 0,
       out: expect.stringContaining(`was raised from ${featureLevel} to ${raisedLevel}`),
     });
-    // The warning precedes the backup, and therefore the change.
-    expect(/deny Transaction too.*backed up/s.test(raised.err)).toBe(!hasTransactions);
 
-    if (!hasTransactions) await bank?.writeBesideTransactions();
-    await hosting?.addRules();
-    if (hasTables) await hosting.expectWholeReads();
+    await hosting.addRules();
+    await hosting.expectWholeReads();
 
     await cluster.stop('n3');
     const older = launch('n3', 'earlier');
@@ -142,13 +140,13 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
     expect(older.text).toMatch(/cannot read feature level \d+ .*: upgrade this node to/);
     await pace.slowlyDuring(launch('n3', 'later').ready());
 
-    await hosting?.expectRulesEnforced();
-    await hosting?.expectEveryTransactionOnce();
-    if (hasTables) await hosting.expectTablesVerified();
-    await hosting?.expectCascades();
-    await bank?.expectUniqueValues();
-    await bank?.expectLockHandovers();
-    await bank?.expectWatchedChanges();
+    await hosting.expectRulesEnforced();
+    await hosting.expectEveryTransactionOnce();
+    await hosting.expectTablesVerified();
+    await hosting.expectCascades();
+    await bank.expectUniqueValues();
+    await bank.expectLockHandovers();
+    await bank.expectWatchedChanges();
 
     isOver = true;
     await writing;
@@ -164,10 +162,4 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
       return (await metactl('check', 'digest')).code === 0;
     });
   });
-}
-
-for (const { name, commit, featureLevel } of testedReleases) {
-  describeWith(missingHistory(commit), `a rolling upgrade from release ${name}`, () =>
-    testUpgradeFrom(commit, Number(featureLevel)),
-  );
-}
+});

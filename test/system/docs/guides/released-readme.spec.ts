@@ -1,4 +1,4 @@
-// The commands of an earlier README must still work on today's file of its kinds.
+// The commands of the newest release's README must still work on today's file of its kinds.
 // @covers examples/kinds/placement.yaml
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { normalizeOutput, parseGuideCommands } from '../../../fixtures/cli/console-session.js';
@@ -6,19 +6,19 @@ import { GuideFolder } from '../../../fixtures/cli/guide-folder.js';
 import { toFirstCommandOutput } from '../../../fixtures/cli/metactl-retries.js';
 import { describeWith } from '../../../fixtures/needs.js';
 import { repository, runIn } from '../../../fixtures/packages.js';
-import { missingHistory, releaseNamed } from '../../../fixtures/releases.js';
+import { missingHistory, newestRelease } from '../../../fixtures/releases.js';
 
-const { commit } = releaseNamed('0.9');
+const { name, commit } = newestRelease;
 
-describeWith(missingHistory(commit), 'the README of release 0.9', () => {
+describeWith(missingHistory(commit), `the README of release ${name}`, () => {
   let folder: GuideFolder;
 
   beforeAll(() => (folder = new GuideFolder()).start('--gather', '--nodes', '1'));
   afterAll(() => folder.close());
 
-  it('moves a tenant with a patch, and every command prints what is shown', async () => {
+  it('moves a tenant, and every command prints what is shown', async () => {
     const commands = parseGuideCommands(runIn(repository, 'git', ['show', `${commit}:README.md`]));
-    expect(commands.map(({ command }) => command).join()).toContain('PatchPlacement');
+    expect(commands.map(({ command }) => command).join()).toContain('MoveTenant');
     const shell = folder.shell();
     try {
       for (const { command, output } of commands) {
