@@ -150,7 +150,7 @@ describeWith(missing, 'a version that is older than a field which release 0.5 dr
     });
   });
 
-  it('is presented alike if the current code drops the field at level 5', async () => {
+  it('is presented alike if the current code drops the field', async () => {
     await apply(currentBuild, declarationOf('disk', { note }));
     await client.command('PutDisk', { name: 'a', note: 'old' });
     const time = await moment();
@@ -161,8 +161,7 @@ describeWith(missing, 'a version that is older than a field which release 0.5 dr
     ]);
   });
 
-  it('keeps its fields after a change at level 6, and after a restore', async () => {
-    await cluster.metactl(currentBuild, 'cluster level --raise --no-backup');
+  it('keeps its fields after a further change, and after a restore', async () => {
     await apply(currentBuild, declarationOf('volume', { mb, tier, note }, ['gb']));
     await apply(currentBuild, declarationOf('volume', { mb, tier }, ['gb', 'note']));
     expect(await readAsOf('volume')).toEqual(PRESENTED.volume);

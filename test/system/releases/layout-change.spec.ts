@@ -13,6 +13,7 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
+  newestRelease,
   releaseNamed,
 } from '../../fixtures/releases.js';
 import { GoProbe } from '../go/go-probe.js';
@@ -86,18 +87,12 @@ class Writer {
 
 describeWith(missing, 'a cluster of release 0.6 that is upgraded and gathered', () => {
   const pace = new LoadPace();
-  let release, cluster, change, data, client, oldClient, caches, go, before;
+  let release, newest, cluster, change, data, client, oldClient, caches, go, before;
   let writers = [];
 
   const metactl = (line) => expectMetactl(cluster.nodes, line);
   const waitForWrites = () =>
     Promise.all(writers.map((writer) => writer.waitForCall((error) => error === null)));
-
-  async function upgrade(node) {
-    await cluster.nodes.stop(node);
-    await cluster.nodes.launch(node, { program: currentBuild.node }).ready();
-    await cluster.nodes.settled();
-  }
 
   async function listPlacements() {
     const records = [];
@@ -146,9 +141,10 @@ describeWith(missing, 'a cluster of release 0.6 that is upgraded and gathered', 
 
   beforeAll(async () => {
     release = await buildRelease(commit);
+    newest = await buildRelease(newestRelease.commit);
     cluster = await Cluster.open();
     await GoProbe.build(cluster.nodes.folder);
-  }, buildTimeoutMs);
+  }, 2 * buildTimeoutMs);
 
   beforeAll(async () => {
     await cluster.start(release);
@@ -158,6 +154,10 @@ describeWith(missing, 'a cluster of release 0.6 that is upgraded and gathered', 
   });
 
   beforeAll(async () => {
+    await oldClient.close();
+    await cluster.nodes.stop(...members);
+    await cluster.start(currentBuild);
+    oldClient = await cluster.connect(newest);
     client = await cluster.connect(currentBuild);
     caches = [oldClient.cache('placement')];
     writers = Object.entries({ old: oldClient, new: client }).flatMap(([name, sender]) =>
@@ -165,10 +165,8 @@ describeWith(missing, 'a cluster of release 0.6 that is upgraded and gathered', 
     );
   });
 
-  for (const node of members) beforeAll(() => pace.slowlyDuring(upgrade(node)));
-
   beforeAll(async () => {
-    await eventually('the level is raised', () => metactl('cluster level --raise --no-backup'));
+    await cluster.raiseLevel();
     caches.push(client.cache('placement', { maxStaleMs: 3_000, reader: 'router' }));
     go = new GoProbe(cluster.nodes.folder, cluster.nodes.broker.url, ['-max-stale=3s', 'prod']);
     change = new LayoutChange(cluster.nodes, '--gather *');

@@ -1,5 +1,5 @@
-// Three nodes of release 0.9 are upgraded, downgraded, upgraded and raised to level 10, while a client
-// and a read model of 0.9 run, and a user's view reads `change`. The tests run in order.
+// Three nodes of release 0.9 are stopped and opened by the current build, whose role may not replace the
+// views of the history. A user's view reads `change`, and a read model runs. The tests run in order.
 // @covers src/projection/history libs/projection/src/rebuild
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -15,6 +15,7 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
+  newestRelease,
   releaseNamed,
 } from '../../fixtures/releases.js';
 import { execute } from '../../fixtures/test-database.js';
@@ -23,23 +24,23 @@ import { Cluster, members } from './cluster.js';
 const { commit } = releaseNamed('0.9');
 const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
 const VERSIONS = `SELECT projection, version FROM projection_version WHERE state = 'live' ORDER BY 1`;
-const RAISE = 'cluster level --raise --backup backup';
+const SCRIPT = 'schema print --upgrade --level 10 --schema metad --role metad_node';
 const pauseMs = 50;
 const pace = new LoadPace();
 
-let postgres, cluster, release, env, client, application, model, load, versions;
+let postgres, cluster, release, newest, env, client, application, model, load, versions;
 let isWriting = true;
 /** The number of acknowledged changes of each placement. */
 const counts = new Map();
 
 const sql = (text) => execute<any>(postgres.url, text, '-c search_path=metad');
 
-/** Starts a read model with the packages of release 0.9. It counts the changes of each placement. */
+/** Starts a read model with the packages of the newest release. It counts the changes of each placement. */
 async function startReadModel() {
   const importFile = (path) => import(pathToFileURL(path).href);
-  const { resolve } = createRequire(join(release.root, 'package.json'));
+  const { resolve } = createRequire(join(newest.root, 'package.json'));
   const importPackage = (specifier) => importFile(resolve(specifier));
-  const importClient = (entry) => importFile(join(release.client, '..', entry, 'index.js'));
+  const importClient = (entry) => importFile(join(newest.client, '..', entry, 'index.js'));
   const { NestFactory } = await importPackage('@nestjs/core');
   const { CqrsModule, EventsHandler } = await importPackage('@nestjs/cqrs');
   const { TypeOrmModule } = await importPackage('@nestjs/typeorm');
@@ -108,29 +109,19 @@ async function write() {
   }
 }
 
-async function roll(build) {
-  for (const node of members) {
-    await cluster.nodes.stop(node);
-    await pace.slowlyDuring(cluster.nodes.launch(node, { program: build.node, env }).ready());
-  }
-}
-
-async function expectVerifiedWithoutRebuild(build) {
+async function expectVerifiedWithoutRebuild() {
   await cluster.nodes.settled();
-  expect(await cluster.tryMetactl(build, 'projection verify --all')).toMatchObject({ code: 0 });
+  await cluster.metactl(currentBuild, 'projection verify --all');
   expect(await sql(VERSIONS)).toEqual(versions);
   const { items } = await client.query('GetHistory', { kind: 'placement', id: 't0' });
   expect(items[0].data).toEqual({ tenant: 't0', cell: 'cell-1' });
 }
 
-async function rebuildHistory(build) {
-  expect(await cluster.tryMetactl(build, 'projection rebuild history')).toMatchObject({ code: 0 });
-  await cluster.nodes.jobsEnded();
-  versions.find(({ projection }) => projection === 'history').version += 1;
-}
-
 describeWith(missing, 'the history of release 0.9', () => {
-  beforeAll(async () => void (release = await buildRelease(commit)), buildTimeoutMs);
+  beforeAll(async () => {
+    release = await buildRelease(commit);
+    newest = await buildRelease(newestRelease.commit);
+  }, 2 * buildTimeoutMs);
 
   beforeAll(async () => {
     postgres = await OwnPostgres.start();
@@ -144,7 +135,7 @@ describeWith(missing, 'the history of release 0.9', () => {
     cluster = await Cluster.open();
     await cluster.start(release, env);
     await apply();
-    client = await cluster.connect(release);
+    client = await cluster.connect(newest);
     await startReadModel();
     await change(client, 'PutPlacement', 't0', 'cell');
     await client.query('ListPlacements', {});
@@ -162,36 +153,35 @@ describeWith(missing, 'the history of release 0.9', () => {
     await postgres?.close();
   });
 
-  it('is verified and rebuilt by the upgraded nodes', async () => {
-    await roll(currentBuild);
-    await expectVerifiedWithoutRebuild(currentBuild);
-    await rebuildHistory(currentBuild);
-  });
-
-  it('is verified and rebuilt after a downgrade', async () => {
-    await roll(release);
-    await expectVerifiedWithoutRebuild(release);
-    await rebuildHistory(release);
-  });
-
-  it('prevents a raise while the role of the nodes does not own its views', async () => {
-    await roll(currentBuild);
-    await expectVerifiedWithoutRebuild(currentBuild);
+  it("waits for the owner's script, which the health check names, while the records are served", async () => {
+    await cluster.nodes.stop(...members);
     await sql('ALTER FUNCTION record_as_of OWNER TO CURRENT_USER');
-    expect(await cluster.tryMetactl(currentBuild, RAISE)).toMatchObject({
-      code: 4,
-      err: expect.stringMatching(/on n1, n2, n3, .*metad schema print --upgrade --level 10/),
+    for (const node of members) cluster.nodes.launch(node, { env });
+    await pace.slowlyDuring(cluster.nodes.ready(...members));
+    await change(client, 'PutPlacement', 'served', 'cell');
+    const { items } = await client.query('ListPlacements', { tenant: 'served' });
+    expect(items).toHaveLength(1);
+    await eventually('the health check fails and names the script', async () => {
+      const { code, out } = await cluster.tryMetactl(currentBuild, 'check health');
+      expect(out).toContain('metad schema print --upgrade --level 10');
+      return code !== 0;
     });
-    await sql('ALTER FUNCTION record_as_of OWNER TO metad_node');
   });
 
-  it('gains the origins at level 10, and its released readers see the changes as before', async () => {
-    expect(await cluster.tryMetactl(currentBuild, RAISE)).toMatchObject({ code: 0 });
+  it("continues after the owner's script, without a rebuild", async () => {
+    const { code, out } = await cluster.run(currentBuild.metad, SCRIPT.split(' '));
+    expect(code).toBe(0);
+    await sql(out);
+    await eventually('the cluster is healthy', () => cluster.metactl(currentBuild, 'check health'));
+    await expectVerifiedWithoutRebuild();
+  });
+
+  it('gains the origins, and its readers see the changes as before', async () => {
     await apply({ MoveTenant: MOVE_TENANT });
     await change(client, 'PutPlacement', 'acme', 'cell');
     for (const sender of [client, await cluster.connect(currentBuild)])
       await change(sender, 'MoveTenant', 'acme', 'to');
-    await expectVerifiedWithoutRebuild(currentBuild);
+    await expectVerifiedWithoutRebuild();
     isWriting = false;
     await load;
 
