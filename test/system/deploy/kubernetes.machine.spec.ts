@@ -6,8 +6,13 @@ import { missingKubernetes } from '../../fixtures/kubernetes/cluster.js';
 import { buildImage, type Image } from '../../fixtures/kubernetes/images.js';
 import { startS3 } from '../../fixtures/kubernetes/servers.js';
 import { describeWith, missingNatsServer, missingProgram } from '../../fixtures/needs.js';
-import { installTimeoutMs, repository } from '../../fixtures/packages.js';
-import { buildRelease, missingHistory, releaseNamed } from '../../fixtures/releases.js';
+import { clientTarballOfRelease, installTimeoutMs, repository } from '../../fixtures/packages.js';
+import {
+  buildRelease,
+  missingHistory,
+  newestRelease,
+  releaseNamed,
+} from '../../fixtures/releases.js';
 import { Interruption } from './kubernetes/interruption.js';
 import { page, Platform } from './kubernetes/platform.js';
 import { Traffic } from './kubernetes/traffic.js';
@@ -334,7 +339,7 @@ describeWith(missing, 'the chart with the values of metad init', () => {
     }));
 });
 
-/** Declares tests that begin with an earlier release installed, and with the programs of the current one. */
+/** Declares tests that begin with an earlier release installed, with its metactl, and with the newest release's client. */
 function describeRelease(name: string, declareTests: () => void) {
   const { commit } = releaseNamed(name);
   const title = `the chart and the image of release ${name}`;
@@ -348,17 +353,16 @@ function describeRelease(name: string, declareTests: () => void) {
       platform = await Platform.open(3, images);
       await type(await platform.prepare(root));
       await type('kubectl rollout status statefulset/metad');
-      platform.useRelease(repository);
       traffic = new Traffic(platform);
-      await traffic.start();
+      await traffic.start(await clientTarballOfRelease(await buildRelease(newestRelease.commit)));
     });
     afterAll(() => platform.cluster.stop());
     declareTests();
   });
 }
 
-describeRelease('0.9', () => {
-  const OLD_CHART = './dist/packages/metad-0.9.0.tgz';
+describeRelease(newestRelease.name, () => {
+  const OLD_CHART = `./dist/packages/metad-${newestRelease.name}.0.tgz`;
   const [stopNodes, restoreCommand] = page.blocks('Restoring')[0];
   const restoreOnto = (name) => `${restoreCommand.replace('data-2', name)} ${Interruption.FLAG}`;
   const deleteHook = () => type('kubectl delete job metad-hook --cascade=foreground');
@@ -367,6 +371,7 @@ describeRelease('0.9', () => {
   it('are upgraded with their values', () =>
     step(async () => {
       await runJob('before', 'metad-backup');
+      platform.useRelease(repository);
       await expectRestart(() => type(page.blocks('Upgrading')[0]));
       const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
       expect(images).toEqual(PODS.map(() => `${IMAGE}:0.11.0`));
@@ -416,7 +421,7 @@ describeRelease('0.9', () => {
         await platform.logSays('job/metad-hook', /trying again$/);
         const reconnectJob = await interruption.cutApiServerFromJob();
         await interruption.releaseJob();
-        // The hook of release 0.9 gave up after five attempts.
+        // The outage lasts for more than five of the hook's attempts.
         await type('sleep 20');
         await reconnectHook();
         await type('kubectl wait job/metad-hook --for=condition=Complete --timeout 4m');
@@ -439,12 +444,25 @@ describeRelease('0.9', () => {
 });
 
 describeRelease('0.8', () => {
-  it('are upgraded with their values and Secrets, and continue their backup', () =>
+  it('stall at the first pod of a rolling upgrade, while the old pods serve', () =>
     step(async () => {
       await runJob('before', 'metad-backup');
-      await expectRestart(() => type(page.blocks('Upgrading')[0]));
+      const [first, second] = await platform.listProcesses();
+      platform.useRelease(repository);
+      const [rolling] = page.blocks('Upgrading')[0];
+      expect(await platform.refuse(rolling.replace('30m', '30s'))).toContain('UPGRADE FAILED');
+      await platform.logSays('metad-2', /metad-0, metad-1 .*earlier release.*stop all nodes/i);
+      expect(await platform.listProcesses()).toEqual([first, second, expect.any(String)]);
+      expect((await platform.get('statefulset metad')).status.readyReplicas).toBe(2);
+      platform.useRelease((await buildRelease(releaseNamed('0.8').commit)).root);
       // A node of 0.8 closes its port at once.
       await traffic.forgive('http-reader');
+    }));
+
+  it('are upgraded from zero pods with their values and Secrets, and continue their backup', () =>
+    step(async () => {
+      platform.useRelease(repository);
+      await withOutage(() => expectRestart(() => type(page.blocks('Upgrading')[2])));
       const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
       expect(images).toEqual(PODS.map(() => `${IMAGE}:0.11.0`));
       await Promise.all(['backup', 'verify'].map((job) => runJob(job, `metad-${job}`)));

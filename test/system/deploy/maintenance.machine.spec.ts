@@ -6,8 +6,19 @@ import { parseDocument } from 'yaml';
 import { eventually } from '../../fixtures/eventually.js';
 import { missingMachines } from '../../fixtures/machines/network.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
-import { installTimeoutMs, repository, tarballsOfRelease } from '../../fixtures/packages.js';
-import { buildRelease, missingHistory, releaseNamed } from '../../fixtures/releases.js';
+import {
+  clientTarballOfRelease,
+  installDependenciesOf,
+  installTimeoutMs,
+  repository,
+  tarballsOfRelease,
+} from '../../fixtures/packages.js';
+import {
+  buildRelease,
+  missingHistory,
+  newestRelease,
+  releaseNamed,
+} from '../../fixtures/releases.js';
 import { Authority } from './production/authority.js';
 import { commandsOf, Page } from './production/page.js';
 import { runAsSuperuser } from './production/prerequisites.js';
@@ -48,11 +59,11 @@ const changeSetUp = (title) => site.changeSetUp(page.commands(title)[0]);
 
 const checkSetUp = () => type(page.commands('Change the set-up')[1]);
 
-async function startTraffic() {
+async function startTraffic(clientTarball?: string) {
   for (const program of ['login.mjs', 'bucket-reader.mjs'])
     await site.operator.write(program, read(`test/system/deploy/production/${program}`));
   traffic = new Traffic(site);
-  await traffic.start();
+  await traffic.start(clientTarball);
 }
 
 async function restart(node) {
@@ -475,14 +486,61 @@ describeWith(missing, 'a cluster of the production page', () => {
   });
 });
 
+/** The newest release's client works with the nodes of earlier releases and with the current ones. */
+async function startReleasedTraffic() {
+  const tarball = await clientTarballOfRelease(await buildRelease(newestRelease.commit));
+  await site.operator.write('released-client.tgz', readFileSync(tarball));
+  await startTraffic('released-client.tgz');
+}
+
+async function openSiteWith(release) {
+  await installDependenciesOf(
+    await clientTarballOfRelease(await buildRelease(newestRelease.commit)),
+  );
+  site = new Site();
+  await site.open(await tarballsOfRelease(release));
+  return Page.read('docs/operations/production.md', release.root);
+}
+
+async function expectUpgraded() {
+  const { version } = JSON.parse(read('package.json'));
+  for (const node of FIRST_NODES) expect(await site.readLogOfProcess(node)).toContain(version);
+  await site.typeOn('n1', `systemctl start ${JOBS.join(' ')}`);
+  await site.waitUntilHealthy();
+}
+
+describeWith(
+  missing ?? missingHistory(newestRelease.commit),
+  `a cluster of release ${newestRelease.name}`,
+  () => {
+    beforeAll(async () => {
+      const oldPage = await openSiteWith(await buildRelease(newestRelease.commit));
+      await site.addInclude(oldPage);
+      await site.goToProduction(oldPage);
+      await startReleasedTraffic();
+    });
+    afterEach(() => traffic.check());
+    afterAll(() => site.close());
+
+    it('is upgraded one node at a time', async () => {
+      const before = await readPids();
+      await type(production.commands('Write the set-up')[0]);
+      const printed = await type(page.quotedCommand('Upgrade', 'metad setup update'));
+      await onEach(FIRST_NODES, installPackages);
+      await site.followPrintedCommands(printed);
+      const after = await readPids();
+      for (const [at, node] of FIRST_NODES.entries())
+        if (after[at] === before[at]) await restart(node);
+      await expectUpgraded();
+    });
+  },
+);
+
 const { commit } = releaseNamed('0.8');
 
 describeWith(missing ?? missingHistory(commit), 'a cluster of release 0.8', () => {
   beforeAll(async () => {
-    const release = await buildRelease(commit);
-    site = new Site();
-    await site.open(await tarballsOfRelease(release));
-    const oldPage = Page.read('docs/operations/production.md', release.root);
+    const oldPage = await openSiteWith(await buildRelease(commit));
     // That page expects the broker's configuration in /etc/nats, which Debian does not have.
     const [, include] = /add the line `(.+?)`/.exec(oldPage.text);
     await site.broker.run(`mkdir /etc/nats /etc/systemd/system/nats-server.service.d
@@ -491,28 +549,27 @@ describeWith(missing ?? missingHistory(commit), 'a cluster of release 0.8', () =
       printf '[Service]\nExecStart=\nExecStart=/usr/sbin/nats-server -c /etc/nats/nats-server.conf\n' >/etc/systemd/system/nats-server.service.d/path.conf
       systemctl daemon-reload`);
     await site.goToProduction(oldPage);
-    await startTraffic();
+    await startReleasedTraffic();
   });
   afterEach(() => traffic.check());
   afterAll(() => site.close());
 
-  it('is upgraded, and its folder is adopted with its secrets', async () => {
-    const before = await readPids();
+  it('is upgraded with all nodes stopped, and its folder is adopted with its secrets', async () => {
+    const onEveryNode = (start) =>
+      onEach(FIRST_NODES, (node) =>
+        site.typeOn(node, page.quotedCommand('Upgrade', start).replace('n1', node)),
+      );
     await type(['cp -a setup old', production.commands('Write the set-up')[0]]);
-    const adopt = page.quotedCommand('Upgrade', 'metad setup adopt');
-    const printed = await type(`${adopt} --jobs-node n1 --database-admin admin`);
+    await onEveryNode('systemctl stop');
     await onEach(FIRST_NODES, installPackages);
-    await site.followPrintedCommands(printed);
-    const after = await readPids();
-    for (const [at, node] of FIRST_NODES.entries())
-      if (after[at] === before[at]) await restart(node);
+    await onEveryNode('systemctl start');
+    await site.waitUntilReady(FIRST_NODES);
+    const adopt = page.quotedCommand('Upgrade', 'metad setup adopt');
+    await site.changeSetUp(`${adopt} --jobs-node n1 --database-admin admin`);
 
-    const { version } = JSON.parse(read('package.json'));
-    for (const node of FIRST_NODES) expect(await site.readLogOfProcess(node)).toContain(version);
     for (const file of ['node.nk', 'node-secret', 'field-keys', 'database-url'])
       await type(`cmp {old,setup}/nodes/n1/metad/${file}`);
-    await site.typeOn('n1', `systemctl start ${JOBS.join(' ')}`);
-    await site.waitUntilHealthy();
+    await expectUpgraded();
   });
 
   it('can then rotate a secret', async () => {

@@ -23,13 +23,13 @@ export class Traffic {
 
   constructor(private readonly platform: Platform) {}
 
-  async start(): Promise<void> {
+  async start(clientTarball?: string): Promise<void> {
     const { platform } = this;
     for (const path of FILES) copyFileSync(join(repository, path), platform.pathOf(basename(path)));
     // The cluster may run an earlier release.
     writeFileSync(platform.pathOf('placement.yaml'), readmeKindsWithoutCommands());
     writeFileSync(platform.pathOf('package.json'), '{}');
-    npmInstall(platform.cluster.folder, await tarballOf('client'));
+    npmInstall(platform.cluster.folder, clientTarball ?? (await tarballOf('client')));
     await platform.type(`metactl kind apply -f placement.yaml
       metactl cmd PutCell --set cell=large slots=1000000`);
     this.run('writer');

@@ -21,12 +21,12 @@ export class Traffic {
 
   constructor(private readonly site: Site) {}
 
-  async start(): Promise<void> {
+  async start(clientTarball = 'metad-client-*.tgz'): Promise<void> {
     for (const [name, path] of Object.entries(FILES))
       await this.site.operator.write(name, readFileSync(join(repository, path)));
     // The cluster may run an earlier release.
     await this.site.operator.write('kinds.yaml', readmeKindsWithoutCommands());
-    await this.site.type(`npm install --prefix . ./metad-client-*.tgz
+    await this.site.type(`npm install --prefix . ./${clientTarball}
       metactl kind apply -f kinds.yaml
       metactl cmd PutCell --set cell=large slots=1000000`);
     this.reader = await this.site.startService('reader', 'node reader.mjs');
