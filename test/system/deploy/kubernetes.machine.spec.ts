@@ -451,7 +451,10 @@ describeRelease('0.8', () => {
       platform.useRelease(repository);
       const [rolling] = page.blocks('Upgrading')[0];
       expect(await platform.refuse(rolling.replace('30m', '30s'))).toContain('UPGRADE FAILED');
-      await platform.logSays('metad-2', /metad-0, metad-1 .*earlier release.*stop all nodes/i);
+      await platform.logSays(
+        'metad-2',
+        /an earlier release runs on metad-0, metad-1 .*stop all nodes/,
+      );
       expect(await platform.listProcesses()).toEqual([first, second, expect.any(String)]);
       expect((await platform.get('statefulset metad')).status.readyReplicas).toBe(2);
       platform.useRelease((await buildRelease(releaseNamed('0.8').commit)).root);

@@ -3,7 +3,13 @@
 import { rmSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { LEVEL_OF } from '@metad/contract';
-import { currentBuild, newestRelease, raisedReleasesWith } from '../../../fixtures/releases.js';
+import {
+  buildRelease,
+  currentBuild,
+  newestRaisedRelease,
+  newestRelease,
+  raisedReleasesWith,
+} from '../../../fixtures/releases.js';
 import { members } from '../cluster.js';
 import { describeRaise } from './released-cluster.js';
 
@@ -41,12 +47,33 @@ describeRaise(raisedReleasesWith(1), (old) => {
     const { nodes } = cluster;
     for (const name of ['n1', 'n2']) {
       await nodes.stop(name);
-      await nodes.launch(name).says(/n3 .*earlier release/);
+      await nodes.launch(name).says(/an earlier release runs on .*n3 /);
     }
     await nodes.stop('n3');
     await nodes.ready('n1', 'n2');
     expect(await cluster.levelOn('n1')).toBe(newestRelease.featureLevel);
     await old.upgrade('n3');
+    await old.expectSound();
+  });
+});
+
+describeRaise([newestRaisedRelease], (old) => {
+  it('rolls from the newest release only after that release has raised the level', async () => {
+    const cluster = await old.found();
+    const { nodes } = cluster;
+    const newest = await buildRelease(newestRelease.commit);
+    await nodes.stop(...members);
+    await cluster.start(newest);
+    await nodes.stop('n1');
+    await nodes.launch('n1').says(/an earlier release runs on n2, n3 /);
+    await nodes.stop('n1');
+    await nodes.launch('n1', { program: newest.node }).ready();
+
+    await cluster.metactl(newest, 'cluster level --raise --no-backup');
+    for (const name of members) {
+      await nodes.stop(name);
+      await old.upgrade(name);
+    }
     await old.expectSound();
   });
 });

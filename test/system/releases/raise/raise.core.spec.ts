@@ -23,7 +23,7 @@ describeRaise([newestRaisedRelease], (old) => {
     await nodes.stop('n1');
     const files = hashFiles(nodes.disk('n1'));
     const waiting = nodes.launch('n1');
-    await waiting.says(/n2, n3 .*earlier release.*stop all nodes/i);
+    await waiting.says(/an earlier release runs on n2, n3 .*stop all nodes.*To go back/);
     await old.write(old.build);
     expect(await cluster.levelOn('n2')).toBe(old.release.featureLevel);
     expect(await waiting.stop()).toBe(0);

@@ -22,7 +22,8 @@ describeRaise(raisedReleasesWith(LEVEL_OF.pausedWrites), (old) => {
     const cluster = await old.found();
     await cluster.metactl(old.build, 'cluster pause-writes');
     await cluster.nodes.stop(...members);
-    await old.upgrade(...members);
+    await cluster.start(currentBuild);
+    expect(await cluster.levelOn('n1')).toBe(LEVEL_OF.raisesDuringPause);
     await old.expectTenants();
     const client = await cluster.connect(currentBuild);
     await expect(
