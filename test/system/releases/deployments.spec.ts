@@ -30,16 +30,6 @@ import { makeAccount } from '../../fixtures/secured/broker-accounts.js';
 import { openTestDatabase } from '../../fixtures/test-database.js';
 
 const CHART = 'deploy/helm/metad';
-/** The chart's corrections that need no value. It also adds a Job that binds the backup's claim. */
-const CHANGED_BY_CURRENT_CHART = [
-  'METAD_STOP_DELAY',
-  'argocd.argoproj.io/compare-options',
-  'argocd.argoproj.io/sync-options',
-  'checksum/settings',
-  'checksum/metad-pod',
-  'restartPolicy',
-  'terminationGracePeriodSeconds',
-];
 const ADDRESSES = { METAD_HTTP_HOST: '127.0.0.1', METAD_HTTP_PORT: '0', METAD_PROBE_PORT: '0' };
 
 let root, folder, DATABASE_URL;
@@ -165,9 +155,8 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
     const render = async (chart) => {
       const command = ['helm', 'template', 'metad', chart, '--set', `image.tag=same,${values}`];
       const text = await run(command);
-      const manifests = manifestsIn(text).filter(({ kind }) => kind !== 'Job');
+      const manifests = manifestsIn(text);
       return JSON.parse(JSON.stringify(manifests), (key, value) => {
-        if (CHANGED_BY_CURRENT_CHART.includes(key)) return undefined;
         // The order of a container's variables has no effect.
         return key === 'env' ? new Set(value) : value;
       });

@@ -69,16 +69,28 @@ export class ReleasedCluster {
     await cluster.nodes.settled();
     for (const line of ['check digest', 'check health'])
       await eventually(`${line} passes`, () => cluster.metactl(currentBuild, line));
-    await cluster.metactl(currentBuild, 'projection verify tenant');
+    await cluster.metactl(currentBuild, 'projection verify tenant --node n1');
+  }
+
+  /** Returns the records in the log of a stopped node. */
+  async dumpLog(node: string, ...flags: string[]): Promise<any[]> {
+    const { code, out } = await this.cluster.run(currentBuild.metactl, [
+      'log',
+      'dump',
+      node,
+      ...flags,
+    ]);
+    expect(code).toBe(0);
+    return out
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
   }
 
   /** Returns the entries of a partition in the log of a stopped node. */
   async readLog(node: string, partition: number): Promise<any[]> {
-    const args = ['log', 'dump', node, '--partition', String(partition)];
-    const { code, out } = await this.cluster.run(currentBuild.metactl, args);
-    expect(code).toBe(0);
-    const records = out.trim().split('\n');
-    const entries = records.flatMap((line) => JSON.parse(line).entries ?? []);
+    const records = await this.dumpLog(node, '--partition', String(partition));
+    const entries = records.flatMap((record) => record.entries ?? []);
     return [...new Map(entries.map((entry) => [entry.index, entry])).values()];
   }
 
