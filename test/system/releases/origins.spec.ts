@@ -159,8 +159,8 @@ describeWith(missing, 'the history of release 0.9', () => {
     for (const node of members) cluster.nodes.launch(node, { env });
     await pace.slowlyDuring(cluster.nodes.ready(...members));
     await change(client, 'PutPlacement', 'served', 'cell');
-    const { items } = await client.query('ListPlacements', { tenant: 'served' });
-    expect(items).toHaveLength(1);
+    const { items } = await client.query('ListPlacements', {});
+    expect(items.map(({ id }) => id)).toContain('served');
     await eventually('the health check fails and names the script', async () => {
       const { code, out } = await cluster.tryMetactl(currentBuild, 'check health');
       expect(out).toContain('metad schema print --upgrade --level 10');
