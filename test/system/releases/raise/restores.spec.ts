@@ -61,7 +61,8 @@ describeRaise(raisedReleasesWith(1), (old) => {
       return out;
     });
     writeFileSync(join(cluster.nodes.folder, 'plan.json'), plan);
-    await cluster.metactl(currentBuild, 'recover apply plan.json rescue --node n1 --i-accept-loss');
+    const apply = 'recover apply plan.json rescue --node n1 --i-accept-loss';
+    expect(await cluster.tryMetactl(currentBuild, apply)).toMatchObject({ code: 0 });
     expect(survivor.text).not.toContain('"msg":"ready"');
     await cluster.nodes.stop('n1');
     await restore(currentBuild, 'rescue');
