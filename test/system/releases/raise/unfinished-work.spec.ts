@@ -1,5 +1,6 @@
 // The raise of an old feature level in a cluster that was stopped in the middle of something.
 // @covers src/consensus/membership src/consensus/transactions src/consensus/kinds libs/state-machine/src/pause
+import { randomUUID } from 'node:crypto';
 import { expect, it } from '@jest/globals';
 import { LEVEL_OF, parseLogPosition } from '@metad/contract';
 import { eventually } from '../../../fixtures/eventually.js';
@@ -25,10 +26,12 @@ describeRaise(raisedReleasesWith(LEVEL_OF.pausedWrites), (old) => {
     await cluster.start(currentBuild);
     expect(await cluster.levelOn('n1')).toBe(LEVEL_OF.raisesDuringPause);
     await old.expectTenants();
-    const client = await cluster.connect(currentBuild);
-    await expect(
-      client.command('PlaceTenant', { tenantId: 'refused', cell: 'eu-1' }),
-    ).rejects.toMatchObject({ details: { limit: 'writesPaused' } });
+    // A client would repeat the command until the pause ends.
+    const command = { commandId: randomUUID(), data: { tenantId: 'refused', cell: 'eu-1' } };
+    await eventually('the pause refuses a command', async () => {
+      const { error } = await cluster.nodes.requestOnce('cmd.prod.PlaceTenant', command);
+      return error.details?.limit === 'writesPaused';
+    });
     await cluster.metactl(currentBuild, 'cluster resume-writes');
     await old.expectSound();
   });
