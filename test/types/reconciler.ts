@@ -1,11 +1,5 @@
 // Checks the types of reconcilers. This file is compiled but never run.
-import type {
-  KindRecord,
-  MetadClient,
-  ReconcileContext,
-  ReconcileContextWithClient,
-  ReconcileResult,
-} from '@metad/client';
+import type { KindRecord, MetadClient, ReconcileContext, ReconcileResult } from '@metad/client';
 import { Reconciler } from '@metad/client/nest/coordination';
 import { defineKind } from '@metad/kinds/typescript';
 import { MachineKind, ReservationKind, WorkloadKind } from './control-plane-kinds.js';
@@ -161,7 +155,7 @@ export class OfAnotherKind {
 export class OverAllNamespaces {
   async reconcile(
     { id }: KindRecord<typeof WorkloadKind>,
-    { client }: ReconcileContextWithClient,
+    { client }: ReconcileContext,
   ): Promise<void> {
     await client.kind(MachineKind).find(id);
   }

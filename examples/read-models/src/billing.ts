@@ -1,7 +1,7 @@
 import type { RecordBody } from '@metad/client';
 import {
   ReadModel,
-  type NamespacedErasure,
+  type Erasure,
   type ReadModelHandler,
   type Tables,
 } from '@metad/client/read-model';
@@ -56,7 +56,7 @@ export class Billing implements ReadModelHandler {
   }
 
   /** An erased volume leaves the bills. */
-  async onErased({ namespace, id }: NamespacedErasure, tables: Tables) {
+  async onErased({ namespace, id }: Erasure, tables: Tables) {
     await (await tables.manager()).delete(Charge, { namespace, volume: id });
   }
 

@@ -12,14 +12,14 @@ export type {
   ReadModelRepository,
   ReadModelStatus,
   ReadModelWaitOptions,
-  ResumableReadModelHandle,
+  ReadModelHandle as ResumableReadModelHandle,
 } from './read-model-handle.js';
 export type { ReadModelGap } from '@metad/contract';
 export type { MetadataReadModelOptions } from './read-model-registry.js';
 export { ReadModel } from './read-model.decorator.js';
 export type {
   Erasure,
-  NamespacedErasure,
+  Erasure as NamespacedErasure,
   ReadModelHandler,
   ReadModelOptions,
 } from './read-model.decorator.js';

@@ -61,11 +61,9 @@ export class ModelCaller {
     if (kind === null || id === null)
       return hasOver ? this.handler.onNamespaceErased?.(namespace, tables) : undefined;
     // A model of one namespace may use the whole object as a row or a condition, which a further column would break.
-    const property = { value: namespace, enumerable: hasOver };
-    return this.handler.onErased?.(
-      Object.defineProperty({ kind, id }, 'namespace', property),
-      tables,
-    );
+    const erasure = { kind, id, namespace };
+    Object.defineProperty(erasure, 'namespace', { enumerable: hasOver });
+    return this.handler.onErased?.(erasure, tables);
   }
 
   private handle(change: ChangeMessage, tables: Tables, isReplay: boolean): Promise<void> | void {

@@ -119,10 +119,6 @@ export interface ReadModelHandle {
   cancel(): Promise<void>;
   /** Passes the command that `status().lastError` names. Rejects if the model no longer fails there. */
   skip(lastError: Pick<ReadModelError, 'record' | 'position'>): Promise<void>;
-}
-
-/** Every injected handle has this type. `ReadModelHandle` lacks `resume`, so that existing mocks of it compile. */
-export interface ResumableReadModelHandle extends ReadModelHandle {
   /**
    * Makes a `history` model that cannot follow the log keep its rows and continue, and ends any job. Read
    * `status().gapIfResumed` first. Resolves with the gap, or with null if nothing was missed.

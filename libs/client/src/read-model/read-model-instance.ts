@@ -26,7 +26,6 @@ import type {
   ReadModelRepository,
   ReadModelStatus,
   ReadModelWaitOptions,
-  ResumableReadModelHandle,
 } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
 import { SchemaLease } from './schema-lease.js';
@@ -62,7 +61,7 @@ const interruptMs = 7_000;
 const releaseMsMax = 1_000;
 
 /** The handle of a read model. The model starts with the application, or with an earlier use of the handle. */
-export class ReadModelInstance implements ResumableReadModelHandle {
+export class ReadModelInstance implements ReadModelHandle {
   private readonly stopping = new AbortController();
   /** These end the waits that have no time limit of their own, which would keep HTTP from draining. */
   private readonly jobWaits = new AbortController();

@@ -26,10 +26,6 @@ export interface ReadModelOptions {
 export interface Erasure {
   readonly kind: string;
   readonly id: string;
-}
-
-/** Every erasure that `onErased` receives has this type. `Erasure` lacks the field, so that existing tests compile. */
-export interface NamespacedErasure extends Erasure {
   readonly namespace: string;
 }
 

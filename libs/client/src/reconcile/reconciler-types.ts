@@ -112,13 +112,6 @@ export interface ReconcileContext<
   readonly unchanged: CheckStep;
   /** Returns the cache of the reconciled kind or of a watched kind. Its records are copied or frozen. */
   readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
-}
-
-/** The context that a handler receives. A handler that needs no client can declare `ReconcileContext`. */
-export interface ReconcileContextWithClient<
-  Cached = KindReference,
-  K extends KindDeclaration = KindDeclaration,
-> extends ReconcileContext<Cached, K> {
   /** The reconciler's client, in the namespace of the call's record. */
   readonly client: MetadClient<K>;
 }
@@ -142,12 +135,11 @@ export interface ReconcileHandler<
   K extends KindDeclaration = KindDeclaration,
   Reconciled = HandlerResult<Kind, K>,
   Finalized = HandlerResult<Kind, K>,
-  Context = ReconcileContext<Cached, K>,
 > {
   /** Makes the outside world match a record. */
-  reconcile(record: RecordFor<Kind, K>, context: Context): Reconciled;
+  reconcile(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Reconciled;
   /** Cleans up after a record that is being deleted. `reconcile` may never have seen the record. */
-  finalize?(record: RecordFor<Kind, K>, context: Context): Finalized;
+  finalize?(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Finalized;
 }
 
 /** The paths of the members of `Given`, at any depth, that `Declared` lacks. */
@@ -180,14 +172,7 @@ export type KnownMembersOnly<Result, Kind, K extends KindDeclaration = KindDecla
 export type HandlerArgument<Kind, Cached, K extends KindDeclaration, Reconciled, Finalized> = [
   Kind,
 ] extends [KindReference]
-  ? ReconcileHandler<
-      Kind,
-      Cached,
-      K,
-      Reconciled,
-      Finalized,
-      ReconcileContextWithClient<Cached, K>
-    > &
+  ? ReconcileHandler<Kind, Cached, K, Reconciled, Finalized> &
       KnownMembersOnly<Reconciled | Finalized, Kind, K>
   : never;
 

@@ -4,7 +4,7 @@ import { Controller, Inject, Injectable, Logger, Scope } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { eventually } from '../../../../../test/fixtures/eventually.js';
-import type { ReconcileContextWithClient } from '../../index.js';
+import type { ReconcileContext } from '../../index.js';
 import type { MetadClient } from '../../metad-client.js';
 import { MemoryMetad } from '../../testing/index.js';
 import { InjectMetadataClient, MetadataClientModule } from '../index.js';
@@ -79,7 +79,7 @@ describe('@Reconciler', () => {
   it('runs over all namespaces, and logs the namespace of an error', async () => {
     @Reconciler('tenant', { name: 'provision', over: '_all' })
     class Provisioner {
-      reconcile(_record, context: ReconcileContextWithClient) {
+      reconcile(_record, context: ReconcileContext) {
         throw new Error(`boom in ${context.client.namespace}`);
       }
     }
