@@ -145,12 +145,7 @@ describe('while every inbox awaits a reply', () => {
   });
 });
 
-it('reads an integer as the name of a namespace', async () => {
-  await start();
-  expect([42, 42n].map((id) => client.in(id).namespace)).toEqual(['42', '42']);
-});
-
-describe.each([undefined, null, NaN, '', '*', '>', 'a.b', 'a b', 'x'.repeat(65), {}])(
+describe.each([undefined, null, NaN, 42, '', '*', '>', 'a.b', 'a b', 'x'.repeat(65), {}])(
   'the namespace %p',
   (name: any) => {
     const invalid = expect.objectContaining({ code: 'INVALID_ARGUMENT' });

@@ -6,8 +6,6 @@ import { invalidFieldError, requireValidName } from '@metad/contract';
  */
 export function requireNamespace(name: unknown): string {
   if (typeof name === 'string') return requireValidName('namespace', name);
-  // A JavaScript program may name its namespaces by numeric ids, which earlier releases accepted.
-  if (Number.isSafeInteger(name) || typeof name === 'bigint') return requireNamespace(String(name));
   const found = name === null ? 'null' : typeof name;
   throw invalidFieldError('namespace', `must be a string, but is ${found}`);
 }

@@ -40,9 +40,7 @@ class TransactionHandler {
   constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
   async execute({ steps, options }: Transaction): Promise<unknown> {
-    // Earlier releases read null as the client's namespace, but only in a transaction.
-    const override = options.namespace === null ? { namespace: undefined } : options;
-    const client = clientForRequest(this.client, 'command', 'Transaction', override);
+    const client = clientForRequest(this.client, 'command', 'Transaction', options);
     return client.transaction(steps, options);
   }
 }
