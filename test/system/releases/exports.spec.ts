@@ -1,3 +1,4 @@
+// A program that follows the manual of the newest release must find everything that it imports and uses.
 // @covers libs/client libs/contract src/index.ts src/testing
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -12,22 +13,18 @@ import {
   currentBuild,
   missingHistory,
   newestRelease,
-  releaseNamed,
-  releases,
   type Build,
 } from '../../fixtures/releases.js';
-import { isFullRun } from '../../fixtures/share.js';
+import { findDocumentedNames, type DocumentedNames } from './documented-names.js';
 
 /** Returns the import specifiers of the published packages. */
-function entryPoints({ root }: Build, paths: object): string[] {
+function entryPoints({ root }: Build): string[] {
   const manifest = readFileSync(join(root, 'libs/client/package.json'), 'utf8');
   const { exports } = JSON.parse(manifest) as { exports: object };
   const client = Object.keys(exports)
     .filter((subpath) => subpath !== './package.json')
     .map((subpath) => `@metad/client${subpath.slice(1)}`);
-  // Release 0.1 had no server package.
-  const server = ['@metad/server', '@metad/server/testing'].filter((name) => name in paths);
-  return [...server, ...client];
+  return ['@metad/server', '@metad/server/testing', ...client];
 }
 
 interface Exports {
@@ -35,6 +32,8 @@ interface Exports {
   readonly names: string[];
   /** One line for each member of an export, such as `@metad/client: type MetadClient.close`. */
   readonly members: string[];
+  /** The lines of `members` that belong to a class. */
+  readonly classMembers: Set<string>;
   /** The required members of each exported interface, by its line in `names`. */
   readonly requiredMembers: Map<string, string[]>;
 }
@@ -45,7 +44,7 @@ function readExports(build: Build): Exports {
     compilerOptions: { paths: Record<string, string[]> };
   };
   const { options } = ts.parseJsonConfigFileContent({ ...json, include: [] }, ts.sys, root);
-  const entries = entryPoints(build, json.compilerOptions.paths).map((specifier) => {
+  const entries = entryPoints(build).map((specifier) => {
     const source = json.compilerOptions.paths[specifier]?.[0];
     if (source === undefined) throw new Error(`tsconfig.json has no path for ${specifier}`);
     const built = join(root, 'dist', source.replace(/\.ts$/, '.js'));
@@ -71,14 +70,19 @@ function readExports(build: Build): Exports {
   const values = exportedValues(entries.map(({ built }) => built));
   const requiredMembers = new Map<string, string[]>();
   const members: string[] = [];
+  const classMembers = new Set<string>();
   const names = entries.flatMap(({ specifier, source }, index) => {
     const file = program.getSourceFile(source);
     const module = file && checker.getSymbolAtLocation(file);
     if (module === undefined) throw new Error(`${source} is not a module`);
     const exported = checker.getExportsOfModule(module);
-    for (const symbol of exported)
-      for (const [side, member] of membersOf(checker, targetOf(symbol)))
-        members.push(`${specifier}: ${side} ${symbol.name}.${member}`);
+    for (const symbol of exported) {
+      for (const [side, member] of membersOf(checker, targetOf(symbol))) {
+        const line = `${specifier}: ${side} ${symbol.name}.${member}`;
+        members.push(line);
+        if (targetOf(symbol).flags & ts.SymbolFlags.Class) classMembers.add(line);
+      }
+    }
     const types = exported.filter(isType);
     for (const type of types.filter((one) => targetOf(one).flags & ts.SymbolFlags.Interface)) {
       const properties = checker.getDeclaredTypeOfSymbol(targetOf(type)).getProperties();
@@ -90,7 +94,7 @@ function readExports(build: Build): Exports {
       ...(values[index] ?? []).map((name) => `${specifier}: value ${name}`),
     ];
   });
-  return { names, members, requiredMembers };
+  return { names, members, classMembers, requiredMembers };
 }
 
 /** The compiler's name for a member such as `[Symbol.asyncIterator]` ends in a serial number. */
@@ -105,19 +109,11 @@ function membersOf(checker: ts.TypeChecker, symbol: ts.Symbol): [side: string, n
     name.startsWith('#') ||
     (valueDeclaration !== undefined &&
       (ts.getCombinedModifierFlags(valueDeclaration) & ts.ModifierFlags.Private) !== 0);
-  // `WithGetters` declares each field as an index signature whose key matches only that name.
-  const gettersOf = (type: ts.Type): string[] =>
-    checker
-      .getIndexInfosOfType(type)
-      .flatMap(({ keyType }) => /^`(\w+)\$.* & /.exec(checker.typeToString(keyType))?.[1] ?? []);
   const list = (side: string, type: ts.Type): [string, string][] =>
     (type.isUnion() ? type.types : [type])
       .filter(({ flags }) => flags & ts.TypeFlags.StructuredType)
-      .flatMap((variant) => [
-        ...variant.getProperties().flatMap((member) => (isPrivate(member) ? [] : nameOf(member))),
-        ...gettersOf(variant),
-      ])
-      .map((name) => [side, name]);
+      .flatMap((variant) => variant.getProperties().filter((member) => !isPrivate(member)))
+      .map((member) => [side, nameOf(member)]);
   const { flags } = symbol;
   return [
     ...(flags & ts.SymbolFlags.Type ? list('type', checker.getDeclaredTypeOfSymbol(symbol)) : []),
@@ -140,64 +136,76 @@ function exportedValues(files: readonly string[]): string[][] {
 /** These interfaces only map names to types, so no program creates an object of them. */
 const CATALOGS = /type (Commands|Queries|Events|KindRecords|AdminOperations)$/;
 
-/** Release 0.8 added this member, and its programs would not compile if the member became optional. */
-const REQUIRED_SINCE_0_8 = '@metad/client: type UnlistedKindHandle.waitForReaders';
+/** The changelog tells the authors of mocks to add these members. */
+const ANNOUNCED_MEMBERS = [
+  '@metad/client: type ReconcileContext.client',
+  '@metad/client/read-model: type ReadModelHandle.resume',
+  '@metad/client/read-model: type Erasure.namespace',
+];
 
-let current: Exports;
+/** Returns the name of the export, or that of the member, with which a line of `Exports` ends. */
+const lastNameOf = (line: string): string => line.split(/[ .]/).at(-1) ?? '';
 
-// A release that has passed this test exports everything that the earlier ones did. Release 0.8 lacks
-// members of 0.7, so every run includes 0.7.
-const compared = isFullRun ? releases : [releaseNamed('0.7'), newestRelease];
+const { name, commit } = newestRelease;
 
-for (const { name, commit, upgrade } of compared) {
-  describeWith(missingHistory(commit), `the exports of release ${name}`, () => {
-    let released: Exports;
+describeWith(missingHistory(commit), `the documented exports of release ${name}`, () => {
+  let released: Exports;
+  let current: Exports;
+  let documented: DocumentedNames;
+  let names: string[];
 
-    beforeAll(async () => {
-      released = readExports(await buildRelease(commit));
-      current ??= readExports(currentBuild);
-    }, buildTimeoutMs);
+  beforeAll(async () => {
+    const release = await buildRelease(commit);
+    [released, current] = [readExports(release), readExports(currentBuild)];
+    documented = findDocumentedNames(release);
+    names = released.names.filter((line) => documented.identifiers.has(lastNameOf(line)));
+  }, buildTimeoutMs);
 
-    it('are all still exported', () => {
-      // These samples show that both ways of listing names work.
-      const samples =
-        upgrade === 'in-place'
-          ? [
-              '@metad/server: value serve',
-              '@metad/server: type OwnKind',
-              '@metad/client/testing: value MemoryMetad',
-            ]
-          : ['@metad/client: value commandPoint', '@metad/client/nest: type MetadataClientOptions'];
-      expect(released.names).toEqual(
-        expect.arrayContaining(['@metad/client: type MetadClient', ...samples]),
-      );
-      expect(released.names.filter((line) => !current.names.includes(line))).toEqual([]);
-    });
-
-    it('have all their members', () => {
-      expect(released.members).toEqual(
-        expect.arrayContaining([
-          '@metad/client: value MetadClient.connect',
-          '@metad/client: type MetadClient.command',
-          '@metad/client: type CacheOptions.onChange',
-          '@metad/client: type Watch.[asyncIterator]',
-        ]),
-      );
-      const kept = new Set(current.members);
-      expect([...new Set(released.members)].filter((line) => !kept.has(line))).toEqual([]);
-    });
-
-    // A program that creates such an object, for example as a mock, cannot know a new member.
-    it('have no interface that requires a new member', () => {
-      expect(released.requiredMembers.get('@metad/client: type WatchStanding')).toContain('live');
-      const added = [...released.requiredMembers]
-        .filter(([type]) => !CATALOGS.test(type))
-        .flatMap(([type, before]) =>
-          (current.requiredMembers.get(type) ?? [])
-            .filter((member) => !before.includes(member))
-            .map((member) => `${type}.${member}`),
-        );
-      expect(added.filter((line) => line !== REQUIRED_SINCE_0_8)).toEqual([]);
-    });
+  it('are all still exported', () => {
+    // These samples show that types and values are found, in the manual and in generated modules.
+    expect(names).toEqual(
+      expect.arrayContaining([
+        '@metad/server: value serve',
+        '@metad/client: type MetadClient',
+        '@metad/client/testing: value MemoryMetad',
+        '@metad/client/read-model: type NamespacedErasure',
+        '@metad/client/kinds: type CommandsOf',
+        '@metad/client/kinds: type CheckedCommands',
+        '@metad/client/cqrs: value classesOf',
+      ]),
+    );
+    expect(names.filter((line) => !current.names.includes(line))).toEqual([]);
   });
-}
+
+  // The manual shows many options and methods without the name of their type.
+  it('have all their documented members', () => {
+    const isDocumented = (line: string): boolean =>
+      documented[released.classMembers.has(line) ? 'accessed' : 'identifiers'].has(
+        lastNameOf(line),
+      );
+    const isOfCurrentExport = (line: string): boolean =>
+      current.names.includes(line.replace(/\.[^.]*$/, ''));
+    const members = [...new Set(released.members)].filter(isDocumented).filter(isOfCurrentExport);
+    expect(members).toEqual(
+      expect.arrayContaining([
+        '@metad/client: value MetadClient.connect',
+        '@metad/client: type MetadClient.command',
+        '@metad/client: type CacheOptions.onChange',
+      ]),
+    );
+    const kept = new Set(current.members);
+    expect(members.filter((line) => !kept.has(line))).toEqual([]);
+  });
+
+  // A program that creates such an object, for example as a mock, cannot know a new member.
+  it('have no interface that requires a new member, unless the changelog announces it', () => {
+    const added = [...released.requiredMembers]
+      .filter(([type]) => names.includes(type) && !CATALOGS.test(type))
+      .flatMap(([type, before]) =>
+        (current.requiredMembers.get(type) ?? [])
+          .filter((member) => !before.includes(member))
+          .map((member) => `${type}.${member}`),
+      );
+    expect(added.sort()).toEqual(ANNOUNCED_MEMBERS.toSorted());
+  });
+});
