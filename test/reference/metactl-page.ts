@@ -237,7 +237,6 @@ or \`read-model list\`, and review it before you pass it on. The report does con
 
 The command also works while nodes are down or the cluster has no quorum, and then exits with code 0. It waits up to \`--timeout\` for each reply.
 If no node answers, the command writes a report that says so, and exits with code 2. If the broker is unreachable, it writes nothing.
-A node of release 0.9 or earlier cannot send its settings; run \`metad config print\` on that node's machine instead.
 
 ## Emptying a namespace
 
