@@ -95,11 +95,11 @@ export interface StreamPage {
   readonly text: string;
   /** The stream from which the next page is fetched. The last page has none. */
   readonly stream?: string;
-  /**
-   * The number of further pages that the caller may request at once. Only the first of several
-   * pages has this field.
-   */
-  readonly pagesInFlightMax?: number;
+}
+
+export interface FirstStreamPage extends StreamPage {
+  /** The number of further pages that the caller may request at once. */
+  readonly pagesInFlightMax: number;
 }
 
 /** The state of a replica, with the entries that a read or a poll has found. */

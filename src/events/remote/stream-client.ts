@@ -2,7 +2,7 @@ import { parseJson, type TransferWindow } from '@metad/foundation';
 import { PositionCompacted } from '../event-source.js';
 import type { ReplicaAccess } from '../replica-ports.js';
 import { pageTimeoutMs } from './protocol.js';
-import type { CompactedAnswer, EntryRequest, StreamPage } from './protocol.js';
+import type { CompactedAnswer, EntryRequest, FirstStreamPage, StreamPage } from './protocol.js';
 
 type PeerAccess = Pick<ReplicaAccess, 'self' | 'ask'>;
 
@@ -19,10 +19,10 @@ export async function* fetchLines(
   node: string,
   request: EntryRequest,
 ): AsyncGenerator<string, void> {
-  const ask = (verb: string, body: object): Promise<StreamPage> =>
+  const ask = <Page = StreamPage>(verb: string, body: object): Promise<Page> =>
     access.ask(node, verb, body, pageTimeoutMs);
-  const first = await ask('open', { caller: access.self, request });
-  const { stream, pagesInFlightMax = 1 } = first;
+  const first = await ask<FirstStreamPage>('open', { caller: access.self, request });
+  const { stream, pagesInFlightMax } = first;
   let lastPage = stream === undefined ? 0 : Infinity;
   const fetchPage = async (page: number): Promise<StreamPage> => {
     try {

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { idleMsMax, pageWaitMs, type StreamPage } from './protocol.js';
+import { idleMsMax, pageWaitMs, type FirstStreamPage, type StreamPage } from './protocol.js';
 
 /** Maximum number of answers that a node is producing or sending to other nodes at once. */
 export const openStreamsMax = 1_024;
@@ -77,15 +77,14 @@ export class StreamServer {
   ) {}
 
   /** Returns the first page of an answer. Throws OVERLOADED if too many answers are open. */
-  async open(answer: Answer): Promise<StreamPage> {
+  async open(answer: Answer): Promise<FirstStreamPage> {
     if (this.streams.size >= openStreamsMax) {
       const message = `this node has reached its limit of ${openStreamsMax} reads for other nodes`;
       throw new MetadError('OVERLOADED', message, { limit: 'openStreamsMax', retryAfterMs: 250 });
     }
     const id = randomUUID();
     this.streams.set(id, new OpenStream(answer));
-    const first = await this.next(id, 0);
-    return first.stream === undefined ? first : { ...first, pagesInFlightMax };
+    return { ...(await this.next(id, 0)), pagesInFlightMax };
   }
 
   /** Returns a further page. Throws NO_LEADER if the stream has expired or a page was lost. */
