@@ -442,6 +442,15 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
     expect(template('replicationFactor=5', 'tables=own')).toContain('needs shared tables');
   });
 
+  // Any default value would make the nodes of an upgraded spread cluster warn.
+  it('leaves the layout to the nodes, unless the values name one', () => {
+    const settingOf = (...values: string[]) =>
+      settingsIn(manifestsIn(template(...values))).gatheredNamespaces;
+    expect(settingOf()).toBeNull();
+    expect(settingOf('gatheredNamespaces={none}')).toBe('none');
+    expect(settingOf('gatheredNamespaces={*,-events}')).toBe('*,-events');
+  });
+
   it('passes the leader zones to the nodes, unless the nodes have no zones', () => {
     expect(template()).not.toContain('METAD_LEADER_ZONES');
     const text = template('leaderZones={eu-1a,eu-1b}');
