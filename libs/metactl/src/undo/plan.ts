@@ -1,6 +1,7 @@
 // Ordinary commands cannot reach every earlier state, so an undo sends `SetRecord` with the version
 // or generation that it saw. `SetRecord` checks a record's invariants but not its transitions, and
 // ownership is never undone. An undo of several commands is not atomic, but it can be repeated.
+import type { MetadError } from '@metad/contract';
 import { demandsOf, type RemainderReader } from '../planner/demands.js';
 import {
   causeOf,
@@ -102,7 +103,7 @@ export async function planUndo(
       };
     }
     const separable = failures
-      .flatMap((failure) => (failure.error.code === 'TOO_LARGE' ? failure.writes : []))
+      .flatMap((failure) => (needsSeparateWrites(failure.error) ? failure.writes : []))
       .filter((write) => groupOf(write) !== write);
     for (const write of separable) separate.add(write);
     if (separable.length === 0) exclude(failures.flatMap(conflictsOf));
@@ -151,6 +152,10 @@ async function findRejections(
   }
   return rejections;
 }
+
+/** An invalid argument need not name its step, so only separate dry runs show which record has caused it. */
+const needsSeparateWrites = ({ code }: MetadError): boolean =>
+  code === 'TOO_LARGE' || code === 'INVALID_ARGUMENT';
 
 function memoize<A, R>(
   compute: (argument: A) => Promise<R>,
