@@ -1,14 +1,9 @@
 // The two parts of the protocol with which a client keeps its commands for one record in order.
 import { MetadError } from './errors.js';
-import { LEVEL_OF } from './feature-levels.js';
 import type { HashRange } from './partitioning/partition-map-data.js';
 
 /** The number of command ids in each of the fields `after` and `afterInPartitions`. */
 export const AFTER_IDS_MAX = 1_024;
-
-/** Returns the value of `AFTER_IDS_MAX` at a feature level. */
-export const afterIdsMaxAt = (level: number): number =>
-  level >= LEVEL_OF.orderAcrossPartitions ? AFTER_IDS_MAX : 32;
 
 /** The number of names in a `KeysRequest`. */
 export const KEYS_REQUEST_NAMES_MAX = 256;
@@ -47,6 +42,6 @@ export interface KeysReply {
   readonly gathered: boolean;
   /** The named kinds, and those of the named commands. An unknown name has none. */
   readonly kinds: readonly KindKeys[];
-  /** The ranges of the partition map. A node of release 0.9 omits them. */
-  readonly ranges?: readonly HashRange[];
+  /** The ranges of the partition map. */
+  readonly ranges: readonly HashRange[];
 }

@@ -23,7 +23,7 @@ export const READ_MODEL_LIMITS = {
   problemMs: 60_000,
 } as const;
 
-/** The error in the outcome of a cancelled job. Instances of 0.9 write the same text. */
+/** The error in the outcome of a cancelled job. */
 export const JOB_CANCELLED_ERROR = 'the job was cancelled';
 
 const jobIdPrefixLength = 8;

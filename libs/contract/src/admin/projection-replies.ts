@@ -16,7 +16,7 @@ export interface ProjectionStatusReply {
     readonly rows: number;
     readonly position: string;
   }[];
-  /** The error that has stopped the projection. Older releases omit the field. */
+  /** The error that has stopped the projection. */
   readonly failure?: ProjectionFailureReply | null | undefined;
 }
 
@@ -98,10 +98,7 @@ export interface JobReply {
   /** Number of log entries processed, out of `total`. */
   readonly done: number;
   readonly total: number;
-  /**
-   * Number of entries that an unfinished rebuild or rollback has yet to apply. Older releases omit
-   * it.
-   */
+  /** Number of entries that an unfinished rebuild or rollback has yet to apply. */
   readonly distance?: number | undefined;
   /** The expected time until the job has caught up, or null if the log grows at least as fast. */
   readonly remainingMs: number | null;

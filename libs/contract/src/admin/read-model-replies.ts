@@ -29,7 +29,7 @@ export interface ReadModelJob {
   readonly handled: number;
   /** The number of log entries that the job has yet to read, or null if it is unknown. */
   readonly lag: number | null;
-  /** The number of records and log entries that the job has read. An instance of 0.9 omits it, and `total`. */
+  /** The number of records and log entries that the job has read. */
   readonly done?: number | undefined;
   /** The number that the job must read in all, or null while that is unknown. */
   readonly total?: number | null | undefined;
@@ -66,7 +66,7 @@ export interface ReadModelCondition {
   readonly job: ReadModelJob | null;
   readonly lastError: ReadModelFailure | null;
   readonly waitingReason: string | null;
-  /** What `resume` has passed since the tables were built, or null. An instance of 0.9 omits it. */
+  /** What `resume` has passed since the tables were built, or null. */
   readonly gap?: ReadModelGap | null | undefined;
   /** What `resume` would pass now, or null if the model cannot resume. */
   readonly gapIfResumed?: ReadModelGap | null | undefined;

@@ -66,7 +66,7 @@ export interface ReaderWaitReply {
   }[];
   /** The first of the readers that may still serve older data. */
   readonly pending: readonly ReaderStatus[];
-  /** The first of the readers that have a `failure`. Nodes before 0.9 omit this field. */
+  /** The first of the readers that have a `failure`. */
   readonly failed?: readonly ReaderStatus[] | undefined;
   /** The number of open watches without a name or a registration, which the wait does not cover. */
   readonly unnamedWatches: number;
