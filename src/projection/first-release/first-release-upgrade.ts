@@ -1,4 +1,8 @@
-import { openLiveProjectionVersions, type SqlDatabase, type SqlSession } from '@metad/projection';
+import {
+  openLiveProjectionVersions,
+  wrapTransactionAsDatabase,
+  type SqlSession,
+} from '@metad/projection';
 import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { listProjectionDefinitions } from '../projection-definition-provider.js';
 import { replaceFirstReleaseSchema, type SchemaReplacement } from './first-release-schema.js';
@@ -15,7 +19,7 @@ export async function upgradeFirstReleaseSchema(
   const replacement = await replaceFirstReleaseSchema(session, schema, async () => {
     await runMigrations();
     const builtIn = listProjectionDefinitions(new KnownKinds());
-    await openLiveProjectionVersions(withinTransaction(session), builtIn);
+    await openLiveProjectionVersions(wrapTransactionAsDatabase(session), builtIn);
   });
   return describeReplacement(schema, replacement);
 }
@@ -40,10 +44,3 @@ function describeReplacement(schema: string, replacement: SchemaReplacement): st
   }
   return warnings;
 }
-
-/** Presents an open transaction as a database, so that nested transactions become part of it. */
-const withinTransaction = (session: SqlSession): SqlDatabase => ({
-  run: (statement) => session.run(statement),
-  transaction: (work) => work(session),
-  close: () => Promise.resolve(),
-});

@@ -5,7 +5,6 @@ import { eventually } from '../../fixtures/eventually.js';
 import { tablesHolding } from '../../fixtures/marked-value.js';
 import { assigned, placed, released } from '../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../fixtures/projection/projected-node.js';
-import { allDefinitions } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
 const MARK = 'marked';

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { CommittedEvent } from '@metad/eventsourcing';
 import { asPartitionId } from '@metad/foundation';
-import type { ProjectionDefinition, RowSink, VerificationReport } from '@metad/projection';
+import type { ProjectionDefinition, RowSink } from '@metad/projection';
 import {
   AppliedLog,
   appendWorkload,

@@ -7,7 +7,7 @@ import { followFeatureLevel } from '../../../src/projection/history/stored-origi
 import { generateSchemaSetupScript } from '../../../src/projection/schema/schema-script.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
-import { AppliedLog, assigned, placed } from '../../fixtures/projection/applied-log.js';
+import { AppliedLog, placed } from '../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { allDefinitions, schemaName } from '../../fixtures/projection/projection-schema.js';
 import { execute } from '../../fixtures/test-database.js';

@@ -134,20 +134,18 @@ export async function findMatchingState(
       const wasAbsent = known === null;
       known = await tryRead(read);
       // A record that was absent and now exists is new, so all changes since its creation count.
-      const changed = change && stateAfter(change);
+      const changed = change?.record;
       if (wasAbsent && changed && changed.createdAt === known?.createdAt) {
         if (holds(known)) return known;
         known = changed;
       }
     } else if (known !== null && change !== null && followsVersion(change, known.version)) {
-      known = stateAfter(change);
+      known = change.record;
     }
     if (known !== undefined && holds(known)) return known;
   }
   return undefined;
 }
-
-const stateAfter = ({ record }: ChangeMessage): State => record as RecordBody | null;
 
 /** Returns true if a change happened after the record had the given version. */
 function followsVersion({ record, before }: ChangeMessage, version: number): boolean {

@@ -18,7 +18,6 @@ import type { SqlSession } from '../postgres/sql-database.js';
 export { Column } from 'typeorm/decorator/columns/Column.js';
 export { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 export { Entity } from 'typeorm/decorator/entity/Entity.js';
-export { Any } from 'typeorm/find-options/operator/Any.js';
 export { In } from 'typeorm/find-options/operator/In.js';
 export { IsNull } from 'typeorm/find-options/operator/IsNull.js';
 export { LessThan } from 'typeorm/find-options/operator/LessThan.js';

@@ -7,7 +7,6 @@ import { applyTestKind } from '../../../../src/consensus/kinds/testing/applied.j
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
 import { assigned, released } from '../../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../../fixtures/projection/projected-node.js';
-import { allDefinitions } from '../../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-database.js';
 
 // A verification checks everything between the log and a reader: rows, checkpoints and views.

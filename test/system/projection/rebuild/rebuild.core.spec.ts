@@ -19,7 +19,6 @@ import {
   ProjectionRebuilder,
   RunSuspended,
   type RebuildOptions,
-  type SqlDatabase,
   verifyProjectionVersion,
 } from '@metad/projection';
 import { systemClock } from '@metad/client/wire/system-clock.js';

@@ -5,9 +5,7 @@ import {
   type QueryReply,
   type QueryRequest,
 } from '@metad/contract';
-import { asPartitionId } from '@metad/foundation';
 import type { VerificationReport } from '@metad/projection';
-import { assigned } from '../../../fixtures/projection/applied-log.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { OwnPostgres } from '../../../fixtures/own-postgres.js';
 import {
@@ -15,7 +13,6 @@ import {
   ProjectedNode,
   type ProjectedNodeOptions,
 } from '../../../fixtures/projection/projected-node.js';
-import { allDefinitions } from '../../../fixtures/projection/projection-schema.js';
 
 // Others can restore, replace, switch or empty the database. The node must then discard what it
 // remembers about the database, even while nothing is being written.
