@@ -1,5 +1,5 @@
 // @covers ARCHITECTURE.md CONTRIBUTING.md test/README.md
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 
@@ -18,6 +18,7 @@ const sources = ['src', 'libs', 'migrations', 'tools', 'test', 'benchmark'].flat
   sourcesIn(join(ROOT, folder)),
 );
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8');
+const isMissing = (path: string) => !existsSync(join(ROOT, path));
 const containing = (pattern: RegExp) => (path: string) => pattern.test(read(path));
 
 describe('the repository', () => {
@@ -55,6 +56,22 @@ describe('the repository', () => {
     );
     const files = quoted.filter((name) => name.endsWith('.ts'));
     expect(files.filter((name) => !sources.some((path) => path.endsWith(name)))).toEqual([]);
+  });
+
+  // A path that is gone would silently take a suite out of the selection for a change.
+  it('has every path that a suite says it covers', () => {
+    const missing = [...sources, ...sourcesIn(join(ROOT, 'examples'))].flatMap((file) =>
+      Array.from(read(file).matchAll(/^\/\/ @covers (.+)$/gm), ([, line]) => line.split(' '))
+        .flat()
+        .filter(isMissing)
+        .map((path) => `${file} covers ${path}`),
+    );
+    expect(missing).toEqual([]);
+  });
+
+  it('has every suite whose time is recorded', () => {
+    const { quick, system } = JSON.parse(read('test/run/durations.json'));
+    expect(Object.keys({ ...quick, ...system }).filter(isMissing)).toEqual([]);
   });
 
   it('has no skipped or focused test and no marker of unfinished work', () => {

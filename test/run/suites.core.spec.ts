@@ -1,5 +1,5 @@
 // @covers test/run
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { affectedSuites, foldersOf } from './affected-suites.js';
@@ -7,13 +7,7 @@ import { pathsAffectedBy } from './changes.js';
 import { readDurations } from './durations.js';
 import { gateSecondsMax, selectForGate } from './gate.js';
 import { partOf, partSecondsMax, partsOf } from './parts.js';
-import {
-  isCoreSuite,
-  listSuites,
-  readDependencySuites,
-  readSystemSuites,
-  totalSeconds,
-} from './suites.js';
+import { isCoreSuite, listSuites, readSystemSuites, totalSeconds } from './suites.js';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path) => readFileSync(join(root, path), 'utf8');
@@ -34,11 +28,6 @@ describe('the system suites', () => {
     expect(pathsOf(suites).filter((path) => quick.includes(path))).toEqual(
       pathsOf(suites).filter((path) => path.includes('.shared.')),
     );
-  });
-
-  it('cover only paths that exist', () => {
-    const covered = [...suites, ...readDependencySuites()].flatMap(({ covers }) => covers);
-    expect(covered.filter((path) => !existsSync(join(root, path)))).toEqual([]);
   });
 
   it('are each in the folder of what they test, or say what they cover', () => {

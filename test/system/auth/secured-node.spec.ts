@@ -1,4 +1,4 @@
-// @covers src/http
+// @covers src/http libs/settings/src/tokens-file.ts
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request as httpsRequest } from 'node:https';

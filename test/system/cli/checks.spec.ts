@@ -1,4 +1,4 @@
-// @covers src/admin/projections
+// @covers src/admin/projections libs/diagnosis/src/health
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { startBroker, type EmbeddedBroker } from '../../../tools/dev-cluster/index.js';

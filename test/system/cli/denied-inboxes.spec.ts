@@ -1,4 +1,4 @@
-// @covers libs/metactl/src/session libs/setup/src
+// @covers libs/metactl/src/session libs/setup/src libs/terminal
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

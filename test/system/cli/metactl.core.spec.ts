@@ -1,3 +1,4 @@
+// @covers libs/terminal src/cli/bin
 import { mkdtemp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

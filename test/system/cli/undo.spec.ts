@@ -1,4 +1,4 @@
-// @covers src/audit
+// @covers src/audit libs/diagnosis/src/audit
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';

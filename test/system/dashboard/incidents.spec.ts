@@ -1,4 +1,4 @@
-// @covers src/admin/health libs/backup/src src/projection src/query libs/projection/src/postgres
+// @covers src/admin/health libs/backup/src src/projection src/query libs/projection/src/postgres libs/diagnosis/src/health
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @covers src/application src/events src/admin/health src/projection/jobs libs/metactl/src/cluster
+// @covers src/application src/events src/admin/health src/projection/jobs libs/metactl/src/cluster libs/diagnosis/src/health
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

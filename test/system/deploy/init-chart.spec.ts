@@ -1,4 +1,4 @@
-// @covers src/cli
+// @covers libs/setup/src libs/terminal
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,

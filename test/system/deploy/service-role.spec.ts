@@ -1,4 +1,4 @@
-// @covers src/cli libs/client/src libs/go
+// @covers libs/client/src libs/go libs/setup/src libs/metactl libs/terminal
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

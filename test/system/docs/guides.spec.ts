@@ -1,4 +1,4 @@
-// @covers src/cli
+// @covers libs/metactl
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';

@@ -1,4 +1,4 @@
-// @covers src/cli
+// @covers libs/metactl libs/setup/src libs/backup/src/commands
 import {
   appendFileSync,
   mkdtempSync,

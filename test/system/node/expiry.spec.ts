@@ -1,4 +1,4 @@
-// @covers src/admin/health src/transport/nats/broker-certificates.ts src/http/https-files.ts
+// @covers src/admin/health src/transport/nats/broker-certificates.ts src/http/https-files.ts libs/diagnosis/src/health
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import {

@@ -1,5 +1,5 @@
 // A file stands for the journal, which a program recognizes by its device and inode alone.
-// @covers src/common src/program.ts libs/metactl/src/output
+// @covers src/common src/program.ts libs/metactl/src/output libs/terminal
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';

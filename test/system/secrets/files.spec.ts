@@ -1,6 +1,6 @@
 // Secret fields in apply, import, export and undo. The suite needs a node, because the conflicts of
 // an undo come from SQL.
-// @covers src/cli
+// @covers libs/metactl
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

@@ -1,4 +1,4 @@
-// @covers src/cli
+// @covers libs/metactl
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// @covers src/cli
+// @covers libs/metactl libs/settings/src/field-key-file.ts
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { keyIdOfSealedText } from '@metad/kinds';

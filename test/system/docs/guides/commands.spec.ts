@@ -1,4 +1,4 @@
-// @covers src/cli libs/client/src/cqrs libs/kinds/src/rules/declared-commands
+// @covers libs/client/src/cqrs libs/kinds/src/rules/declared-commands libs/metactl
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

@@ -1,4 +1,4 @@
-// @covers src/cli
+// @covers libs/metactl
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';

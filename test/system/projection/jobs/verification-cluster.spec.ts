@@ -1,4 +1,4 @@
-// @covers libs/projection/src/rebuild src/admin/health
+// @covers libs/projection/src/rebuild src/admin/health libs/diagnosis/src/health
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 
