@@ -8,7 +8,7 @@ const pathsOf = (some) => some.map(({ path }) => path);
 
 const backup = suite('test/system/backup/s3.spec.ts', { inputs: ['test/fixtures/s3-server.ts'] });
 const restore = suite('test/system/backup/restore/twice.spec.ts', { seconds: 20 });
-const verbs = suite('test/system/cli/verbs.spec.ts', { covers: ['src/admin'] });
+const verbs = suite('test/system/metactl/verbs.spec.ts', { covers: ['src/admin'] });
 const sql = suite('test/system/projection/sql.spec.ts', { inputs: ['docs/guides/sql.md'] });
 const cqrs = suite('libs/client/src/cqrs/checkpoint.system.spec.ts');
 const chart = suite('test/system/deploy/chart.spec.ts');
@@ -28,7 +28,7 @@ describe('the system suites for a change', () => {
     ['src/admin/members/add.ts', [verbs]],
     ['src/administration.ts', []],
     [restore.path, [restore]],
-    ['test/system/cli/verbs/nodes.ts', [verbs]],
+    ['test/system/metactl/verbs/nodes.ts', [verbs]],
     ['test/fixtures/s3-server.ts', [backup]],
     ['examples/own-kinds/src/pool.ts', [example]],
     ['docs/guides/sql.md', [sql]],

@@ -13,7 +13,7 @@ export const partSecondsMax = 6_500;
 const AREAS: Readonly<Record<string, readonly string[]>> = {
   reads: ['projection', 'query', 'events', 'watch', 'bucket', 'dashboard'],
   clients: ['client', 'go'],
-  tools: ['cli', 'deploy', 'docs', 'packages', 'dev-cluster', 'demo'],
+  tools: ['metactl', 'setup', 'terminal', 'deploy', 'docs', 'packages', 'dev-cluster', 'demo'],
   operations: ['admin', 'backup'],
   releases: ['releases'],
 };

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually } from '../../fixtures/eventually.js';
-import { Operator } from '../cli/verbs/operator.js';
+import { Operator } from '../metactl/verbs/operator.js';
 
 let operator: Operator;
 
