@@ -46,6 +46,18 @@ describe('the system suites', () => {
     expect(productFolders.filter(isUntested)).toEqual([]);
   });
 
+  it.each([
+    ['libs/metactl/src/mirror/file.ts', 'test/system/metactl/mirror.spec.ts'],
+    ['libs/backup/src/migrate/file.ts', 'test/system/backup/migrate/migrate.spec.ts'],
+    ['libs/setup/src/file.ts', 'test/system/deploy/init-chart.spec.ts'],
+    ['libs/settings/src/files/file.ts', 'test/system/settings/input-files.spec.ts'],
+    ['libs/diagnosis/src/health/file.ts', 'test/system/dashboard/findings.spec.ts'],
+    ['libs/diagnosis/src/audit/file.ts', 'test/system/audit/proved-identity.spec.ts'],
+    ['libs/terminal/src/file.ts', 'test/system/metactl/flags.spec.ts'],
+  ])('that %s affects include %s', (file, path) => {
+    expect(pathsOf(affectedSuites([[file]], suites))).toContain(path);
+  });
+
   const { packages } = JSON.parse(read('package-lock.json'));
   const affectedByEntry = (folder) => {
     const changed = { ...packages, [folder]: { ...packages[folder], version: 'next' } };
