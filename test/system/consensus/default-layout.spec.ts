@@ -1,4 +1,4 @@
-// @covers src/backup/restore libs/contract/src/partitioning
+// @covers libs/backup/src/restore libs/contract/src/partitioning
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';

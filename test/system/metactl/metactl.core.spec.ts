@@ -1,4 +1,4 @@
-// @covers libs/terminal src/cli/bin
+// @covers libs/terminal src/cli
 import { mkdtemp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

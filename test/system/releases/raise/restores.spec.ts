@@ -1,5 +1,5 @@
 // The raise of an old feature level around restores and recoveries.
-// @covers src/consensus/membership src/backup
+// @covers src/consensus/membership libs/backup/src
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
