@@ -198,6 +198,11 @@ export async function observeMetactl(
 ): Promise<Observations> {
   const seen: Observations = {};
   for (const line of stableLines) seen[line] = withoutFreshness(await cluster.metactl(build, line));
+  // The raise of a lower level adds one job, which builds the table of locks.
+  if (data.featureLevel < 3)
+    seen['job list --node n1'] = seen['job list --node n1'].filter(
+      ({ projection }) => projection !== '_lock',
+    );
   if (data.featureLevel >= 3) {
     const { keepMs } = await cluster.metactl(build, 'retention show');
     const { factor } = await cluster.metactl(build, 'cluster replicas');

@@ -128,9 +128,10 @@ describeRaise(raisedReleasesWith(LEVEL_OF.computedFields), (old) => {
       if (waitsForRewrite) await readUntil(watch, 'change');
       await cluster.nodes.kill('n1');
       await client.close();
-      const texts = (await old.readLog('n1', 0)).map(({ body }) => JSON.stringify(body ?? null));
-      const lastOf = (type) => texts.findLastIndex((text) => text.includes(type));
-      if (lastOf('ApplyKind') > lastOf('SettleKind')) return cluster;
+      const { body } = (await old.readLog('n1', 0)).findLast(
+        (entry) => entry.body?.type === 'ChangeKinds',
+      );
+      if (body.step.changed[0].next !== undefined) return cluster;
     }
   }
 
