@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { MetadError } from '@metad/contract';
 import { accept, hashContent, recordHash } from '@metad/eventsourcing';
 import { buildTypeScriptKind } from '@metad/kinds/typescript';
 import { BUILT_IN_KINDS, KindRegistry, validateCommand } from '@metad/kinds/rules';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
-import { decideKindCommand, decodeStateMachineEntry } from '@metad/state-machine';
+import { decideKindCommand } from '@metad/state-machine';
 import { partitionWith } from '@metad/state-machine/testing';
 import { isBeyondCutoff } from '@metad/backup/restore/restore-time.js';
 import { KnownKinds } from '../state/known-kinds.js';
@@ -49,11 +49,6 @@ async function interrupted(isLost = (proposal: number) => proposal >= 2) {
   expect(log.machine.kinds.generation).toBe(0);
   return log;
 }
-
-const typesOf = ({ entries }) =>
-  entries
-    .filter(({ kind }) => kind === 'command')
-    .map(({ data }) => decodeStateMachineEntry(data, false).type);
 
 it('proposes more declarations than one entry holds ahead of the next command', async () => {
   const log = partitionWith();
