@@ -1,9 +1,9 @@
 import { Injectable } from '@nestjs/common';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { LeaderRouter } from '../command/leader-router.js';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { PeerAdminClient } from '../transport/nats/peer-admin-client.js';
-import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 
 /**

@@ -2,6 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import {
   formatMultiPartitionPosition,
   unknownNameError,
+  SYSTEM_PARTITION,
   type BucketSettings,
 } from '@metad/contract';
 import type { Clock, PartitionId } from '@metad/foundation';
@@ -10,7 +11,6 @@ import { CLOCK } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { PartitionDirectory } from '../consensus/state/partition-directory.js';
-import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { SnapshotBarrier, WatchService, type WatchSink } from '../watch/index.js';
 import { BucketFeed } from './bucket-feed.js';
 import { BucketMapping } from './bucket-mapping.js';

@@ -1,5 +1,5 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import type { BucketSettings } from '@metad/contract';
+import { SYSTEM_PARTITION, type BucketSettings } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import type { Clock } from '@metad/foundation';
 import { declaredBucketsOf } from '@metad/state-machine';
@@ -8,7 +8,6 @@ import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { PartitionDirectory } from '../consensus/state/partition-directory.js';
-import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { BucketConnector } from './bucket-connector.js';

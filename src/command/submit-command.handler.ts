@@ -1,10 +1,9 @@
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
-import { MetadError } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import type { AdmissionTicket } from './admission/admission-ticket.js';

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
 import { NotAdmitted } from '@metad/raft';
 import type { Configuration } from '@metad/settings/configuration.js';
@@ -8,7 +8,6 @@ import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ConsensusLifecycle } from '../consensus/lifecycle/consensus-lifecycle.js';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
-import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { LocalNodeInfo, type NodeLifecycleState } from '../common/local-node-info.js';
 import { LifecycleHooks, type LifecycleHook } from '../common/lifecycle-hooks.js';
 import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';

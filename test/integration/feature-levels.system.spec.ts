@@ -1,5 +1,6 @@
 // @covers src/consensus
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import {
   encodeCommandLogEntry,
   encodeJsonLogEntry,
@@ -19,7 +20,6 @@ import { createConsensusService } from '../../src/consensus/testing/create-conse
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
 import { FeatureLevelRaiser } from '../../src/consensus/feature-level/feature-level-raiser.js';
 import { PartitionStateMachines } from '../../src/consensus/state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';
 import type { PeerAdminClient } from '../../src/transport/nats/peer-admin-client.js';
 import type { RaftCluster } from './raft/raft-cluster.js';

@@ -1,5 +1,6 @@
 // @covers src/consensus
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { TransactionDriver, encodeJsonLogEntry, type SystemCommand } from '@metad/state-machine';
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/typescript';
@@ -24,7 +25,6 @@ import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js
 import { KnownKinds } from '../../src/consensus/state/known-kinds.js';
 import { PartitionDirectory } from '../../src/consensus/state/partition-directory.js';
 import { PartitionStateMachines } from '../../src/consensus/state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';
 import { BusyLoop } from './raft/busy-loop.js';
 import type { RaftCluster } from './raft/raft-cluster.js';

@@ -8,7 +8,7 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import { diskIdsOfMembers, newestBackupTime } from '@metad/state-machine';
-import { PartitionMap } from '@metad/contract';
+import { PartitionMap, SYSTEM_PARTITION } from '@metad/contract';
 import { replayLog, type Entry, type StoredSnapshot } from '@metad/raft';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
@@ -21,7 +21,6 @@ import {
 import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { noLocalReplicaError } from '../../consensus/replicas/replica-requests.js';
 import { placedHolders } from '../../consensus/replica-holders.js';
-import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
 import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError, type MemberStatus, type AdminReply } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION, type MemberStatus, type AdminReply } from '@metad/contract';
 import {
   assignRoles,
   decideSystemCommand,
@@ -20,7 +20,6 @@ import { MembershipReconciler } from '../../consensus/membership/membership-reco
 import { PlacementPlanner } from '../../consensus/placement/placement-planner.js';
 import { RAFT_NODE } from '../../consensus/raft/raft-node-resources.js';
 import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
-import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { PlacementStatusService } from '../placement/placement-status.service.js';
 import { QuorumCheckService } from '../placement/quorum-check.service.js';
 import { SystemLeaderRouter } from '../system-leader-router.js';

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import {
@@ -12,7 +12,6 @@ import {
 } from '@metad/state-machine';
 import { planPlacement } from '../../consensus/placement/placement-plan.js';
 import { RAFT_NODE } from '../../consensus/raft/raft-node-resources.js';
-import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { PlacementStatusService, userPartitionsOf } from './placement-status.service.js';
 
 /** Maximum number of partitions that an error message lists. */

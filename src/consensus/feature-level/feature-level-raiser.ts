@@ -1,5 +1,10 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { LOWEST_SERVED_LEVEL, MetadError, type FeatureLevelRaiseResult } from '@metad/contract';
+import {
+  LOWEST_SERVED_LEVEL,
+  MetadError,
+  SYSTEM_PARTITION,
+  type FeatureLevelRaiseResult,
+} from '@metad/contract';
 import { newestBackupTime } from '@metad/state-machine';
 import { invariant, PeriodicTask, type Clock } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
@@ -14,7 +19,6 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 
 const roundMs = 60_000;

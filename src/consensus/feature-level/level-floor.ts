@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { LEVEL_OF, LOWEST_SERVED_LEVEL } from '@metad/contract';
+import { LEVEL_OF, LOWEST_SERVED_LEVEL, SYSTEM_PARTITION } from '@metad/contract';
 import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { isClusterPaused, type SystemState } from '@metad/state-machine';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
@@ -10,7 +10,6 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import type { NodeVersionReport } from './feature-level-raiser.js';
 import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
-import { findLayoutError } from '@metad/contract';
+import { findLayoutError, SYSTEM_PARTITION } from '@metad/contract';
 import { NEW_CLUSTER_PARTITIONS_MAX, type Configuration } from '@metad/settings/configuration.js';
 import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import type { Logger } from '../../common/logger.js';
@@ -14,7 +14,6 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN, LOGGER } from '../../common/tokens.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { PeerHandshake } from './peer-handshake.js';

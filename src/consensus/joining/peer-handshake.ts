@@ -1,7 +1,11 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
-import { formatGatheredNamespaces, type NatsSubjectBuilders } from '@metad/contract';
+import {
+  formatGatheredNamespaces,
+  SYSTEM_PARTITION,
+  type NatsSubjectBuilders,
+} from '@metad/contract';
 import { asNodeName, type NodeName } from '@metad/foundation';
 import { NotAdmitted, supersedes, type JoinHandshake, type ReportedMembership } from '@metad/raft';
 import {
@@ -13,7 +17,6 @@ import type { Configuration } from '@metad/settings/configuration.js';
 import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { configuredLayout, findLayoutObstacle, type Founder } from './configured-layout.js';
 import { FoundingGuard } from './founding-guard.js';
 import { ANY_NODE, PeerAdminClient } from '../../transport/nats/peer-admin-client.js';

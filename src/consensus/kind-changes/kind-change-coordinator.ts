@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { type KindChangeProgress } from '@metad/contract';
+import { SYSTEM_PARTITION, type KindChangeProgress } from '@metad/contract';
 import {
   asPartitionId,
   PeriodicTask,
@@ -29,7 +29,6 @@ import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { KnownKinds } from '../state/known-kinds.js';
 import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 import { PartitionDirectory } from '../state/partition-directory.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
 import { requireBucketsToFit } from './bucket-dependencies.js';
 import { ClusterHeadroom } from '../internal-writes/cluster-headroom.js';

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import { asLogIndex, PeriodicTask, type Clock, type LogIndex } from '@metad/foundation';
 import { ActiveKinds, TracedKinds } from '@metad/kinds/rules';
 import { replayLog, ReplayGap, type Entry } from '@metad/raft';
@@ -11,7 +11,6 @@ import { LOG_REPLAY_DEPENDENCIES, type LogReplayDependencies } from '../../event
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { KnownKinds } from '../state/known-kinds.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 const retryMs = 5_000;
 const readBytesMax = 256 * 1024;

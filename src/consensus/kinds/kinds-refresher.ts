@@ -1,8 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError, type ErrorCode } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION, type ErrorCode } from '@metad/contract';
 import { ConsensusService } from '../consensus.service.js';
 import { KnownKinds } from '../state/known-kinds.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /**
  * Timeout for each of the two steps of catching up with the system partition: getting a read index

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
 import { diskIdsOfMembers } from '@metad/state-machine';
 import { joinCluster } from '@metad/raft';
@@ -15,7 +15,6 @@ import { LocalReplicas } from './local-replicas.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { PartitionDirectory } from '../state/partition-directory.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { FoundingGuard } from '../joining/founding-guard.js';
 import { LevelFloor } from '../feature-level/level-floor.js';
 import { PeerHandshake } from '../joining/peer-handshake.js';

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import { asLogIndex, delay, type Clock, type PartitionId } from '@metad/foundation';
 import type { ConfState, InitialClusterConfig } from '@metad/raft';
 import { initialPartitionReplicas, placementOf } from '@metad/state-machine';
@@ -12,7 +12,6 @@ import { RulesAgreement } from '../rules/rules-agreement.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { PartitionDirectory } from '../state/partition-directory.js';
 import { isHolder, isSteadyHolder } from '../replica-holders.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 const catchUpRetryMs = 50;
 const deletionRetryMs = 5_000;

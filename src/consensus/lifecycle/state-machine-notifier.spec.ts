@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { asLogIndex, asLogTime, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { encodeJsonLogEntry } from '@metad/state-machine';
 import { StateMachineNotifier } from './state-machine-notifier.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 describe('MachineNotifier', () => {
   it('passes a change of the cluster to the kinds, the rules and the directory, in order', () => {

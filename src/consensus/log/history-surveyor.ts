@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { HistoryCopies } from '@metad/contract';
+import { SYSTEM_PARTITION, type HistoryCopies } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
@@ -8,7 +8,6 @@ import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';
 import { PartitionDirectory } from '../state/partition-directory.js';
 import { placedHolders } from '../replica-holders.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import {
   countHistoryCopies,
   mergeRanges,

@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import {
   PeriodicTask,
   type Clock,
@@ -30,7 +31,6 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerHandshake } from '../joining/peer-handshake.js';
 import { PlacementPlanner } from '../placement/placement-planner.js';
 import { membersOf, ReplicaMover } from '../placement/replica-mover.js';

@@ -1,10 +1,10 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
 import { ConsensusService } from '../consensus.service.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { ownTablesError } from '../joining/peer-handshake.js';
 
 const catchUpMs = 1_000;

@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { asPartitionId, type Clock } from '@metad/foundation';
 import {
   activeMemberNames,
@@ -12,7 +13,6 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerHandshake } from '../joining/peer-handshake.js';
 import { nextMove, planPlacement, without, type PlacementPlan } from './placement-plan.js';
 

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { PartitionReplicasReply } from '@metad/contract';
+import { SYSTEM_PARTITION, type PartitionReplicasReply } from '@metad/contract';
 import {
   asNodeName,
   type Clock,
@@ -24,7 +24,6 @@ import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { ReplicaCompleteness } from '../log/replica-completeness.js';
 import { ReplicaLocator } from '../replicas/replica-locator.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { without } from './placement-plan.js';
 
 const confirmMs = 1_000;

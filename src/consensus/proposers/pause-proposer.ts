@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import { delay, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import { encodeJsonLogEntry, isClusterPaused, TRANSACTION_LIMITS } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
@@ -11,7 +11,6 @@ import { PartitionDirectory } from '../state/partition-directory.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
 import { requireLocalMachine } from '../replicas/local-machine.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 const roundMs = 500;
 const systemReadMs = 2_000;

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { freemem } from 'node:os';
-import { createNatsSubjectBuilders } from '@metad/contract';
+import { createNatsSubjectBuilders, SYSTEM_PARTITION } from '@metad/contract';
 import {
   asNodeName,
   seededRandom,
@@ -44,7 +44,6 @@ import { findServingNode } from '../joining/peer-handshake.js';
 import { PeerLogReader, type LogSource } from '../log/peer-log-reader.js';
 import type { PartitionStateMachines } from '../state/partition-state-machines.js';
 import { isHolder } from '../replica-holders.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /**
  * Length of the pause after each 128 KiB of a snapshot is written. The pauses keep snapshot writing

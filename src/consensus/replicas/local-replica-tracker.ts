@@ -1,9 +1,9 @@
+import { SYSTEM_PARTITION } from '@metad/contract';
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { desiredReplicas, settledReplicas } from '@metad/state-machine';
 import { catchUpTimeoutMs } from '../catch-up-timeout.js';
 import type { ClusterState, PartitionDirectory } from '../state/partition-directory.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /** Interval between checks of a replica that is placed on this node but cannot serve reads yet. */
 const pendingCheckMs = 100;

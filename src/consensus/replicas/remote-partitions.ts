@@ -1,6 +1,6 @@
 import { Inject, Injectable, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
-import type { NatsSubjectBuilders } from '@metad/contract';
+import { SYSTEM_PARTITION, type NatsSubjectBuilders } from '@metad/contract';
 import {
   asNodeName,
   asPartitionId,
@@ -22,7 +22,6 @@ import type { Configuration } from '@metad/settings/configuration.js';
 import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
 import { RAFT_NODE } from '../raft/raft-node-resources.js';
 import { PartitionDirectory } from '../state/partition-directory.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { ReplicaLocator } from './replica-locator.js';
 import {
   noReplicaAnswersError,

@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { PeriodicTask, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
@@ -6,7 +7,6 @@ import type { Configuration } from '@metad/settings/configuration.js';
 import type { Freshness } from '../../events/replica-ports.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { RAFT_NODE } from '../raft/raft-node-resources.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { ReplicaLocator } from './replica-locator.js';
 
 const checkMs = 500;

@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
 import {
   readEntries,
@@ -10,7 +11,6 @@ import {
 } from '@metad/raft';
 import { SystemStateMachine, type FeatureLevels, type SystemState } from '@metad/state-machine';
 import type { RaftNodeResources } from '../raft/raft-node-resources.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 interface ReplayTarget extends Pick<StateMachine, 'apply' | 'appliedIndex' | 'restore'> {
   afterEntry?(entry: Entry): Promise<void> | undefined;

@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { findPermanentOptionChange, type CompiledInKinds } from '@metad/kinds/typescript';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { hasSameJsonContent } from '@metad/eventsourcing';
@@ -21,7 +22,6 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { catchUpTimeoutMs } from '../catch-up-timeout.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 
 const roundMs = 200;

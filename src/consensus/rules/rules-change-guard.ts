@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { hasSameJsonContent } from '@metad/eventsourcing';
 import { parseJson, type PartitionId } from '@metad/foundation';
 import { findPermanentOptionChange } from '@metad/kinds/typescript';
@@ -14,7 +15,6 @@ import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 import { RulesAgreement } from './rules-agreement.js';
 import { PartitionStateMachines } from '../state/partition-state-machines.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 import { DecisionComparison } from './decision-comparison.js';
 import { decisionDigest, DecisionJournal } from './decision-journal.js';
 import { replayRetainedLog, replayRetainedSystemState } from './replay-retained-log.js';

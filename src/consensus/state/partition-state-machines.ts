@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { inputBytesOf, type AppliedEntry } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
@@ -25,7 +26,6 @@ import {
 } from '@metad/state-machine';
 import { COMPILED_RECORD_KINDS_TOKEN } from '../../common/tokens.js';
 import type { CommandTrace } from '../../telemetry/tracing/command-trace.js';
-import { SYSTEM_PARTITION } from '../system-partition.js';
 
 export const SUPPORTED_FEATURE_LEVELS = Symbol('SUPPORTED_FEATURE_LEVELS');
 

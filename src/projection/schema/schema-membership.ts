@@ -1,3 +1,4 @@
+import { SYSTEM_PARTITION } from '@metad/contract';
 import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import {
   currentDatabaseTimeSql,
@@ -8,7 +9,6 @@ import {
 import type { FormerLayout, SystemState } from '@metad/state-machine';
 import { supersedes } from '@metad/raft';
 import { Raw } from '@metad/projection/typeorm';
-import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
 import { AvailableWriters } from './available-writers.js';
 import { chooseStandIn } from './choose-stand-in.js';

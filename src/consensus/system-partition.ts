@@ -1,1 +1,0 @@
-export { SYSTEM_PARTITION } from '@metad/contract';
