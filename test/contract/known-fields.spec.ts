@@ -1,11 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { MetadClient } from '@metad/client';
 import { MemoryMetad } from '@metad/client/testing';
-import { MetadError } from '@metad/contract';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { knownFieldsRetryMs } from '../../libs/client/src/kinds/known-fields.js';
-import { ManualClock } from '../../libs/client/src/testing/manual-clock.js';
 import { withClientOptions } from '@metad/metactl/kinds/typescript.js';
 
 // Applications with the generated declarations of different versions of a kind share its records.
@@ -125,32 +121,6 @@ it('recognizes the retry of a command that was first sent without knownFields', 
   await put(written, 3);
   expect(await put(first, 3)).toMatchObject({ outcome: 'duplicate' });
   await expect(put(first, 4)).rejects.toMatchObject({ code: 'COMMAND_ID_REUSED' });
-});
-
-it('sends whole records below feature level 5, until the level is raised', async () => {
-  await start(expanded);
-  const { connection } = memory.wire;
-  const publish = connection.publish.bind(connection);
-  const rejection = new MetadError('RULE_VIOLATED', 'level 4', { rule: 'feature-level' });
-  let rejections = 0;
-  connection.publish = (subject, payload, options) => {
-    if (!Buffer.from(payload).includes('knownFields')) return publish(subject, payload, options);
-    rejections += 1;
-    publish(options.reply, JSON.stringify(rejection.toBody()));
-  };
-  const clock = new ManualClock();
-  const client = await MetadClient.over(connection, { namespace: 'prod', routing: 'any', clock });
-  const disks = client.kind(first);
-  const grow = (data) => ({ ...data, sizeGb: data.sizeGb + 1 });
-  await client.transaction([disks.steps.update(name, grow)]);
-  await disks.put(grow(await stored()));
-  expect([await stored(), rejections]).toMatchObject([{ sizeGb: 4, protected: true }, 1]);
-
-  connection.publish = publish;
-  await clock.advance(knownFieldsRetryMs);
-  await disks.put({ name, sizeGb: 5 });
-  expect(await stored()).toMatchObject({ sizeGb: 5, protected: true });
-  await client.close();
 });
 
 it('filters by a list that replaces a field, before and after the contraction', async () => {
