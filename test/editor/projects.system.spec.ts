@@ -15,12 +15,12 @@ const root = join(import.meta.dirname, '../..');
 
 const filesIn = (folder) =>
   readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
-    if (/^(\.|(node_modules|dist|data|coverage|out)$)/.test(entry.name) && !isProduct(folder))
-      return [];
+    if (/^(\.|(node_modules|dist)$)/.test(entry.name)) return [];
+    if (/^(data|coverage|out)$/.test(entry.name) && !isProduct(folder)) return [];
     const path = join(folder, entry.name);
     return entry.isDirectory() ? filesIn(path) : [path];
   });
-/** These folders contain no generated files, and may have a subfolder with a name such as `data`. */
+/** These folders may have a subfolder with a name such as `data`. */
 const isProduct = (folder) => /^(src|libs)\b/.test(folder);
 
 const files = filesIn('.');
