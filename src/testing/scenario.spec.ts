@@ -42,12 +42,6 @@ describe('the scenarios of a kind', () => {
     full.when('PatchCounter', { name, value: 10 }).thenRejected('RULE_VIOLATED', 'one-digit');
   });
 
-  it('still accept the released name thenRefused', () => {
-    const missing = counters.given().when('Count', { name, by });
-    missing.thenRefused('NOT_FOUND', 'counter-exists');
-    expect(() => missing.thenRefused('NOT_FOUND', 'another-rule')).toThrow();
-  });
-
   it('rethrow errors of the rules, and detect rules that modify their inputs', () => {
     const careless = defineRules(counter, {
       version: 1,

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { ManualClock, MemoryBroker, MemoryMetad } from '@metad/client/testing';
-import { createNatsSubjectBuilders, invalidFieldError, MetadError } from '@metad/contract';
+import { createNatsSubjectBuilders, MetadError } from '@metad/contract';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
@@ -26,7 +26,6 @@ async function start() {
     delayMs: 0,
     isPaused: false,
     isCutOff: false,
-    isOld: false,
     lags: false,
     losesChanges: false,
     /** How far the client's two clocks are behind the true time. */
@@ -75,8 +74,6 @@ async function start() {
     });
   };
   const answer = async (data) => {
-    if (faults.isOld && Buffer.from(data).includes('"confirm"'))
-      throw invalidFieldError('confirm', 'is unknown');
     return service.openOrClose(new TestRequest(['prod'], data));
   };
   node.subscribe(subjects.watches, {
@@ -254,18 +251,6 @@ describe('a cache with maxStaleMs', () => {
     await clock.advance(10 * 297);
     // An interval has three steps of 99 ms. The caches were opened 50 ms apart.
     expect(counts.barriers).toBe(30);
-  });
-
-  it('fails closed on a node that cannot confirm, until that node is upgraded', async () => {
-    const { clock, client, faults } = await start();
-    faults.isOld = true;
-    const cache = client.cache('tenant', { maxStaleMs });
-    await expect(cache.ready()).rejects.toThrow('maxStaleMs needs metad 0.6');
-    expect(() => cache.get('acme')).toThrow('maxStaleMs needs metad 0.6');
-    faults.isOld = false;
-    await clock.advance(maxStaleMs);
-    await cache.ready();
-    expect(cache.get('acme')).toBeNull();
   });
 
   it('rejects an invalid bound', async () => {

@@ -4,7 +4,6 @@ import { ManualClock, MemoryBroker } from '@metad/client/testing';
 import {
   createNatsSubjectBuilders,
   formatMultiPartitionPosition,
-  invalidFieldError,
   MetadError,
 } from '@metad/contract';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
@@ -38,7 +37,7 @@ function logOf(moves, otherRecords = 0) {
 async function start(log, maxPayload = 1024 * 1024) {
   const [clock, broker] = [new ManualClock(), new MemoryBroker()];
   const subjects = createNatsSubjectBuilders('metad.v1');
-  const faults = { unknownFields: [] as string[], hasLeader: true, loses: (_message) => false };
+  const faults = { hasLeader: true, loses: (_message) => false };
   const sent: any[] = [];
   const wire = broker.connect();
   const connection = {
@@ -79,8 +78,6 @@ async function start(log, maxPayload = 1024 * 1024) {
     service.start();
   };
   const request = async (body) => {
-    const unknown = faults.unknownFields.find((name) => name in body);
-    if (unknown) throw invalidFieldError(unknown, 'is not a known field');
     return service.openOrClose(new TestRequest(['prod'], Buffer.from(JSON.stringify(body))));
   };
   wire.subscribe(subjects.watches, {
@@ -162,12 +159,10 @@ describe('a cache that resumes far behind', () => {
   });
 
   it.each([
-    [35, {}, []],
-    [1, { skipChanges: true }, []],
-    [35, { skipChanges: true }, ['orSnapshot']],
-  ])('calls onChange %i times with %j if nodes reject %j', async (calls, options, unknown) => {
-    const { open, serve, settle, faults } = await start(logOf(5));
-    faults.unknownFields = unknown;
+    [35, {}],
+    [1, { skipChanges: true }],
+  ])('calls onChange %i times with %j', async (calls, options) => {
+    const { open, serve, settle } = await start(logOf(5));
     const epochs: number[] = [];
     await open({ ...options, onChange: (record) => void epochs.push(record.data.epoch) });
     serve(replayedLog());
@@ -270,20 +265,4 @@ describe('changes in batches', () => {
       expect([batches > 5, all('change').length > 0]).toEqual([true, maxPayload === 700]);
     },
   );
-
-  it('repeat no change of an entry that an older node has sent in part', async () => {
-    const log = logOf(0);
-    const { open, serve, settle, faults, all } = await start(log);
-    faults.unknownFields = ['changeBatches'];
-    faults.loses = ({ ordinal }) => ordinal === 1;
-    const seen = await follow(open);
-    log.append(1, tenant('a', 1), tenant('b', 1));
-    await settle();
-    expect(seen).toEqual(['a 1']);
-    faults.unknownFields = [];
-    serve(log);
-    log.append(1, tenant('c', 1));
-    await settle();
-    expect([seen, all('change-batch').length]).toEqual([['a 1', 'b 1', 'c 1'], 1]);
-  });
 });

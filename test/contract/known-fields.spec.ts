@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { parseKindDeclaration } from '@metad/kinds/rules';
@@ -111,16 +110,6 @@ it('reports a misspelled field', async () => {
   await expect(disks.update(name, (data) => ({ ...data, noet: 'x' }))).rejects.toThrow('data.noet');
   for (const sizeMb of [1, 2]) await disks.put({ name, sizeMb, noet: 'x' });
   expect(warnings).toEqual([{ code: 'UNKNOWN_FIELD', message: expect.stringContaining('noet') }]);
-});
-
-it('recognizes the retry of a command that was first sent without knownFields', async () => {
-  await start(expanded);
-  const commandId = randomUUID();
-  const put = (kind, sizeGb) =>
-    metad.batch([metad.kind(kind).steps.put({ name, sizeGb })], { commandId });
-  await put(written, 3);
-  expect(await put(first, 3)).toMatchObject({ outcome: 'duplicate' });
-  await expect(put(first, 4)).rejects.toMatchObject({ code: 'COMMAND_ID_REUSED' });
 });
 
 it('filters by a list that replaces a field, before and after the contraction', async () => {

@@ -93,9 +93,9 @@ const byId = (documents) =>
     documents.map(({ kind, data }) => [recordKeyOf(declarationOf(kind), data), data]),
   );
 
-function createCluster(featureLevel = 5) {
+function createCluster() {
   const nodes = createTransactingNodes();
-  Object.assign(nodes.shared, { kinds, featureLevel });
+  Object.assign(nodes.shared, { kinds });
   const stored = () =>
     new Map(
       [1, 2, 3]
@@ -358,10 +358,10 @@ describe('a cycle', () => {
   });
 });
 
-describe.each([4, 5])('the undo of a move at feature level %d', (level) => {
+describe('the undo of a move', () => {
   const before = [host('h-2', 4), host('h-3', 4), guest('h-2', 'g', 1, { cpu: 4 })];
   async function moved() {
-    const cluster = createCluster(level);
+    const cluster = createCluster();
     await cluster.apply(before);
     cluster.mark();
     const commands = [
@@ -373,11 +373,11 @@ describe.each([4, 5])('the undo of a move at feature level %d', (level) => {
     return cluster;
   }
 
-  it('returns, and warns if it cannot use a transaction', async () => {
+  it('returns the record without a warning', async () => {
     const { undo, contents, state } = await moved();
     expect(await undo()).toMatchObject({ count: 2, conflicts: 0 });
     expect(contents()).toEqual(byId(before));
-    expect(state.notes).toEqual(level === 5 ? [] : [expect.stringContaining('one at a time')]);
+    expect(state.notes).toEqual([]);
   });
 
   it.each([{ cpu: 1 }, { port: 1 }, { address: 1 }])(

@@ -1,5 +1,4 @@
 import { uuidV7, type MetadClient } from '@metad/client';
-import type { RecordBody } from '@metad/contract';
 import {
   awaitsChildren,
   defersDeletion,
@@ -75,9 +74,7 @@ export async function runDeletion(
   const reply = await send(deletion, dryRun);
   if (!defersDeletion(kind)) return deleted();
   // The reply to a repeated command may lack the record.
-  const record = reply.brief
-    ? await readStoredRecord(session, address)
-    : (reply.record as RecordBody | null);
+  const record = reply.brief ? await readStoredRecord(session, address) : reply.record;
   if (record === null || !isBeingDeleted(kind, record.data)) return deleted();
   const finalizers = owedFinalizers(record);
   if (dryRun && awaitsChildren(kind, record.data)) {
