@@ -4,9 +4,7 @@
  * that the worker and its child processes use meanwhile.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import { fromJest } from './modules.cjs';
-
-const { TestEnvironment } = fromJest('jest-environment-node');
+import FastEnvironment from './fast-environment.mjs';
 
 const statFile = '/proc/self/stat';
 const ticksPerSecond = 100;
@@ -27,7 +25,7 @@ function cpuSeconds() {
   return (user + system) / 1e6 + childSeconds();
 }
 
-export default class CpuTimeEnvironment extends TestEnvironment {
+export default class CpuTimeEnvironment extends FastEnvironment {
   #secondsAtStart = cpuSeconds();
   #suite;
 
