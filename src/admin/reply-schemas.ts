@@ -310,7 +310,7 @@ export const ADMIN_REPLY_SCHEMAS: {
   'record.erase': z.object({
     dryRun: z.boolean(),
     unknownKind: z.boolean(),
-    found: z.boolean().nullable().optional(),
+    found: z.boolean().nullable(),
     items: z.array(z.object({ partition: count, ...historyRows })),
     trimmed: z.array(trimmedHistory),
     onlyReadModels: z

@@ -28,7 +28,7 @@ export class SchemaNodeEntity {
   @Column('integer', { name: 'round_trip_ms', nullable: true })
   readonly roundTripMs!: number | null;
 
-  /** When `roundTripMs` was written. The heartbeats of release 0.6 change neither column. */
+  /** When `roundTripMs` was written. */
   @Column('timestamptz', { name: 'measured_at', nullable: true })
   readonly measuredAt!: Date | null;
 }

@@ -177,7 +177,7 @@ export class TableFeed {
     const { failure } = this.applier;
     this.applier.failure = null;
     if (failure === null || this.subscription.calls.isAbandoned) return;
-    // An instance of release 0.9 reports a conflict without marking it.
+    // A conflict that release 0.9 has stored is not marked as one.
     const known = before.failure?.isConflict === failure.isConflict ? before.failure : null;
     if (failure.key === known?.key && failure.message === known.message) return;
     await this.annotate(before, { failure });

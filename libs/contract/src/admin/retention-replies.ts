@@ -63,11 +63,8 @@ export interface EraseReply {
   readonly dryRun: boolean;
   /** True if no kind has the given name. The kind was removed, or the name is misspelled. */
   readonly unknownKind: boolean;
-  /**
-   * Whether any history of the target was found. Null if none was found in an incomplete search.
-   * Release 0.3 omits the field.
-   */
-  readonly found?: boolean | null | undefined;
+  /** Whether any history of the target was found. Null if none was found in an incomplete search. */
+  readonly found: boolean | null;
   /** The erased history in each partition that can hold the record or the namespace. */
   readonly items: readonly {
     readonly partition: number;

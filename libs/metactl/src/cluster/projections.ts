@@ -62,11 +62,9 @@ export const showProjectionStatus = subcommandWithRequestTimeout(
   async (session, { node }, wanted?: string) => {
     const all = await listed(session, node);
     const rows = all.filter(({ name }) => wanted === undefined || name === wanted);
-    // The name may be that of a kind, which the nodes resolve. Older releases reject the field.
+    // The name may be that of a kind, which the nodes resolve.
     if (wanted !== undefined && rows.length === 0) {
-      const answers = await session
-        .each(node, 'projection', 'list', { name: wanted })
-        .catch(ignoreInvalidArgument);
+      const answers = await session.each(node, 'projection', 'list', { name: wanted });
       rows.push(...nodeRepliesToTableRows(answers.filter(({ error }) => error === null)));
     }
     const { printer } = session;
@@ -79,11 +77,6 @@ export const showProjectionStatus = subcommandWithRequestTimeout(
     printer.rows(checkpoints, CHECKPOINT_COLUMNS);
   },
 );
-
-function ignoreInvalidArgument(error: unknown): never[] {
-  if (error instanceof MetadError && error.code === 'INVALID_ARGUMENT') return [];
-  throw error;
-}
 
 const JOB_COLUMNS: readonly OutputTableColumn[] = [
   ...fieldColumns('jobId', 'kind', 'projection', 'node'),
