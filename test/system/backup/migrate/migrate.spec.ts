@@ -6,6 +6,7 @@ import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import { BUILT_IN_COMPILED_KINDS, compileKinds } from '@metad/kinds/typescript';
 import { loadRestoredNode } from '@metad/backup/testing/index.js';
 import { migrate } from '@metad/backup/migrate/migrate.js';
+import { toCurrentCommand } from '@metad/backup/migrate/old-commands.js';
 import {
   openFirstReleaseSource,
   type FirstReleaseSource,
@@ -71,7 +72,7 @@ async function expectFirstResultsOnRetry({ commands }: FirstReleaseData): Promis
       const first = error
         ? { error: { code: error.code } }
         : { outcome: 'duplicate', version, ...(fence !== undefined && { fence }) };
-      const retry = await send(namespace, command, request);
+      const retry = await send(namespace, command, toCurrentCommand(command, request));
       expect(retry).toMatchObject(first);
     }),
   );
