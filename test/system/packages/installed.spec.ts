@@ -100,7 +100,8 @@ describe('the packages @metad/server and metactl', () => {
       'read-excel-file',
       'string-width',
     ]);
-    expect(others.filter((name) => existsSync(join(modules, name)))).toEqual([]);
+    // The command line of TypeORM needs string-width too.
+    expect(others.filter((name) => existsSync(join(modules, name)))).toEqual(['string-width']);
   });
 
   it('write the scripts of a set-up', () => {
