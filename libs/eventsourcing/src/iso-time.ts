@@ -124,11 +124,13 @@ let lastText = '';
 
 function dateText(days: number): string {
   if (days === lastDays) return lastText;
-  let year = 1970 + Math.floor(days / (days < 0 ? 365 : 366));
-  while (daysBefore(year + 1) <= days) year += 1;
+  // The estimate from the mean length of a year is wrong by at most one year.
+  let year = 1970 + Math.floor(days / 365.2425);
+  if (daysBefore(year) > days) year -= 1;
+  else if (daysBefore(year + 1) <= days) year += 1;
   let month = 1;
   let rest = days - daysBefore(year);
-  while (rest >= daysIn(year, month)) {
+  while (month < 12 && rest >= daysIn(year, month)) {
     rest -= daysIn(year, month);
     month += 1;
   }
