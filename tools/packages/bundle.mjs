@@ -1,14 +1,15 @@
 /**
  * Last step of the build: replaces `main.js` of the server and of metactl with scripts that start
  * their bundles. Applications import `dist/src/index.js`, which is not bundled, because they must
- * share one copy of NestJS with metad. The step also writes the folder of `source-types.mjs`.
+ * share one copy of NestJS with metad. Only its CEL library is. The step also writes the folder of `source-types.mjs`.
  *
  * `bundle.mjs <program> <folder>` bundles a test's own server into `<folder>/main.js` instead. That
  * program must not use `await` at its top level.
  */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundleProgram } from './bundle-program.mjs';
+import { bundleCel, withBundledCel } from './cel-library.mjs';
 import { repository } from './package.mjs';
 import { writeSourceTypes } from './source-types.mjs';
 
@@ -45,3 +46,11 @@ await Promise.all([
   bundleProgram({ entry: SERVER, folder, v8Flags }),
   !program && bundleProgram({ entry: METACTL, folder: join(repository, 'dist/libs/metactl/src') }),
 ]);
+
+// This comes last, so that the bundles above take the library, and its licences, from `node_modules`.
+if (!program) {
+  const expressions = join(repository, 'dist/libs/kinds/src/rules/expressions');
+  const loader = join(expressions, 'cel-library.js');
+  await bundleCel(expressions);
+  writeFileSync(loader, withBundledCel(readFileSync(loader, 'utf8')));
+}

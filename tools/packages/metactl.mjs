@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { bundleCel, withBundledCel } from './cel-library.mjs';
 import { collectLicences } from './licences.mjs';
 import { writePackageFiles, repository } from './package.mjs';
 
@@ -28,26 +29,11 @@ import { createRequire as requireFrom } from 'node:module';
 const require = requireFrom(import.meta.url);`;
 
 /** The CEL library is loaded with `require`, which esbuild cannot split off into a chunk. */
-const CEL_FILE = 'cel-1.cjs';
-
-const bundleCel = (target) =>
-  build({
-    entryPoints: ['cel-1'],
-    outfile: join(target, 'parts', CEL_FILE),
-    bundle: true,
-    platform: 'node',
-    target: 'node20.15',
-    absWorkingDir: repository,
-    legalComments: 'none',
-    metafile: true,
-    logLevel: 'error',
-  });
-
 const requireBundledCel = {
   name: 'require the bundled CEL library',
   setup({ onLoad }) {
     onLoad({ filter: /cel-library\.ts$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replace("('cel-1')", `('./${CEL_FILE}')`),
+      contents: withBundledCel(readFileSync(path, 'utf8')),
       loader: 'ts',
     }));
   },
@@ -79,7 +65,7 @@ export async function buildMetactlPackage(target) {
     metafile: true,
     logLevel: 'error',
   });
-  Object.assign(metafile.outputs, (await bundleCel(target)).metafile.outputs);
+  Object.assign(metafile.outputs, (await bundleCel(join(target, 'parts'))).metafile.outputs);
   const outputs = Object.values(metafile.outputs).flatMap(({ imports }) => imports);
   const missing = outputs.filter(({ external, path }) => external && !isBuiltin(path));
   if (missing.length > 0) {
