@@ -57,11 +57,12 @@ const CASES = [
 const budgets = jest.spyOn(WorkBudget, 'within');
 afterAll(() => budgets.mockRestore());
 
-function evaluate(written, { data, before = null }) {
+function evaluate(written, { data, before = null }, level = 10) {
   const kind = parseNewKindDeclaration(written, []);
   const after = { name: 'g', ...data };
   budgets.mockClear();
-  const rejection = checkTransitions(kind, before, after) ?? checkInvariants(kind, after);
+  const rejection =
+    checkTransitions(kind, before, after, { level }) ?? checkInvariants(kind, after, { level });
   return { data, before, rejection, costs: budgets.mock.results.map(({ value }) => value.spent) };
 }
 
@@ -78,4 +79,14 @@ it('has the golden rejections and costs', async () => {
     cases: evaluateCases(),
   }));
   expect(cases.map((one) => evaluate(kind, one))).toEqual(cases);
+});
+
+it('gives the cause of a failed evaluation instead of the declared message, from level 11', () => {
+  const messages = [{ size: 9 }, { flag: null }].map(
+    (data) => evaluate(KIND, { data }, 11).rejection.message,
+  );
+  expect(messages).toEqual([
+    "the check explained requires self.size < 9 || self.note != '' (the check cannot be evaluated; there is no note)",
+    'flag: the check set requires self (the check cannot be evaluated; its result is not a Boolean)',
+  ]);
 });

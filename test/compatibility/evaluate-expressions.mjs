@@ -8,7 +8,8 @@ const { WorkBudget } = await import(`${built}work-budget.js`);
 const golden = JSON.parse(readFileSync(process.argv[2], 'utf8'));
 const cases = golden.cases.map(({ source, field }) => {
   const budget = new WorkBudget();
-  const result = compileExpression(source, golden.fields, field).evaluate(golden.record, budget);
+  const expression = compileExpression(source, golden.fields, field);
+  const { cause: _, ...result } = expression.evaluate(golden.record, budget);
   return { source, field, result, cost: budget.spent };
 });
 console.log(JSON.stringify({ timeZone: Intl.DateTimeFormat().resolvedOptions().timeZone, cases }));

@@ -133,7 +133,7 @@ const CASES = [
 
 function evaluate({ source, field = json }, fields = FIELDS, record = RECORD) {
   const budget = new WorkBudget();
-  const result = compileExpression(source, fields, field).evaluate(record, budget);
+  const { cause: _, ...result } = compileExpression(source, fields, field).evaluate(record, budget);
   return { source, field, result, cost: budget.spent };
 }
 
@@ -156,6 +156,30 @@ describe('an expression', () => {
       cases: CASES.map(([source, , field]) => evaluate({ source, field })),
     }));
     expect(cases.map((one) => evaluate(one, fields, record))).toEqual(cases);
+  });
+
+  it('has the golden cause of each failure', async () => {
+    const causeOf = (source, field = json) =>
+      compileExpression(source, FIELDS, field).evaluate(RECORD, new WorkBudget()).cause;
+    const causes = Object.fromEntries(
+      [
+        ...CASES.filter(([, result]) => result === ERROR),
+        ["duration('1w')"],
+        ["bool('yes')"],
+        ['9223372036854775807 + 1'],
+        ['timestamp(9223372036854775807)'],
+        ['dyn([1]).join()'],
+        ['dyn(1) + 1.0'],
+        ["{self.name: 1, 'db': 2}"],
+        ['self.labels.z == self.name || 1 / 0 == 1'],
+      ].map(([source, , field]) => [source, causeOf(source, field)]),
+    );
+    expect(causes).toMatchObject({
+      'self.note': 'there is no note',
+      '1 / 0': 'a number is divided by zero',
+      "duration('1w')": expect.stringContaining('in the units h, m, s'),
+    });
+    expect(causes).toEqual(await readGoldenJson('evaluation-causes', 11, () => causes));
   });
 
   it('can copy any value for which a record has room twice, and map the longest list', () => {

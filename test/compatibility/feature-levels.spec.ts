@@ -58,6 +58,7 @@ const GOLDEN_FILE_OF = {
   declaredCommands: 'declared-commands',
   changeOrigins: 'change-origins',
   raisesDuringPause: 'raise-during-pause',
+  evaluationCauses: 'evaluation-causes',
 };
 
 const featuresUpTo = (last: number) =>

@@ -11,11 +11,12 @@ import type { MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { isRuleViolation } from '../kinds/rule-violation.js';
 
-const NOT_EVALUATED = / \(the check cannot be evaluated(?:; there is no [^()]+)?\)$/;
+const NOT_EVALUATED = / \(the check cannot be evaluated(?:; .+)?\)$/s;
 
 /**
  * Returns the `message` of the check, requirement or condition that has rejected a command. Returns null
- * if it has none, if the error has another cause, or if the error's message has an unexpected form.
+ * if it has none, if it could not be evaluated, if the error has another cause, or if the error's message
+ * has an unexpected form.
  */
 export function declaredMessageOf(error: MetadError): string | null {
   const { message, details } = error;
@@ -25,8 +26,8 @@ export function declaredMessageOf(error: MetadError): string | null {
     return null;
   const prefix = stepPrefixOf(details) + subjectPrefixOf(details);
   if (!message.startsWith(prefix)) return null;
-  const text = message.slice(prefix.length).replace(NOT_EVALUATED, '');
-  return text.startsWith(`the check ${check} requires `) ? null : text;
+  const text = message.slice(prefix.length);
+  return text.startsWith(`the check ${check} requires `) || NOT_EVALUATED.test(text) ? null : text;
 }
 
 function stepPrefixOf({ at, command }: MetadError['details']): string {

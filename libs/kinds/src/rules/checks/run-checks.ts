@@ -3,9 +3,10 @@
 import { isJsonEqual, rejection, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import { isBeingDeleted, secretFieldNames, type KindDeclaration } from '../../index.js';
+import { causeOf, causeOfResult } from '../expressions/evaluation-error.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { meteredInput, type Bindings } from '../expressions/metering.js';
-import { WorkBudget } from '../expressions/work-budget.js';
+import { WorkBudget, type EntryContext } from '../expressions/work-budget.js';
 import { normalizeFieldValues, withDefaults } from '../field-values.js';
 import { keyPath } from '../key-path.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
@@ -16,8 +17,8 @@ interface Failure {
   /** The path of `self`, such as `.rules[0].host`. It is empty for the record. */
   readonly path: string;
   readonly self: unknown;
-  /** True if the expression gave no Boolean result. */
-  readonly isError: boolean;
+  /** Why the expression gave no Boolean result, or null if it gave false. */
+  readonly cause: string | null;
 }
 
 /**
@@ -27,7 +28,7 @@ interface Failure {
 export function checkInvariants(
   kind: KindDeclaration,
   data: JsonRecordData,
-  context?: object,
+  context?: EntryContext,
 ): Rejection | null {
   const { invariants } = checkTreesOf(kind);
   return invariants && run(invariants, withDefaults(kind.fields, data), undefined, context);
@@ -41,7 +42,7 @@ export function checkTransitions(
   kind: KindDeclaration,
   before: JsonRecordData | null,
   after: JsonRecordData,
-  context?: object,
+  context?: EntryContext,
 ): Rejection | null {
   if (before === null) return null;
   const { transitions } = checkTreesOf(kind);
@@ -69,7 +70,7 @@ export function checkPatchable(kind: KindDeclaration, data: JsonRecordData): Rej
     for (const check of tree.checks) {
       const failure = findOwnFailure({ ...tree, checks: [check] }, self, self, budget);
       const lacksInput = check.inputs.some((input) => parts[input] === undefined);
-      if (failure !== null && (failure.isError || lacksInput)) return { ...failure, path };
+      if (failure !== null && (failure.cause !== null || lacksInput)) return { ...failure, path };
     }
     for (const [name, member] of tree.members) {
       const failure =
@@ -83,7 +84,12 @@ export function checkPatchable(kind: KindDeclaration, data: JsonRecordData): Rej
   return failure && toRejection(failure, budget);
 }
 
-function run(tree: CheckTree, self: unknown, old: unknown, context?: object): Rejection | null {
+function run(
+  tree: CheckTree,
+  self: unknown,
+  old: unknown,
+  context?: EntryContext,
+): Rejection | null {
   const budget = WorkBudget.within(context, CHECK_LIMITS);
   const failure = findFailure(tree, self, old, budget);
   return failure && toRejection(failure, budget);
@@ -131,23 +137,23 @@ function findOwnFailure(
         oldSelf: old === undefined ? null : meteredInput(old, type, budget),
       };
       const result = check.run(bindings, budget);
-      if (result !== true) return { check, path: '', self, isError: result !== false };
-    } catch {
-      return { check, path: '', self, isError: true };
+      if (result !== true) return { check, path: '', self, cause: causeOfResult(result) };
+    } catch (error) {
+      return { check, path: '', self, cause: causeOf(error) };
     }
   }
   return null;
 }
 
-function toRejection({ check, path, self, isError }: Failure, budget: WorkBudget): Rejection {
+function toRejection({ check, path, self, cause }: Failure, budget: WorkBudget): Rejection {
   const { name, inputs } = check;
   const field = path.slice(1);
   const details = { check: name, ...(field === '' ? { fields: inputs } : { field }) };
   const absent = inputs.filter((input) => (self as JsonRecordData)[input] === undefined);
-  return checkRejection(check, { subject: field, details, isError, absent }, budget);
+  return checkRejection(check, { subject: field, details, cause, absent }, budget);
 }
 
-interface FailureReport extends Pick<Failure, 'isError'> {
+interface FailureReport extends Pick<Failure, 'cause'> {
   /** The field or target with which the message begins. It may be empty. */
   readonly subject: string;
   readonly details: Readonly<Record<string, unknown>>;
@@ -157,14 +163,18 @@ interface FailureReport extends Pick<Failure, 'isError'> {
 
 export function checkRejection(
   check: Check,
-  { subject, details, isError, absent }: FailureReport,
+  { subject, details, cause, absent }: FailureReport,
   budget: WorkBudget,
 ): Rejection {
   const { name, rule } = check;
   const prefix = subject === '' ? '' : `${subject}: `;
   if (budget.exceededMax !== null) return budget.rejectionOf(`${prefix}the check ${name}`, details);
-  const text = check.message ?? `the check ${name} requires ${rule.trim().replace(/\s+/g, ' ')}`;
+  const demand = `the check ${name} requires ${rule.trim().replace(/\s+/g, ' ')}`;
+  const reject = (text: string): Rejection =>
+    rejection('RULE_VIOLATED', 'check', prefix + text, details);
+  if (cause === null) return reject(check.message ?? demand);
+  // The declared message says that the rule is false, which a failed evaluation has not shown.
+  if (budget.reportsCauses) return reject(`${demand} (the check cannot be evaluated; ${cause})`);
   const hint = absent.length === 0 ? '' : `; there is no ${absent.join(' and no ')}`;
-  const suffix = isError ? ` (the check cannot be evaluated${hint})` : '';
-  return rejection('RULE_VIOLATED', 'check', prefix + text + suffix, details);
+  return reject(`${check.message ?? demand} (the check cannot be evaluated${hint})`);
 }

@@ -66,9 +66,10 @@ export class ComputedField {
       return result.value === null ? this.fallback : this.toStoredForm(result.value);
     if (result.failure === 'error') {
       const inputs = this.inputs.map((input) => (input in data ? input : `the absent ${input}`));
+      const cause = budget.reportsCauses ? `: ${result.cause}` : '';
       throw rejectField(
         name,
-        `${name} cannot be computed from ${inputs.join(' and ') || 'its expression'}`,
+        `${name} cannot be computed from ${inputs.join(' and ') || 'its expression'}${cause}`,
       );
     }
     throw new ComputationRejected(budget.rejectionOf(`computing ${name}`, { field: name }));

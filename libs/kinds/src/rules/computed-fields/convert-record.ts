@@ -42,7 +42,7 @@ export function convertRecord(
     const converted: MutableData = { ...withDefaults(kind.fields, data) };
     for (const name of dropped) delete converted[name];
     const { pairs, unpaired } = computedFieldsOf(kind);
-    const work = budget ?? new WorkBudget();
+    const work = budget ?? WorkBudget.atLevel(level);
     for (const pair of pairs) completePair(pair, converted, work, level);
     for (const field of unpaired) {
       if (!(field.name in converted))
@@ -56,9 +56,10 @@ export function convertRecord(
 export function convertForeignRecord(
   kind: KindDeclaration,
   data: JsonRecordData,
-  budget = new WorkBudget(),
+  given?: WorkBudget,
   level = Infinity,
 ): JsonRecordData | ComputationRejected {
+  const budget = given ?? WorkBudget.atLevel(level);
   const converted = convertRecord(kind, data, budget, level);
   if (converted instanceof ComputationRejected) return converted;
   return catchRejection(() => {

@@ -15,6 +15,7 @@ import {
   type KindDeclaration,
 } from '../../declaration.js';
 import { checkRejection } from '../checks/run-checks.js';
+import { causeOf, causeOfResult } from '../expressions/evaluation-error.js';
 import { meteredInput, type Bindings } from '../expressions/metering.js';
 import { toJsonValue } from '../expressions/values.js';
 import { WorkBudget } from '../expressions/work-budget.js';
@@ -106,12 +107,12 @@ class CommandEvaluation {
 
   checkRequirements(): Rejection | null {
     for (const requirement of this.compiled.requirements) {
-      const result = this.test(requirement);
-      if (result === true) continue;
+      const failure = this.findFailure(requirement);
+      if (failure === null) continue;
       const { name, inputs } = requirement;
       const details = { check: name, fields: inputs };
       const absent = inputs.filter((field) => this.call.self[field] === undefined);
-      const report = { subject: '', details, isError: result !== false, absent };
+      const report = { subject: '', details, ...failure, absent };
       return checkRejection(requirement, report, this.budget);
     }
     return null;
@@ -122,19 +123,20 @@ class CommandEvaluation {
       try {
         const value = this.valueOf(assignment);
         if (value !== undefined) this.data = withValueAt(this.data, assignment.names, value);
-      } catch {
-        return this.rejectAssignment(assignment);
+      } catch (error) {
+        return this.rejectAssignment(assignment, causeOf(error));
       }
     }
     return this.checkAssignedFields();
   }
 
-  /** Returns null if the rule cannot be evaluated. */
-  private test({ run }: Requirement): unknown {
+  /** Returns null if the rule holds. */
+  private findFailure({ run }: Requirement): { readonly cause: string | null } | null {
     try {
-      return run(this.bind(), this.budget);
-    } catch {
-      return null;
+      const result = run(this.bind(), this.budget);
+      return result === true ? null : { cause: causeOfResult(result) };
+    } catch (error) {
+      return { cause: causeOf(error) };
     }
   }
 
@@ -163,14 +165,14 @@ class CommandEvaluation {
     });
   }
 
-  private rejectAssignment({ path, source }: Assignment): Rejection {
+  private rejectAssignment({ path, source }: Assignment, cause: string): Rejection {
     const { name, self } = this.call;
     if (this.budget.exceededMax !== null)
       return this.budget.rejectionOf(`computing ${path} in ${name}`, { field: path });
     const inputs = source.type === 'expression' ? source.inputs : [];
     const absent = inputs.filter((field) => self[field] === undefined);
     const hint = absent.length === 0 ? '' : `; there is no ${absent.join(' and no ')}`;
-    const message = `${name} cannot compute ${path}${hint}`;
+    const message = `${name} cannot compute ${path}${this.budget.reportsCauses ? `; ${cause}` : hint}`;
     return rejection('RULE_VIOLATED', 'command-value', message, { field: path });
   }
 

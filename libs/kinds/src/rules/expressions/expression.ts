@@ -1,6 +1,7 @@
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { FieldDeclaration } from '../../declaration.js';
 import type { Fields } from '../field-values.js';
+import { causeOf } from './evaluation-error.js';
 import { ExpressionChecker } from './expression-checker.js';
 import { ExpressionError } from './expression-error.js';
 import { meteredInput, planMetered } from './metering.js';
@@ -10,7 +11,10 @@ import { sampleValue, toJsonValue } from './values.js';
 import { WorkBudget } from './work-budget.js';
 
 /** A JSON value, which may be null, or the cause of a failure. */
-export type Evaluation = { readonly value: unknown } | { readonly failure: 'error' | 'work' };
+export type Evaluation =
+  | { readonly value: unknown }
+  | { readonly failure: 'error'; readonly cause: string }
+  | { readonly failure: 'work' };
 
 export interface Expression {
   /** The top-level fields of `self` that the expression reads. */
@@ -37,8 +41,9 @@ export function compileExpression(
     try {
       const self = meteredInput(data, selfType, budget);
       return { value: toJsonValue(run({ self, oldSelf: null }, budget), resultType) };
-    } catch {
-      return { failure: budget.exceededMax === null ? 'error' : 'work' };
+    } catch (error) {
+      if (budget.exceededMax !== null) return { failure: 'work' };
+      return { failure: 'error', cause: causeOf(error) };
     }
   };
 

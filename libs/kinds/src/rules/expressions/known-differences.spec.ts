@@ -23,7 +23,9 @@ it.each(rows.map(([, source, result]) => [source, result]))(
       new WorkBudget(),
     );
     expect(evaluation).toEqual(
-      result === undefined ? { failure: 'error' } : { value: JSON.parse(result) },
+      result === undefined
+        ? { failure: 'error', cause: expect.any(String) }
+        : { value: JSON.parse(result) },
     );
   },
 );

@@ -3,6 +3,7 @@
 import type { CelEnv, CelFunc, CelList, CelValue } from 'cel-1';
 import type { RE2JS } from 're2js';
 import { cel, type SyntaxNode } from './cel-library.js';
+import { errorOfCall, EvaluationError, NO_SUCH_ITEM } from './evaluation-error.js';
 import { listFunctions, PATTERN_FUNCTIONS } from './functions.js';
 import { childrenOf, countNodes } from './parse-expression.js';
 import type { ValueType } from './value-types.js';
@@ -105,7 +106,7 @@ function withCharge(overload: CelFunc): CelFunc {
   function call(this: CelValue | undefined, ...args: CelValue[]): CelValue {
     chargeSize(sizeOfCall(name, this === undefined ? args : [this, ...args]));
     const value = overload.call(0, this, args);
-    if (isCelError(value)) throw value;
+    if (isCelError(value)) throw errorOfCall(name, args);
     return value as CelValue;
   }
   return target === undefined
@@ -149,7 +150,7 @@ function itemAt(container: CelValue, key: CelValue): CelValue {
   let item: CelValue | undefined;
   if (cel().isCelMap(container)) item = container.get(key as string);
   else if (cel().isCelList(container) && typeof key === 'bigint') item = container.get(Number(key));
-  if (item === undefined) throw new Error('there is no such item');
+  if (item === undefined) throw new EvaluationError(NO_SUCH_ITEM);
   return item;
 }
 

@@ -2,8 +2,9 @@
 import { canonicalTime, formatIsoTime } from '@metad/eventsourcing';
 import type { CelResult, CelValue } from 'cel-1';
 import { cel } from './cel-library.js';
+import { EvaluationError } from './evaluation-error.js';
 import { EXPRESSION_LIMITS } from './expression-limits.js';
-import { canStore, DYN, TIMESTAMP, type ValueType } from './value-types.js';
+import { canStore, DYN, formatType, TIMESTAMP, type ValueType } from './value-types.js';
 
 let parseTimestamp: ((bindings: { text: string | null }) => CelResult) | undefined;
 
@@ -43,23 +44,26 @@ export function toJsonValue(value: CelValue, type: ValueType, depth = 0): unknow
   const { item = DYN, members } = type;
   // A whole number in a `json` value is a double, and may be stored in an integer.
   const name = Number.isSafeInteger(value) ? 'int' : celType(value).name;
-  if (!canStore(type, name)) throw new Error(`the field cannot store ${name}`);
+  if (!canStore(type, name))
+    throw new EvaluationError(`the field cannot store ${formatType({ name })}`);
   if (typeof value === 'string' || typeof value === 'boolean') return value;
   if (typeof value === 'bigint' && Number.isSafeInteger(Number(value))) return Number(value);
   if (Number.isFinite(value)) return value === 0 ? 0 : value;
-  if (depth >= EXPRESSION_LIMITS.resultDepthMax) throw new Error('the result is nested too deeply');
+  if (depth >= EXPRESSION_LIMITS.resultDepthMax)
+    throw new EvaluationError('the result is nested too deeply');
   if (isCelList(value)) return Array.from(value, (one) => toJsonValue(one, item, depth + 1));
   if (isCelMap(value)) {
     const entries = [...value].flatMap(([key, one]) => {
       if (typeof key !== 'string' || key === '__proto__')
-        throw new Error('a record cannot have this key');
+        throw new EvaluationError('the result has a key that a record cannot have');
       return members && one === null && members.get(key)?.name !== 'dyn'
         ? []
         : [[key, toJsonValue(one, members?.get(key) ?? item, depth + 1)] as const];
     });
     return Object.fromEntries(entries);
   }
-  if (name !== TIMESTAMP) throw new Error(`JSON cannot represent this ${name}`);
+  if (name !== TIMESTAMP)
+    throw new EvaluationError(`a record cannot store this ${formatType({ name })}`);
   const { message } = value as unknown as { message: { seconds: bigint; nanos: number } };
   return formatIsoTime(Number(message.seconds) * 1_000 + Math.floor(message.nanos / 1e6));
 }

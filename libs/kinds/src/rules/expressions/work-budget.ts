@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { rejection, type Rejection } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
 import { EXPRESSION_LIMITS } from './expression-limits.js';
@@ -5,6 +6,11 @@ import { EXPRESSION_LIMITS } from './expression-limits.js';
 interface WorkLimits {
   readonly recordWorkMax: number;
   readonly entryWorkMax: number;
+}
+
+/** Identifies a log entry, and has the feature level at which the entry is decided. */
+export interface EntryContext {
+  readonly level: number;
 }
 
 const workOfEntry = memoizeByObject((_limits: WorkLimits) =>
@@ -20,11 +26,20 @@ export class WorkBudget {
   constructor(
     private readonly limits: WorkLimits = EXPRESSION_LIMITS,
     private readonly entry: { spent: number } = { spent: 0 },
+    private readonly level = Infinity,
   ) {}
 
+  /** Returns a budget that no log entry shares, for a rejection that is stored at this feature level. */
+  static atLevel(level: number): WorkBudget {
+    return new WorkBudget(undefined, undefined, level);
+  }
+
   /** Returns the budget for one record of the log entry that is decided in `context`, if any. */
-  static within(context: object | undefined, limits: WorkLimits = EXPRESSION_LIMITS): WorkBudget {
-    return new WorkBudget(limits, context && workOfEntry(limits)(context));
+  static within(
+    context: EntryContext | undefined,
+    limits: WorkLimits = EXPRESSION_LIMITS,
+  ): WorkBudget {
+    return new WorkBudget(limits, context && workOfEntry(limits)(context), context?.level);
   }
 
   /** The value of the limit that the work exceeds, or null. */
@@ -36,7 +51,12 @@ export class WorkBudget {
 
   /** Returns a new budget for a record of the same entry. */
   renewed(): WorkBudget {
-    return new WorkBudget(this.limits, this.entry);
+    return new WorkBudget(this.limits, this.entry, this.level);
+  }
+
+  /** True if the rejection for an expression that fails within this budget gives the cause. */
+  get reportsCauses(): boolean {
+    return this.level >= LEVEL_OF.evaluationCauses;
   }
 
   covers(units: number): boolean {

@@ -6,9 +6,10 @@ import { isBeingDeleted } from '../../managed-fields.js';
 import { checkRejection } from '../checks/run-checks.js';
 import { ComputationRejected } from '../computed-fields/computed-field.js';
 import { convertRecord } from '../computed-fields/convert-record.js';
+import { causeOf, causeOfResult } from '../expressions/evaluation-error.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { meteredInput } from '../expressions/metering.js';
-import { WorkBudget } from '../expressions/work-budget.js';
+import { WorkBudget, type EntryContext } from '../expressions/work-budget.js';
 import { normalizeFieldValues, withDefaults } from '../field-values.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 import { conditionsOf, type ReferenceCondition } from './conditions.js';
@@ -62,7 +63,7 @@ function asRewritten(kind: KindDeclaration, stored: JsonRecordData): JsonRecordD
 }
 
 /** Returns the budget for the conditions of one write. `context` identifies its log entry. */
-export const conditionBudget = (context?: object): WorkBudget =>
+export const conditionBudget = (context?: EntryContext): WorkBudget =>
   WorkBudget.within(context, CHECK_LIMITS);
 
 /** Returns a rejection unless the condition holds for a target with this declaration and data. */
@@ -74,8 +75,8 @@ export function checkCondition(
 ): Rejection | null {
   const { name, reference, inputs, targetInputs } = condition;
   const target = withDefaults(targetKind.fields, data);
-  const result = evaluate(condition, self, targetKind, target, budget);
-  if (result === true) return null;
+  const failure = findFailure(condition, self, targetKind, target, budget);
+  if (failure === null) return null;
   const absent = [
     ...inputs.filter((input) => self[input] === undefined),
     ...targetInputs
@@ -89,21 +90,21 @@ export function checkCondition(
   };
   return checkRejection(
     condition,
-    { subject: `${kind} ${id}`, details, isError: result !== false, absent },
+    { subject: `${kind} ${id}`, details, ...failure, absent },
     budget,
   );
 }
 
 const passedInputs = new PassedInputs();
 
-/** Returns null after an error. A remembered result costs the same work, so all replicas decide alike. */
-function evaluate(
+/** Returns null if the condition holds. A remembered result costs the same work, so all replicas decide alike. */
+function findFailure(
   condition: ReferenceCondition,
   self: JsonRecordData,
   targetKind: KindDeclaration,
   target: JsonRecordData,
   budget: WorkBudget,
-): unknown {
+): { readonly cause: string | null } | null {
   // This object identifies both the condition and the declaration of its target.
   const targetType = condition.targetTypeIn(targetKind);
   const key = PassedInputs.keyOf([
@@ -113,7 +114,7 @@ function evaluate(
   const work = key === null ? undefined : passedInputs.workOf(targetType, key);
   if (work !== undefined && budget.covers(work)) {
     budget.charge(work);
-    return true;
+    return null;
   }
   const { spent } = budget;
   try {
@@ -123,9 +124,10 @@ function evaluate(
       target: meteredInput(target, targetType, budget),
     };
     const result = condition.run(bindings, budget);
-    if (result === true && key !== null) passedInputs.add(targetType, key, budget.spent - spent);
-    return result;
-  } catch {
+    if (result !== true) return { cause: causeOfResult(result) };
+    if (key !== null) passedInputs.add(targetType, key, budget.spent - spent);
     return null;
+  } catch (error) {
+    return { cause: causeOf(error) };
   }
 }
