@@ -1,7 +1,7 @@
 import { MetadClient } from '@metad/client';
 
 const servers = process.env.NATS_URL ?? 'nats://127.0.0.1:4222';
-const metad = await MetadClient.connect({ servers, namespace: 'prod', strict: true });
+const metad = await MetadClient.connect({ servers, namespace: 'prod' });
 
 const router = metad.shardRouter('jobs', { retryDenied: true });
 await router.ready();

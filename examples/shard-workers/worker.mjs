@@ -3,7 +3,7 @@ import { MetadClient } from '@metad/client';
 
 const instance = process.argv[2] ?? `worker-${process.pid}`;
 const servers = process.env.NATS_URL ?? 'nats://127.0.0.1:4222';
-const metad = await MetadClient.connect({ servers, namespace: 'prod', strict: true });
+const metad = await MetadClient.connect({ servers, namespace: 'prod' });
 
 metad.shards({ map: 'jobs', service: 'job-workers', instance, ttlMs: 5_000 }, serve);
 

@@ -3,7 +3,6 @@ const { env } = process;
 export const connection = {
   servers: (env.NATS_URL ?? 'nats://127.0.0.1:4222').split(','),
   namespace: env.METAD_NAMESPACE ?? 'prod',
-  strict: true,
 };
 
 /** A router that is cut off serves for this long, and delays a move by as much. */

@@ -210,7 +210,7 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
     env.CELLS_URL = await urlOf(run('cells.mjs', [], {}));
     Object.assign(process.env, { CELLS_URL: env.CELLS_URL });
     tenants = await import('./tenants.mjs');
-    const options = { namespace: 'prod', strict: true, timeoutMs: patienceMs };
+    const options = { namespace: 'prod', timeoutMs: patienceMs };
     metad = await MetadClient.connect({ servers: brokers.majority, ...options });
     cleanups.push(() => metad.close());
     for (const cell of ['eu-1', 'eu-2', 'us-1']) {

@@ -21,7 +21,7 @@ const idsOf = (records) => [...records].map(({ id }) => id).join('');
 
 let memory, metad, disks;
 beforeEach(async () => {
-  memory = new MemoryMetad({ kinds: [plan, disk], strict: true, gathered: 'none' });
+  memory = new MemoryMetad({ kinds: [plan, disk], gathered: 'none' });
   metad = await memory.client('prod');
   disks = metad.kind(disk);
   for (const name of 'sml') await metad.kind(plan).put({ plan: name });

@@ -7,7 +7,7 @@ const onWarning = jest.fn();
 let metad;
 
 beforeAll(async () => {
-  metad = await memory.client({ namespace: 'prod', strict: true, timeoutMs: 600_000, onWarning });
+  metad = await memory.client({ namespace: 'prod', timeoutMs: 600_000, onWarning });
 });
 afterAll(() => memory.close());
 

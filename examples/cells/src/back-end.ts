@@ -8,7 +8,7 @@ const servers = process.env.NATS_URL ?? 'nats://127.0.0.1:4222';
 
 @Module({
   imports: [
-    MetadataClientModule.forRoot({ servers, namespace: 'prod', strict: true }),
+    MetadataClientModule.forRoot({ servers, namespace: 'prod' }),
     MetadataClientModule.forFeature([CellKind, PlacementKind]),
   ],
   controllers: [TenantsController],

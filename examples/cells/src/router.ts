@@ -3,7 +3,7 @@ import { MetadClient } from '@metad/client';
 import { PlacementKind } from './metad-kinds.js';
 
 const servers = process.env.NATS_URL ?? 'nats://127.0.0.1:4222';
-const metad = await MetadClient.connect({ servers, namespace: 'prod', strict: true });
+const metad = await MetadClient.connect({ servers, namespace: 'prod' });
 const placements = metad.kind(PlacementKind).cache({ maxStaleMs: 3_000, retryDenied: true });
 await placements.ready();
 

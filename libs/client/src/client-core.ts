@@ -18,9 +18,9 @@ import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { OpenHandles } from './coordination/open-handles.js';
 import { copyData, copyOptions, extendOptions } from './copy.js';
+import { reportWarning } from './report-warning.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
-import { OPTION_NAMES, reportWarning, unknownOptionWarning } from './unknown-options.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
 import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
@@ -29,8 +29,6 @@ import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
 import { SendWindows } from './call/send-windows.js';
 
-/** The key of the client's internal method that reports a warning. */
-export const WARN_ONCE = Symbol('warn once');
 /** The client's method that says whether it is connected to a broker. */
 export const IS_CONNECTED = Symbol('is connected');
 
@@ -78,7 +76,6 @@ export class ClientCore {
   /** All inboxes of watches begin with this token, so that a node can limit them together. */
   private readonly watchInboxToken = this.newInboxToken();
   private readonly reportedWarnings = new Set<string>();
-  private readonly examinedOptions = new Set<string>();
   private readonly defaultRouting: NonNullable<ClientOptions['routing']>;
   private readonly inboxPrefix: string;
   private disconnects = 0;
@@ -119,8 +116,6 @@ export class ClientCore {
       },
     });
     this.requestSerializer = new RequestSerializer(
-      options.strict === true,
-      (warning, key) => this.warnOnce(warning, key),
       (command) => this.points.kindOfCommand(command),
     );
     this.caller = this.newCaller(options);
@@ -139,7 +134,6 @@ export class ClientCore {
   static async start(connection: WireConnection, options: ClientOptions): Promise<ClientCore> {
     await loadKeyHashFunction();
     const core = new ClientCore(connection, options);
-    core.warnOfUnknownOptions('MetadClient', options);
     // Track the NATS connection's status in the background until the connection closes.
     void core.follower.follow();
     return core;
@@ -183,28 +177,6 @@ export class ClientCore {
     if (this.reportedWarnings.has(key) || this.reportedWarnings.size >= warningsMax) return;
     this.reportedWarnings.add(key);
     reportWarning(this.options, warning);
-  }
-
-  /**
-   * Warns once of each unknown option of a method. The classes for Nest's buses pass their option
-   * `namespace` on, so that option is known if it equals `namespace`.
-   */
-  warnOfUnknownOptions(
-    method: keyof typeof OPTION_NAMES,
-    options: object,
-    namespace?: string,
-  ): void {
-    const known = OPTION_NAMES[method];
-    for (const name in options) {
-      if (known.has(name)) continue;
-      if (name === 'namespace' && (Reflect.get(options, name) ?? namespace) === namespace) continue;
-      // The search for a similar name is too slow to repeat in every call.
-      const key = `${method} option ${name}`;
-      if (this.examinedOptions.has(key) || this.examinedOptions.size >= warningsMax) continue;
-      this.examinedOptions.add(key);
-      const warning = unknownOptionWarning(method, options, name, known);
-      if (warning !== null) this.warnOnce(warning, key);
-    }
   }
 
   /** Ends all pending calls and watches. Does not close the NATS connection. */

@@ -24,12 +24,7 @@ export interface ClientOptions<
    * to an arbitrary node, which forwards them.
    */
   readonly kinds?: readonly Kind[];
-  /**
-   * If true, a call fails with INVALID_ARGUMENT if a property of its `expect`, query parameters or
-   * filter is undefined. By default, the client omits the property and reports a warning. The same
-   * holds for a method in `data`, and for `ttlMs: Infinity` and undefined array items, which are
-   * sent as null.
-   */
+  /** Has no effect, because every client rejects an undefined property in a condition or filter. */
   readonly strict?: boolean;
   /** Prefix of the cluster's NATS subjects. Default `metad.v1`. */
   readonly subjectPrefix?: string;
@@ -78,9 +73,8 @@ export interface ClientOptions<
   /** Called before every retry with the error and the delay. Must not throw. */
   readonly onRetry?: (report: RetryReport) => void;
   /**
-   * Called once for each problem that fails no call, such as a warning in a reply, a denial by the
-   * broker, an unknown option or a field that `strict` would reject. By default, the client passes
-   * the warning to `process.emitWarning`. Must not throw.
+   * Called once for each problem that fails no call, such as a warning in a reply or a denial by the
+   * broker. By default, the client passes the warning to `process.emitWarning`. Must not throw.
    */
   readonly onWarning?: (warning: CommandWarning) => void;
   /** Replaces the system clock in tests. */

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Test } from '@nestjs/testing';
 import { EventSubscription } from './cqrs/event-subscription.js';
 import { MetadataCqrsModule } from './cqrs/metadata-cqrs.module.js';
@@ -7,86 +7,83 @@ import { MetadataClientModule } from './nest/metadata-client.module.js';
 import { MemoryMetad } from './testing/index.js';
 
 const acme = { tenantId: 'acme', cell: 'a' };
-let metad, client, tenants, warnings: string[];
-const onWarning = ({ code, message }) => warnings.push(`${code} ${message}`);
+let metad, client, tenants;
 
 beforeEach(async () => {
-  warnings = [];
   metad = new MemoryMetad();
-  client = await metad.client({ namespace: 'prod', onWarning });
+  client = await metad.client('prod');
   tenants = client.kind(TenantKind);
   await tenants.put(acme);
 });
-afterEach(async () => {
-  jest.restoreAllMocks();
-  await metad.close();
-});
+afterEach(() => metad.close());
 
-const ignored = () => undefined;
+const expectRefusal = (call, message) =>
+  expect(Promise.resolve().then(call)).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+    message: expect.stringMatching(message),
+  });
+const moved = (data) => ({ ...data, cell: 'b' });
 
 it.each([
-  ['cache', 'maxStale', 'maxStaleMs', (options) => client.cache('tenant', options).ready()],
-  ['cache', 'persists', 'persist', (options) => tenants.cache(options).ready()],
+  ['cache', 'maxStale', 'maxStaleMs', (options) => client.cache('tenant', options)],
+  ['cache', 'persists', 'persist', (options) => tenants.cache(options)],
   ['watch', 'form', 'from', (options) => tenants.watch({}, options)],
-  ['command', 'expects', 'expect', (options) => tenants.put(acme, options)],
-  ['command', 'dryrun', 'dryRun', (options) => tenants.update('acme', (data) => data, options)],
+  ['command', 'dryrun', 'dryRun', (options) => tenants.delete('acme', options)],
+  ['command', 'expects', 'expect', (options) => tenants.put(moved(acme), options)],
+  ['update', 'dryrun', 'dryRun', (options) => tenants.update('acme', moved, options)],
+  ['step', 'expects', 'expect', (options) => client.batch([tenants.steps.delete('acme', options)])],
   [
-    'command',
+    'transaction',
     'timeout',
     'timeoutMs',
-    (options) => client.transaction([tenants.steps.put(acme)], options),
+    (options) => client.transaction([tenants.steps.delete('acme')], options),
   ],
   ['query', 'consistancy', 'consistency', (options) => tenants.list({}, options)],
-  ['admin', 'nodes', 'node', (options) => client.admin('kind.list', {}, options).catch(ignored)],
-])('%s warns once of %s, and works as without it', async (method, name, meant, call) => {
-  await call({ [name]: 1 });
-  await call({ [name]: 1 });
-  expect(warnings).toEqual([
-    `UNKNOWN_OPTION ${method}: ${name} is not an option and is ignored; did you mean ${meant}?`,
-  ]);
+  ['admin', 'nodes', 'node', (options) => client.admin('kind.list', {}, options)],
+])('%s rejects %s, and changes nothing', async (method, name, meant, call) => {
+  const message = `${method}: ${name} is not an option; did you mean ${meant}?`;
+  await expectRefusal(() => call({ [name]: true }), message);
+  expect((await tenants.get('acme')).data).toMatchObject(acme);
 });
 
-it('lists the options if none is similar, and accepts only the namespace that a call has', async () => {
-  await tenants.get('acme', { namespace: 'prod' });
-  await tenants.get('acme', { namespace: undefined });
-  expect(warnings).toEqual([]);
-  await tenants.get('acme', { namespace: 'test' });
-  expect(warnings).toEqual([
-    expect.stringMatching(/query: namespace .* options are consistency, /),
-  ]);
+it.each([
+  ['update: expect', () => tenants.update('acme', moved, { expect: { cell: 'other' } })],
+  ['step: dryRun', () => client.batch([tenants.steps.delete('acme', { dryRun: true })])],
+  ['command: namespace', () => tenants.delete('acme', { namespace: 'test' })],
+  ['query: namespace', () => tenants.get('acme', { namespace: undefined })],
+])('rejects an option of other methods, and lists its own: %s', async (start, call) => {
+  await expectRefusal(call, `${start} is not an option; the options are `);
+  expect((await tenants.get('acme')).data).toMatchObject(acme);
 });
 
-it('warns only of the similar names among inherited options and the members of a class', () => {
+it('rejects only the similar names among inherited options and the members of a class', async () => {
   class Options {
     readonly logger = console;
-    readonly onchange = ignored;
   }
-  client.cache('tenant', new Options());
-  client.cache('tenant', Object.create({ maxStale: 2_000, region: 'eu' }));
-  expect(warnings).toEqual([
-    expect.stringContaining('did you mean onChange?'),
-    expect.stringContaining('did you mean maxStaleMs?'),
-  ]);
+  class Misspelt extends Options {
+    readonly dryrun = true;
+  }
+  await expectRefusal(() => tenants.delete('acme', new Misspelt()), 'did you mean dryRun?');
+  const inherited = Object.create({ maxStale: 2_000 });
+  await expectRefusal(() => client.cache('tenant', inherited), 'did you mean maxStaleMs?');
+  for (const options of [new Options(), Object.create({ region: 'eu' })])
+    expect(await tenants.get('acme', options)).toMatchObject({ id: 'acme' });
 });
 
-it("warns of an unknown option of the Nest module, and not of the module's own", async () => {
-  const options = { ...metad.wire, namespace: 'prod', global: true, onWarning, watchKind: true };
+it("rejects an unknown option of the Nest module, and not the module's own", async () => {
+  const options = { ...metad.wire, namespace: 'prod', global: true, watchKind: true };
   const imports = [MetadataClientModule.forRoot(options)];
-  await (await Test.createTestingModule({ imports }).compile()).close();
-  expect(warnings).toEqual([expect.stringMatching(/MetadClient: watchKind .* watchKinds\?/)]);
+  await expectRefusal(
+    () => Test.createTestingModule({ imports }).compile(),
+    /MetadClient: watchKind .* watchKinds\?/,
+  );
 });
 
 it.each([
   ['batchsize', (options) => new EventSubscription({} as never, { name: 'a', ...options })],
   ['kind', (options) => MetadataCqrsModule.forRoot(options)],
-  ['strictBatch', (options) => new MemoryMetad(options).close()],
-])('emits a process warning for %s, which is not an option of a client', async (name, create) => {
-  const emitWarning = jest.spyOn(process, 'emitWarning').mockImplementation(ignored);
-  await create({ [name]: 1 });
-  expect(emitWarning.mock.calls).toEqual([
-    [
-      expect.stringContaining(`${name} is not an option`),
-      { type: 'MetadWarning', code: 'UNKNOWN_OPTION' },
-    ],
-  ]);
+  ['isGlobal', (options) => MetadataClientModule.forRootAsync(options)],
+  ['strictBatch', (options) => new MemoryMetad(options)],
+])('rejects %s, which is not an option of a client', async (name, create) => {
+  await expectRefusal(() => create({ [name]: 1 }), `${name} is not an option`);
 });

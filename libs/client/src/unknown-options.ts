@@ -1,15 +1,16 @@
-// A misspelt option would silently leave a bound or a precondition out. The methods listed here have
-// always ignored unknown options, so they warn instead of throwing as the coordination methods do.
-import type { CommandWarning, RecordBody } from '@metad/contract';
+// A misspelt option would leave out a bound, a precondition or `dryRun`, so every method rejects it.
+import { MetadError, type RecordBody } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
 import type {
   AdminOptions,
   ClientOptions,
   CommandOptions,
   QueryOptions,
+  UpdateOptions,
   WaitForJobOptions,
 } from './client-options.js';
 import { isPlainObject } from './copy.js';
+import type { TransactionOptions } from './transaction/transaction-types.js';
 import type { CacheOptions } from './watch/record-cache.js';
 import type { WaitForReadersOptions } from './watch/wait-for-readers.js';
 import type { WatchOptions } from './watch/watch-types.js';
@@ -23,7 +24,18 @@ export const optionNames = <Options>(names: Record<keyof Options, true>): Readon
 /** `MetadataClientModule` passes its own options to the client. */
 type NestOptions = Record<'connection' | 'global', unknown>;
 
-export const OPTION_NAMES = {
+const UPDATE_OPTIONS = {
+  deadline: true,
+  meta: true,
+  dryRun: true,
+  brief: true,
+  listRemovedSecrets: true,
+  timeoutMs: true,
+  signal: true,
+} as const;
+const TRANSACTION_OPTIONS = { ...UPDATE_OPTIONS, commandId: true, wait: true } as const;
+
+const OPTION_NAMES = {
   MetadClient: optionNames<ClientOptions & OpenConnectionOptions & RequesterOptions & NestOptions>({
     servers: true,
     nats: true,
@@ -54,19 +66,14 @@ export const OPTION_NAMES = {
     global: true,
   }),
   command: optionNames<CommandOptions>({
-    commandId: true,
+    ...TRANSACTION_OPTIONS,
     expect: true,
     knownFields: true,
     ifExists: true,
-    deadline: true,
-    meta: true,
-    dryRun: true,
-    brief: true,
-    listRemovedSecrets: true,
-    wait: true,
-    timeoutMs: true,
-    signal: true,
   }),
+  update: optionNames<UpdateOptions>(UPDATE_OPTIONS),
+  transaction: optionNames<TransactionOptions>(TRANSACTION_OPTIONS),
+  step: optionNames<Pick<CommandOptions, 'expect' | 'ifExists'>>({ expect: true, ifExists: true }),
   query: optionNames<QueryOptions>({
     consistency: true,
     position: true,
@@ -116,39 +123,27 @@ export const OPTION_NAMES = {
 };
 
 /**
- * Returns the warning for an unknown option. Returns null if the options are not a plain object and
- * the name resembles no option, because a class or a prototype may have members for other purposes.
+ * Throws INVALID_ARGUMENT for an option that is not in `known`. Unless the options are a plain object, a
+ * name must also resemble an option, because a class or a prototype may have members for other purposes.
  */
-export function unknownOptionWarning(
-  method: string,
-  options: object,
-  name: string,
-  known: ReadonlySet<string>,
-): CommandWarning | null {
-  const closest = findClosestName(name, known);
-  if (closest === null && !isPlainObject(options)) return null;
-  const hint =
-    closest === null ? `the options are ${[...known].join(', ')}` : `did you mean ${closest}?`;
-  const message = `${method}: ${name} is not an option and is ignored; ${hint}`;
-  return { code: 'UNKNOWN_OPTION', message };
-}
-
-const emitWarning = ({ code, message }: CommandWarning): void =>
-  process.emitWarning(message, { type: 'MetadWarning', code });
-
-export function reportWarning(options: ClientOptions, warning: CommandWarning): void {
-  if (options.onWarning) options.onWarning(warning);
-  else emitWarning(warning);
-}
-
-/** Emits a process warning for each unknown option of something that has no client's `onWarning`. */
-export function warnOfUnknownOptions(
+export function rejectUnknownOptions(
   method: string,
   options: object,
   known: ReadonlySet<string>,
 ): void {
   for (const name in options) {
-    const warning = known.has(name) ? null : unknownOptionWarning(method, options, name, known);
-    if (warning !== null) emitWarning(warning);
+    if (known.has(name)) continue;
+    const closest = findClosestName(name, known);
+    if (closest === null && !isPlainObject(options)) continue;
+    const hint =
+      closest === null ? `the options are ${[...known].join(', ')}` : `did you mean ${closest}?`;
+    const reason = `is not an option; ${hint}`;
+    throw new MetadError('INVALID_ARGUMENT', `${method}: ${name} ${reason}`, {
+      faults: [{ field: name, reason }],
+    });
   }
 }
+
+/** Throws INVALID_ARGUMENT for an unknown option of one of the client's methods. */
+export const checkOptionNames = (method: keyof typeof OPTION_NAMES, options: object): void =>
+  rejectUnknownOptions(method, options, OPTION_NAMES[method]);

@@ -93,8 +93,7 @@ beforeAll(async () => {
       return action();
     }
   }
-  const filter = new MetadExceptionFilter({ messages: 'declared' });
-  @Module({ controllers: [Orders], providers: [{ provide: APP_FILTER, useValue: filter }] })
+  @Module({ controllers: [Orders], providers: [{ provide: APP_FILTER, useClass: MetadExceptionFilter }] })
   class Shop {}
   app = await NestFactory.create(Shop, { logger: false, abortOnError: false });
   await app.listen(0, '127.0.0.1');
@@ -115,19 +114,19 @@ async function replyTo(send: () => Promise<unknown>) {
 
 const violation = (rule: string, message: string | undefined) => ({
   status: 422,
-  body: { statusCode: 422, code: 'RULE_VIOLATED', message },
+  body: { statusCode: 422, code: 'RULE_VIOLATED', rule, check: rule === 'check' ? expect.any(String) : undefined, message },
   rule,
 });
 
 describe.each(['MemoryMetad', 'a real node'])(
-  "the filter with messages: 'declared' on %s",
+  'the filter on %s',
   (on) => {
     let server;
     let client;
 
     beforeAll(async () => {
       if (on === 'MemoryMetad') {
-        server = new MemoryMetad({ kinds, gathered: 'prod' });
+        server = new MemoryMetad({ kinds, gathered: 'prod', strictBatches: false });
         client = await server.client('prod');
       } else {
         server = await TestCluster.start({

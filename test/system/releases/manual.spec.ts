@@ -117,6 +117,36 @@ function useDocumentedMetactl(root: string): void {
   }
 }
 
+/** The rule that each of metad's own messages in the release's manual reports. */
+const RULES_BY_MESSAGE = {
+  'would lower it by': 'capacity',
+  'must name an existing': 'reference-exists',
+  'has the same domain': 'unique',
+  'has been dropped': 'dropped-field',
+};
+const CHECKS_BY_MESSAGE = {
+  'the tenant is there already': 'elsewhere',
+  'minReplicas must not exceed maxReplicas': 'replica-range',
+};
+
+/** Follows the upgrade note that `MetadExceptionFilter` replies with the rule's name instead of metad's message. */
+function expectNamesOfRules(root: string): void {
+  const reply = /\{"statusCode":422,"code":"RULE_VIOLATED"(?:,"message":"(.*)")?\}/g;
+  const withNames = (_reply: string, message = 'would lower it by'): string => {
+    const check = CHECKS_BY_MESSAGE[message];
+    const [, rule] = Object.entries(RULES_BY_MESSAGE).find(([text]) => message.includes(text)) ?? [];
+    const names = check === undefined ? { rule } : { rule: 'check', check, message };
+    return JSON.stringify({ statusCode: 422, code: 'RULE_VIOLATED', ...names });
+  };
+  const paths = git('ls-tree', '-r', '--name-only', commit, 'docs', 'examples');
+  for (const path of paths.filter((one) => one.endsWith('.md'))) {
+    const text = readFileSync(join(root, path), 'utf8')
+      .replace(reply, withNames)
+      .replace("code: 'RULE_VIOLATED' });\n  await http", "code: 'RULE_VIOLATED', rule: 'capacity' });\n  await http");
+    writeFileSync(join(root, path), text);
+  }
+}
+
 const missing =
   missingHistory(commit) ??
   missingNatsServer() ??
@@ -135,6 +165,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
     for (const path of RELEASED_PATHS) copy(release.root, path);
     forwardMovedModules(root);
     useDocumentedMetactl(root);
+    expectNamesOfRules(root);
     for (const path of listLinkedPaths().filter((one) => !RELEASED_PATHS.includes(one))) {
       rmSync(join(root, path), { recursive: true, force: true });
       symlinkSync(join(currentBuild.root, path), join(root, path));

@@ -1,19 +1,17 @@
-import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '../testing/memory-metad.js';
 
 const key = { tenantId: 'acme', resourceId: 'db' };
 const data = { ...key, node: 'a' };
 const step = { command: 'AssignResource', data, expect: { exists: true, node: undefined } };
 const note = { kind: 'note', about: 'A note', key: ['name'], fields: { body: { type: 'json' } } };
-let memory, strict, lenient, warnings;
+let memory, metad, warnings;
 
 beforeEach(async () => {
   warnings = [];
-  memory = new MemoryMetad({ strict: true, kinds: [note], gathered: 'none' });
-  strict = await memory.client('prod');
-  const onWarning = (warning) => warnings.push(warning);
-  lenient = await memory.client({ namespace: 'prod', strict: false, onWarning });
-  await strict.command('AssignResource', { ...data, type: 'sql' });
+  memory = new MemoryMetad({ kinds: [note], gathered: 'none' });
+  metad = await memory.client({ namespace: 'prod', onWarning: (one) => warnings.push(one) });
+  await metad.command('AssignResource', { ...data, type: 'sql' });
 });
 afterEach(() => memory.close());
 
@@ -31,51 +29,37 @@ describe('an undefined condition', () => {
     ],
     ['filter.kind', (client) => client.watch({ kind: undefined }).close()],
     ['filter.node', (client) => client.cache('resource', { filter: { node: undefined } }).ready()],
-  ])('in %s is rejected if strict, and otherwise reported once', async (field, call) => {
+  ])('in %s is rejected', async (field, call) => {
     const text = `${field} is undefined`;
-    await expect(Promise.resolve(strict).then(call)).rejects.toMatchObject(invalid(text));
-    await call(lenient);
-    await call(lenient);
-    expect(warnings).toEqual([
-      { code: 'UNDEFINED_CONDITION', message: expect.stringContaining(text) },
-    ]);
+    await expect(Promise.resolve(metad).then(call)).rejects.toMatchObject(invalid(text));
   });
 
   it('is rejected in an administrative request', async () => {
-    await expect(strict.admin('kind.show', { kind: undefined })).rejects.toMatchObject(
+    await expect(metad.admin('kind.show', { kind: undefined })).rejects.toMatchObject(
       invalid('request.kind'),
     );
   });
 
-  it('is a process warning by default', async () => {
-    const emit = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-    const client = await memory.client({ namespace: 'prod', strict: false });
-    await client.query('ListResources', { tenantId: undefined, node: undefined });
-    expect(emit).toHaveBeenCalledTimes(2);
-    emit.mockRestore();
-  });
-
-  it('is ignored by a cache as it is by the server', async () => {
-    const cache = lenient.cache('resource', { filter: { node: undefined } });
-    await cache.ready();
-    await lenient.command('AssignResource', { ...key, node: 'b' });
-    await memory.advance(0);
-    expect(cache.get('acme/db').data.node).toBe('b');
+  it.each([true, false])('is rejected with the former option strict: %s', async (strict) => {
+    const client = await memory.client({ namespace: 'prod', strict });
+    const deletion = client.command('ReleaseResource', key, { expect: { version: undefined } });
+    await expect(deletion).rejects.toMatchObject(invalid('expect.version is undefined'));
+    expect(await client.find('GetResource', key)).not.toBeNull();
   });
 
   it("does not occur in the client's own calls", async () => {
-    const lock = await lenient.lock('job', { ttlMs: undefined, owner: undefined });
-    await lenient.register({
+    const lock = await metad.lock('job', { ttlMs: undefined, owner: undefined });
+    await metad.register({
       service: 's',
       instanceId: 'i',
       address: 'h',
       port: 1,
       zone: undefined,
     });
-    await lenient.update('resource', 'acme/db', (old) => ({ ...old, type: undefined }));
+    await metad.update('resource', 'acme/db', (old) => ({ ...old, type: undefined }));
     await memory.advance(30_000);
-    expect(await lenient.leader('job')).toMatchObject({ fence: lock.fence });
-    await lenient.close();
+    expect(await metad.leader('job')).toMatchObject({ fence: lock.fence });
+    await metad.close();
     expect(warnings).toEqual([]);
   });
 });
@@ -88,45 +72,42 @@ describe('a value whose conversion keeps the meaning of the call', () => {
   }
 
   it.each<[string, object, unknown]>([
-    ['data.print is a function', new Note(), 1],
-    ['data.print is a function', { ...new Note() }, 1],
-    ['data.body.print is a function', { name: 'n', body: new Note() }, { name: 'n', body: 1 }],
-    ['data.body.1 is undefined', { name: 'n', body: [1, undefined, undefined] }, [1, null, null]],
-  ])('is rejected if strict, and otherwise reported once: %s', async (text, given, body) => {
+    ['a method of the data', new Note(), 1],
+    ['a method of a field', { name: 'n', body: new Note() }, { name: 'n', body: 1 }],
+    ['an undefined item', { name: 'n', body: [1, undefined, undefined] }, [1, null, null]],
+  ])('is accepted without a warning: %s', async (_title, given, body) => {
     for (const call of [
-      (client) => client.command('PutNote', given),
-      (client) => client.update('note', 'n', () => given),
-      (client) => client.batch([{ command: 'PatchNote', data: given }]),
+      () => metad.command('PutNote', given),
+      () => metad.update('note', 'n', () => given),
+      () => metad.batch([{ command: 'PatchNote', data: given }]),
     ]) {
-      await lenient.command('PutNote', { name: 'n', body: 0 });
-      await expect(call(strict)).rejects.toMatchObject(invalid(text));
-      await call(lenient);
-      expect((await lenient.query('GetNote', { name: 'n' })).item.data).toEqual({
-        name: 'n',
-        body,
-      });
+      await metad.command('PutNote', { name: 'n', body: 0 });
+      await call();
+      expect((await metad.query('GetNote', { name: 'n' })).item.data).toEqual({ name: 'n', body });
     }
-    const warning = { code: 'NON_JSON_VALUE', message: expect.stringContaining(text) };
-    expect(warnings).toEqual([warning, warning]);
+    expect(warnings).toEqual([]);
   });
 
   it('is ttlMs: Infinity, which removes the time limit', async () => {
-    const claim = (client, ttlMs) =>
-      client.command('ClaimOwnership', { ...key, owner: 'o', ttlMs });
-    await claim(lenient, 5_000);
-    await expect(claim(strict, Infinity)).rejects.toMatchObject(invalid('ttlMs is Infinity'));
-    await expect(claim(lenient, NaN)).rejects.toMatchObject(invalid('ttlMs is NaN'));
-    await claim(lenient, Infinity);
+    const claim = (ttlMs) => metad.command('ClaimOwnership', { ...key, owner: 'o', ttlMs });
+    await claim(5_000);
+    await expect(claim(NaN)).rejects.toMatchObject(invalid('ttlMs is NaN'));
+    await claim(Infinity);
     await memory.advance(60_000);
-    expect((await lenient.query('GetResource', key)).item.owner).toBe('o');
-    expect(warnings).toMatchObject([{ code: 'NON_JSON_VALUE' }]);
+    expect((await metad.query('GetResource', key)).item.owner).toBe('o');
+    expect(warnings).toEqual([]);
+  });
+
+  it('is not a function in a plain object, which was probably meant to be called', async () => {
+    const put = metad.command('PutNote', { name: 'n', body: { at: Date.now } });
+    await expect(put).rejects.toMatchObject(invalid('data.body.at is a function'));
   });
 
   it('is not an undefined filter value or step', async () => {
     const type = ['a', undefined];
     for (const call of [
-      () => lenient.query('ListResources', { type }),
-      () => lenient.batch([{ command: 'AssignResource', data }, undefined]),
+      () => metad.query('ListResources', { type }),
+      () => metad.batch([{ command: 'AssignResource', data }, undefined]),
     ]) {
       await expect(call()).rejects.toMatchObject(invalid('.1 is undefined'));
     }
@@ -156,17 +137,17 @@ describe('a value', () => {
     ['.circular is a circular reference', circular],
   ])('is always rejected if type%s', async (reason, type) => {
     for (const call of [
-      () => lenient.command('AssignResource', { ...data, type }),
-      () => lenient.command('AssignResource', data, { expect: { type } }),
-      () => lenient.batch([{ command: 'AssignResource', data: { ...data, type } }]),
-      () => lenient.update('resource', 'acme/db', (old) => ({ ...old, type })),
-      () => lenient.query('ListResources', { type }),
-      () => lenient.watch({ type }),
-      () => lenient.cache('resource', { filter: { type } }),
+      () => metad.command('AssignResource', { ...data, type }),
+      () => metad.command('AssignResource', data, { expect: { type } }),
+      () => metad.batch([{ command: 'AssignResource', data: { ...data, type } }]),
+      () => metad.update('resource', 'acme/db', (old) => ({ ...old, type })),
+      () => metad.query('ListResources', { type }),
+      () => metad.watch({ type }),
+      () => metad.cache('resource', { filter: { type } }),
     ]) {
       await expect(Promise.resolve().then(call)).rejects.toMatchObject(invalid(`type${reason}`));
     }
-    expect((await lenient.query('GetResource', key)).item.data.type).toBe('sql');
+    expect((await metad.query('GetResource', key)).item.data.type).toBe('sql');
   });
 
   it('may be a Date, an instance of a data class, or an undefined property of data', async () => {
@@ -176,8 +157,8 @@ describe('a value', () => {
     }
     const given = { ...data, type: undefined, labels: new Labels() };
     const options = { expect: undefined, meta: { reason: undefined } };
-    await strict.batch([{ command: 'AssignResource', data: given, expect: undefined }]);
-    const { record } = await strict.command('AssignResource', given, options);
+    await metad.batch([{ command: 'AssignResource', data: given, expect: undefined }]);
+    const { record } = await metad.command('AssignResource', given, options);
     expect(record.data).toEqual({
       ...data,
       type: 'sql',

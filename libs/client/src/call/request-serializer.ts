@@ -1,4 +1,4 @@
-import { invalidFieldError, type CommandWarning } from '@metad/contract';
+import { invalidFieldError } from '@metad/contract';
 import { findDeclaredCommand, type KindDeclaration } from '@metad/kinds';
 import { parseJson } from '@metad/foundation';
 import { isPlainObject } from '../copy.js';
@@ -6,14 +6,15 @@ import { checkJsonValues, type FieldPath, type UnsupportedValue } from './json-v
 
 /** Matches the paths of the conditions and filters in a request, including those of batch steps. */
 const CONDITION_PATH = /^(expect|params|filter|request)\./;
-const STEP_CONDITION_PATH = /^data\.commands\.\d+\.(expect\..*)/;
+const STEP_CONDITION_PATH = /^data\.commands\.\d+\.expect\./;
 
 const hasSteps = (name: string): boolean => name === 'Batch' || name === 'Transaction';
 
-const advice = 'give it a value or omit the property';
+const isInCondition = (name: string, field: string): boolean =>
+  CONDITION_PATH.test(field) || (hasSteps(name) && STEP_CONDITION_PATH.test(field));
 
 function throwUndefined(path: FieldPath): never {
-  throw invalidFieldError(path.join('.'), `is undefined; ${advice}`);
+  throw invalidFieldError(path.join('.'), 'is undefined; give it a value or omit the property');
 }
 
 /** Throws INVALID_ARGUMENT if a property at any depth is undefined. */
@@ -22,16 +23,11 @@ export const rejectUndefined = (conditions: object): void =>
 
 /**
  * Serializes requests. JSON omits an undefined property, so a condition or filter with one would
- * match more than its author wrote. Such a request is rejected in strict mode, and otherwise sent
- * with a warning, because programs written for earlier releases may rely on the omission. The
- * same holds for a value that JSON omits or replaces with null without changing the call's meaning.
+ * match more than its author wrote. Such a request is rejected. So is a value that JSON cannot
+ * represent, unless omitting it or sending null keeps the meaning of the call.
  */
 export class RequestSerializer {
-  constructor(
-    private readonly isStrict: boolean,
-    private readonly warnOnce: (warning: CommandWarning, key: string) => void,
-    private readonly kindOfCommand: (command: string) => KindDeclaration | undefined,
-  ) {}
+  constructor(private readonly kindOfCommand: (command: string) => KindDeclaration | undefined) {}
 
   /** `name` is the name of the command, query or method. Throws INVALID_ARGUMENT. */
   serialize(name: string, body: object): string {
@@ -58,12 +54,10 @@ export class RequestSerializer {
   private check(name: string, body: object): void {
     checkJsonValues(
       body,
-      (path) => this.onUndefined(name, path),
-      (unsupported) => {
-        if (this.isStrict || !this.keepsMeaning(name, body, unsupported)) return false;
-        this.warnOfConversion(name, unsupported);
-        return true;
+      (path) => {
+        if (isInCondition(name, path.join('.'))) throwUndefined(path);
       },
+      (unsupported) => this.keepsMeaning(name, body, unsupported),
     );
   }
 
@@ -82,27 +76,10 @@ export class RequestSerializer {
       return isField && field === 'ttlMs' && (isContent || section === 'expect');
     // An undefined item becomes null, which keeps its place in a list but is no value to filter by.
     if (value === undefined) return isContent || section === 'expect';
-    if (typeof value !== 'function' || Array.isArray(parent) || path.length === 1) return false;
-    // A method may be omitted, but not a function in the place of a field, an input or a condition.
+    // A method of a class may be omitted, but not a function in the place of a field or an input.
+    if (typeof value !== 'function' || Array.isArray(parent) || isPlainObject(parent)) return false;
     const kind = this.kindOfCommand(name);
     const fields = (kind && findDeclaredCommand(kind, name)?.input) ?? kind?.fields ?? {};
-    if (isField && (field === 'ttlMs' || Object.hasOwn(fields, field))) return false;
-    return isContent || !isPlainObject(parent);
-  }
-
-  private warnOfConversion(name: string, { path, value, description }: UnsupportedValue): void {
-    const effect = typeof value === 'function' ? 'omitted' : 'sent as null';
-    const message = `${name}: ${path.join('.')} is ${description}, which JSON cannot represent, and is ${effect}. The client option strict: true rejects such calls.`;
-    const field = path.filter((part) => typeof part === 'string').join('.');
-    this.warnOnce({ code: 'NON_JSON_VALUE', message }, `${name} ${field} ${description}`);
-  }
-
-  private onUndefined(name: string, path: FieldPath): void {
-    const field = path.join('.');
-    const stepField = hasSteps(name) ? STEP_CONDITION_PATH.exec(field)?.[1] : undefined;
-    if (stepField === undefined && !CONDITION_PATH.test(field)) return;
-    if (this.isStrict) throwUndefined(path);
-    const message = `${name}: ${field} is undefined and is ignored; ${advice}. The client option strict: true rejects such calls.`;
-    this.warnOnce({ code: 'UNDEFINED_CONDITION', message }, `${name} ${stepField ?? field}`);
+    return !isField || (field !== 'ttlMs' && !Object.hasOwn(fields, field));
   }
 }

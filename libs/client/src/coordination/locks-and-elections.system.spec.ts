@@ -66,7 +66,6 @@ async function connect(options = {}) {
     });
   peer.client = await MetadClient.over(connection, {
     namespace: 'acme',
-    strict: true,
     routing: 'any',
     random: { fraction: () => 0.5, below: () => 0 },
     clock: {

@@ -17,7 +17,7 @@ let calls;
 let violations;
 
 beforeEach(async () => {
-  metad = new MemoryMetad({ strictBatches: true, gathered: 'none' });
+  metad = new MemoryMetad({ gathered: 'none' });
   clock = new ManualClock();
   peers = [];
   calls = [];
@@ -81,7 +81,7 @@ async function connect() {
       },
     });
   const random = { fraction: () => 0.5, below: () => 0 };
-  const options = { namespace: 'acme', strict: true, routing: 'any', random, clock };
+  const options = { namespace: 'acme', routing: 'any', random, clock };
   peer.client = await MetadClient.over(connection, options);
   peers.push(peer);
   return peer;

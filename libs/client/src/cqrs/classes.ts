@@ -26,7 +26,10 @@ import type {
 } from './event-types.js';
 
 export interface NamespaceOverride {
-  /** Overrides the client's namespace. */
+  /**
+   * Overrides the client's namespace. It must not be undefined, and is required in a saga that reacts to an
+   * event of another namespace.
+   */
   readonly namespace?: string;
 }
 export type BusCommandOptions = CommandOptions & NamespaceOverride;

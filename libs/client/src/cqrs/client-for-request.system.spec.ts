@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { CommandBus, CqrsModule, ofType, QueryBus, Saga } from '@nestjs/cqrs';
+import { CommandBus, CqrsModule, ofType, QueryBus, Saga, UnhandledExceptionBus } from '@nestjs/cqrs';
 import { mergeMap } from 'rxjs';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import { MetadataClientModule } from '../nest/index.js';
@@ -18,10 +18,10 @@ import {
   Transaction,
 } from './index.js';
 
-let memory, app, warnings;
+let memory, app, failures;
 const resource = (tenantId, resourceId = 'r') => ({ tenantId, resourceId, node: 'n1' });
 
-beforeEach(() => void ([memory, warnings] = [new MemoryMetad({ gathered: 'none' }), []]));
+beforeEach(() => void ([memory, failures] = [new MemoryMetad({ gathered: 'none' }), []]));
 afterEach(async () => {
   await app.close();
   await memory.close();
@@ -40,12 +40,11 @@ async function start(optionsOf = (_change) => ({})) {
         }),
       );
   }
-  const onWarning = ({ code, message }) => warnings.push(`${code} ${message}`);
   const checkpoints = new MemoryCheckpointStore();
   @Module({
     imports: [
       CqrsModule.forRoot?.() ?? CqrsModule,
-      MetadataClientModule.forRoot({ namespace: 'fleet', ...memory.wire, onWarning }),
+      MetadataClientModule.forRoot({ namespace: 'fleet', ...memory.wire }),
       MetadataCqrsModule.forRoot(),
       MetadataEventsModule.forRoot({ name: 'a', namespace: '_all', checkpoints }),
     ],
@@ -53,44 +52,59 @@ async function start(optionsOf = (_change) => ({})) {
   })
   class Application {}
   app = await NestFactory.createApplicationContext(Application, { logger: false });
+  app.get(UnhandledExceptionBus).subscribe(({ exception }) => failures.push(exception));
   const isCurrent = async () => (await app.get(EventSubscriptions).status('a')).lag === 0;
   await eventually('the subscription follows', isCurrent);
 }
 
-async function triggerSaga(namespace, expectedIn) {
-  await app.get(CommandBus).execute(new AssignResource(resource('source'), { namespace }));
-  const query = new ListResources({}, { namespace: expectedIn });
-  await eventually("the saga's command", async () => {
-    const { items } = await app.get(QueryBus).execute(query);
-    return items.some(({ id }) => id === `copy/${namespace}`);
-  });
+const assignSource = (namespace) =>
+  app.get(CommandBus).execute(new AssignResource(resource('source'), { namespace }));
+
+async function idsIn(namespace) {
+  const { items } = await app.get(QueryBus).execute(new ListResources({}, { namespace }));
+  return items.map(({ id }) => id);
 }
 
-it("sends a saga's command home, and warns once if its event came from elsewhere", async () => {
+async function triggerSaga(namespace) {
+  await assignSource(namespace);
+  await eventually("the saga's command", async () =>
+    (await idsIn(namespace)).includes(`copy/${namespace}`),
+  );
+}
+
+it("sends a saga's command home only if its event came from there", async () => {
   await start();
-  await triggerSaga('fleet', 'fleet');
-  expect(warnings).toEqual([]);
-  for (const customer of ['acme', 'bolt']) await triggerSaga(customer, 'fleet');
-  expect(warnings).toEqual([expect.stringMatching(/^IMPLICIT_NAMESPACE AssignResource .* saga/)]);
+  await assignSource('acme');
+  await eventually('the command fails', () => failures.length > 0);
+  await triggerSaga('fleet');
+  expect(failures).toMatchObject([
+    { code: 'INVALID_ARGUMENT', message: expect.stringMatching(/AssignResource .* saga/) },
+  ]);
+  expect(await idsIn('fleet')).toEqual(['copy/fleet', 'source/r']);
 });
 
-it('does not warn of a command that names its namespace, or that no saga has sent', async () => {
+it('accepts a command that names its namespace, or that no saga has sent', async () => {
   await start(({ namespace }) => ({ namespace }));
-  await triggerSaga('acme', 'acme');
+  await triggerSaga('acme');
   await app.get(CommandBus).execute(new AssignResource(resource('other')));
-  expect(warnings).toEqual([]);
+  expect([await idsIn('fleet'), failures]).toEqual([['other/r'], []]);
 });
 
-it('refuses an invalid option namespace, and warns of an undefined one', async () => {
+it.each([
+  ['*', 'namespace'],
+  [undefined, 'is undefined'],
+])('refuses the namespace %s', async (namespace, text) => {
   await start();
   const steps = [{ command: 'AssignResource', data: resource('t') }];
-  const send = (namespace) => [
-    app.get(CommandBus).execute(new AssignResource(resource('u'), { namespace })),
-    app.get(CommandBus).execute(new Transaction(steps, { namespace })),
-    app.get(QueryBus).execute(new ListResources({}, { namespace })),
-  ];
-  const codes = await Promise.all(send('*').map((sent) => sent.catch(({ code }) => code)));
-  expect(codes).toEqual(Array(3).fill('INVALID_ARGUMENT'));
-  await Promise.all(send(undefined));
-  expect(warnings).toEqual(Array(3).fill(expect.stringContaining('namespace is undefined')));
+  for (const [bus, request] of [
+    [CommandBus, new AssignResource(resource('u'), { namespace })],
+    [CommandBus, new Transaction(steps, { namespace })],
+    [QueryBus, new ListResources({}, { namespace })],
+  ]) {
+    await expect(app.get(bus).execute(request)).rejects.toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message: expect.stringContaining(text),
+    });
+  }
+  expect(await idsIn('fleet')).toEqual([]);
 });

@@ -1,29 +1,28 @@
-import { WARN_ONCE } from '../client-core.js';
+import { invalidFieldError } from '@metad/contract';
+import { omitOption } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
+import type { NamespaceOverride } from './classes.js';
 import { foreignSagaEvent } from './saga-input.js';
 
 /**
- * Returns the client for the namespace of a command or query on Nest's buses. A request without a
- * namespace uses the client's own, with a warning if the program probably meant another.
+ * Returns the client for the namespace of a command or query on Nest's buses, and the options for that
+ * client. A request without a namespace uses the client's own, unless the program may have meant another.
  */
-export function clientForRequest(
+export function clientForRequest<Options extends NamespaceOverride>(
   client: MetadClient,
-  way: 'command' | 'query',
   name: string,
-  options: { readonly namespace?: string | undefined },
-): MetadClient {
+  options: Options,
+): { readonly client: MetadClient; readonly options: Omit<Options, 'namespace'> } {
   const { namespace } = options;
-  if (namespace !== undefined) return client.in(namespace);
-  const warn = (cause: string): void =>
-    client[WARN_ONCE]({
-      code: 'IMPLICIT_NAMESPACE',
-      message: `${name} is sent to the client's namespace ${client.namespace}, ${cause}`,
-    });
-  if (way === 'command' && foreignSagaEvent.getStore() !== undefined)
-    warn(
-      "although a saga sent it for an event of another namespace; set its option namespace, for example to the event's change.namespace",
-    );
-  else if ('namespace' in Object(options))
-    warn('because its option namespace is undefined; give a name, or omit the option');
-  return client;
+  if (namespace !== undefined)
+    return { client: client.in(namespace), options: omitOption(options, 'namespace') };
+  if ('namespace' in Object(options)) {
+    const reason = `of ${name} is undefined; give a name, or omit the option to use the client's namespace`;
+    throw invalidFieldError('namespace', reason);
+  }
+  if (foreignSagaEvent.getStore() !== undefined) {
+    const reason = `of ${name} is required, because a saga sent it for an event of another namespace; pass the event's change.namespace, or the client's namespace ${client.namespace}`;
+    throw invalidFieldError('namespace', reason);
+  }
+  return { client, options };
 }

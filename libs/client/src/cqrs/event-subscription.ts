@@ -4,7 +4,7 @@ import { retryBackoffMs, type BackoffOptions } from '../call/backoff.js';
 import { systemRandom } from '../client-core.js';
 import { checkArgument, integer, optional } from '../coordination/check-options.js';
 import { copyData } from '../copy.js';
-import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
+import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
 import type { BatchHandler, BatchMessage, FollowedMessage } from './batch-handler.js';
 import type { CheckpointStore } from './checkpoint-store.js';
@@ -169,7 +169,7 @@ export class EventSubscription {
     private readonly ports: EventSubscriptionDependencies,
     private readonly options: EventSubscriptionOptions,
   ) {
-    warnOfUnknownOptions(`subscription ${options.name}`, options, OPTION_NAMES);
+    rejectUnknownOptions(`subscription ${options.name}`, options, OPTION_NAMES);
     checkArgument(
       `subscription ${options.name}`,
       'batchSize',

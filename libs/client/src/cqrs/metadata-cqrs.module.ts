@@ -3,7 +3,7 @@ import { CommandHandler, QueryHandler } from '@nestjs/cqrs';
 import type { KindDeclaration } from '@metad/kinds';
 import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
-import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
+import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
 import { commandsOf, queriesOf, type BusCommandOptions, type BusQueryOptions } from './classes.js';
 import { clientForRequest } from './client-for-request.js';
 import * as commands from './commands.js';
@@ -23,8 +23,8 @@ const handlerBy =
     class Sender {
       constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
-      async execute({ data, options }: BusRequest): Promise<unknown> {
-        const client = clientForRequest(this.client, way, name, options);
+      async execute({ data, options: given }: BusRequest): Promise<unknown> {
+        const { client, options } = clientForRequest(this.client, name, given);
         return way === 'command'
           ? client.command(name, data, options)
           : client.query(name, data, options);
@@ -39,8 +39,8 @@ const createQueryHandler = handlerBy('query', QueryHandler);
 class TransactionHandler {
   constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
-  async execute({ steps, options }: Transaction): Promise<unknown> {
-    const client = clientForRequest(this.client, 'command', 'Transaction', options);
+  async execute({ steps, options: given }: Transaction): Promise<unknown> {
+    const { client, options } = clientForRequest(this.client, 'Transaction', given);
     return client.transaction(steps, options);
   }
 }
@@ -65,7 +65,7 @@ export interface MetadataCqrsOptions {
 export class MetadataCqrsModule {
   static forRoot(options: MetadataCqrsOptions = {}): DynamicModule {
     const known = optionNames<MetadataCqrsOptions>({ kinds: true });
-    warnOfUnknownOptions('MetadataCqrsModule', options, known);
+    rejectUnknownOptions('MetadataCqrsModule', options, known);
     const { kinds = [] } = options;
     const providers = [
       TransactionHandler,

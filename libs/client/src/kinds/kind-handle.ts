@@ -1,7 +1,6 @@
 import { DEFAULT_API_LIMITS, type ReaderWaitReply } from '@metad/contract';
 import { queryNames, type AnyKindDeclaration } from '@metad/kinds';
 import { REVEALED_KIND, toRevealError } from '../call/call.js';
-import { rejectUndefined } from '../call/request-serializer.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
 import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
@@ -25,6 +24,7 @@ import type {
   KindPutData,
   KindRecord,
   KindReply,
+  KindStepOptions,
   KindWatch,
   KindWatchFilter,
 } from './handle-types.js';
@@ -42,8 +42,7 @@ type UpdateRecord = (
 
 /**
  * Typed access to the records of one kind, in the namespace and session of the client whose `kind`
- * method created it. An undefined property in a key, a filter or `expect` is always
- * INVALID_ARGUMENT, whatever the client's option `strict`.
+ * method created it.
  */
 export class KindHandle<K extends AnyKindDeclaration> {
   readonly steps: KindSteps<K>;
@@ -118,11 +117,8 @@ export class KindHandle<K extends AnyKindDeclaration> {
 
   /** Returns one page of a list, with a `cursor` if more records may follow. */
   async page(filter?: KindListFilter<K>, options?: QueryOptions): Promise<KindPage<K>> {
-    return (await this.client.query(
-      this.queries.list,
-      checkFilter(filter),
-      options,
-    )) as KindPage<K>;
+    const params = (filter === undefined ? {} : filter) as Data;
+    return (await this.client.query(this.queries.list, params, options)) as KindPage<K>;
   }
 
   /**
@@ -130,7 +126,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
    * declaration has `keepUnknownFields`, the fields that it lacks are neither sent nor erased.
    */
   async put(data: KindPutData<K>, options?: KindCommandOptions<K>): Promise<KindReply<K>> {
-    return this.send(this.steps.put(data, options), options);
+    return this.send(this.steps.put(data, stepOptionsOf(options)), options);
   }
 
   /** Changes the given fields of an existing record. Null removes a field, and undefined keeps it. */
@@ -138,7 +134,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
     data: KindPatchArgument<K, Data>,
     options?: KindCommandOptions<K>,
   ): Promise<KindReply<K>> {
-    return this.send(this.steps.patch<Data>(data, options), options);
+    return this.send(this.steps.patch<Data>(data, stepOptionsOf(options)), options);
   }
 
   /** Writes the result of `change`, and retries after a conflict. See `MetadClient.update`. */
@@ -156,7 +152,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
     key: KindDeleteKey<K>,
     options?: KindCommandOptions<K> & DeleteOptions,
   ): Promise<KindReply<K>> {
-    return this.send(this.steps.delete(key, options), options);
+    return this.send(this.steps.delete(key, stepOptionsOf(options)), options);
   }
 
   /** Removes a finalizer from a record that is being deleted. The last one deletes the record. */
@@ -165,7 +161,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
     finalizer: KindFinalizer<K>,
     options?: KindCommandOptions<K>,
   ): Promise<KindReply<K>> {
-    return this.send(this.steps.finalize(key, finalizer, options), options);
+    return this.send(this.steps.finalize(key, finalizer, stepOptionsOf(options)), options);
   }
 
   /** Sends any command of the kind, such as a declared command, a claim or a command of its TypeScript rules. */
@@ -174,7 +170,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
     data: KindCommandData<K, Name>,
     options?: KindCommandOptions<K> & DeleteOptions,
   ): Promise<KindReply<K>> {
-    return this.send(this.steps.command(name, data, options), options);
+    return this.send(this.steps.command(name, data, stepOptionsOf(options)), options);
   }
 
   /** Opens a stream of the kind's events. See `MetadClient.watch`. */
@@ -185,7 +181,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
   watch(filter?: KindWatchFilter<K>, options?: WatchOptions): KindWatch<K>;
   watch(filter?: KindWatchFilter<K>, options?: WatchOptions): KindWatch<K> {
     const watch = this.client.watch(
-      { ...checkFilter(filter), kind: this.kind.kind },
+      { ...filter, kind: this.kind.kind } as RecordFilter,
       extendOptions(options, {}, { declaration: this.kind }),
     );
     return watch as unknown as KindWatch<K>;
@@ -193,7 +189,6 @@ export class KindHandle<K extends AnyKindDeclaration> {
 
   /** Returns a local copy of the kind's records. See `MetadClient.cache`. */
   cache(options: KindCacheOptions<K> = {}): RecordCache<KindRecord<K>> {
-    checkFilter(options.filter);
     const declared =
       options.persist === undefined
         ? options
@@ -228,7 +223,7 @@ export interface UnlistedKindHandle<K extends AnyKindDeclaration> extends Omit<
   in(namespace: string): UnlistedKindHandle<K>;
 }
 
-function checkFilter(filter: object = {}): RecordFilter {
-  rejectUndefined({ filter });
-  return filter as RecordFilter;
-}
+/** The other options of a command are not part of its step. */
+const stepOptionsOf = <K extends AnyKindDeclaration>(
+  options: KindStepOptions<K> | undefined,
+): KindStepOptions<K> => (options?.expect === undefined ? {} : { expect: options.expect });

@@ -1,7 +1,9 @@
 import { invalidFieldError } from '@metad/contract';
 import { recordKeyOf, type AnyKindDeclaration } from '@metad/kinds';
 import { rejectUndefined } from '../call/request-serializer.js';
+import { extendOptions } from '../copy.js';
 import type { CheckStep, GetStep, UpdateStep } from '../transaction/transaction-types.js';
+import { checkOptionNames } from '../unknown-options.js';
 import type { BatchEntry } from './any-kind.js';
 import type {
   DeleteOptions,
@@ -51,48 +53,46 @@ export class KindSteps<K extends AnyKindDeclaration> {
     private readonly namespace: string,
   ) {}
 
-  put(data: KindPutData<K>, { expect }: KindStepOptions<K> = {}): BatchEntry {
-    return this.step(
-      findCommand(this.kind, ['put', 'merge'], 'writes a whole record'),
-      data,
-      expect,
-    );
+  put(data: KindPutData<K>, options: KindStepOptions<K> = {}): BatchEntry {
+    const command = findCommand(this.kind, ['put', 'merge'], 'writes a whole record');
+    return this.step(command, data, options);
   }
 
-  patch<Data>(data: KindPatchArgument<K, Data>, { expect }: KindStepOptions<K> = {}): BatchEntry {
+  patch<Data>(data: KindPatchArgument<K, Data>, options: KindStepOptions<K> = {}): BatchEntry {
     const command = findCommand(this.kind, ['patch', 'merge'], 'changes single fields');
     const mayCreate = this.kind.commands[command] === 'merge';
-    return this.step(command, data, mayCreate ? { exists: true, ...expect } : expect);
+    const expect = mayCreate ? { exists: true, ...options.expect } : options.expect;
+    return this.step(command, data, extendOptions(options, { expect }));
   }
 
   delete(
     key: KindDeleteKey<K>,
-    { expect, ifExists }: KindStepOptions<K> & DeleteOptions = {},
+    options: KindStepOptions<K> & DeleteOptions = {},
   ): BatchEntry {
     const command = findCommand(this.kind, ['delete'], 'deletes a record by its key');
-    return this.step(command, toKeyFields(this.kind, key), expect, ifExists);
+    return this.step(command, toKeyFields(this.kind, key), options);
   }
 
   finalize(
     key: KindKey<K>,
     finalizer: KindFinalizer<K>,
-    { expect }: KindStepOptions<K> = {},
+    options: KindStepOptions<K> = {},
   ): BatchEntry {
     const command = findCommand(this.kind, ['finalize'], 'removes a finalizer');
-    return this.step(command, { ...toKeyFields(this.kind, key), finalizer }, expect);
+    return this.step(command, { ...toKeyFields(this.kind, key), finalizer }, options);
   }
 
   command<Name extends KindCommandName<K>>(
     name: Name,
     data: KindCommandData<K, Name>,
-    { expect, ifExists }: KindStepOptions<K> & DeleteOptions = {},
+    options: KindStepOptions<K> & DeleteOptions = {},
   ): BatchEntry {
-    return this.step(name, data, expect, ifExists);
+    return this.step(name, data, options);
   }
 
   /** Returns a step that tests a record without writing it. */
   check(key: KindKey<K>, expect: KindPrecondition<K>): CheckStep {
-    return this.step('check', this.addressOf(key), expect) as CheckStep;
+    return this.step('check', this.addressOf(key), { expect }) as CheckStep;
   }
 
   /** Only for transactions. Reads a record as the earlier steps left it, or null if there is none. */
@@ -115,9 +115,10 @@ export class KindSteps<K extends AnyKindDeclaration> {
   private step(
     command: string,
     data: unknown,
-    expect: object | undefined,
-    ifExists = false,
+    options: { readonly expect?: object | undefined } & DeleteOptions,
   ): BatchEntry {
+    checkOptionNames('step', options);
+    const { expect, ifExists } = options;
     if (expect !== undefined) rejectUndefined({ expect });
     return this.inNamespace({
       command,

@@ -12,13 +12,14 @@ it.each([
   ['OUTCOME_UNKNOWN', 504, { code: 'OUTCOME_UNKNOWN', message: 'Service unavailable' }],
   ['FORBIDDEN', 500, { message: 'Internal server error' }],
   ['UNKNOWN_KIND', 500, { message: 'Internal server error' }],
-] as const)('answers %s with status %d and no details', (code, statusCode, body) => {
+] as const)("with messages: 'all', answers %s with status %d and no details", (code, statusCode, body) => {
   const sent: unknown[] = [];
   const response = {
     status: (status: number) => ({ send: (json: object) => sent.push(status, json) }),
   };
   const host = { getType: () => 'http', switchToHttp: () => ({ getResponse: () => response }) };
-  new MetadExceptionFilter().catch(new MetadError(code, 'the cause', { record: 1 }), host as never);
+  const filter = new MetadExceptionFilter({ messages: 'all' });
+  filter.catch(new MetadError(code, 'the cause', { record: 1 }), host as never);
   expect(sent).toEqual([statusCode, { statusCode, ...body }]);
 });
 
@@ -40,7 +41,7 @@ it('needs no options when Nest creates it or a subclass', async () => {
   module.useLogger(false);
   for (const filter of filters) {
     const reply = await rpcReplyOf(module.get(filter), new MetadError('NOT_FOUND', 'the cause'));
-    expect(reply.message).toBe('the cause');
+    expect(reply).toStrictEqual({ status: 'error', statusCode: 404, code: 'NOT_FOUND' });
   }
 });
 
@@ -52,18 +53,21 @@ it.each([
   expect(() => new MetadExceptionFilter(options as never)).toThrow(problem);
 });
 
-describe("with messages: 'declared'", () => {
-  const filter = new MetadExceptionFilter({ messages: 'declared' });
+describe('by default', () => {
+  const filter = new MetadExceptionFilter();
   const details = { rule: 'check', check: 'even', field: 'size', position: '1:0:7', record: {} };
   const violation = (message: string, more = {}) =>
     new MetadError('RULE_VIOLATED', message, { ...details, ...more });
-  const bare = { statusCode: 422, code: 'RULE_VIOLATED' };
+  const unnamed = { statusCode: 422, code: 'RULE_VIOLATED', rule: 'check' };
+  const bare = { ...unnamed, check: 'even' };
+  const full = violation('free of cell eu-1 is 5', { rule: 'capacity', check: undefined });
 
   it.each([
     ['a declared message', violation('size: is odd'), { ...bare, message: 'is odd' }],
+    ["metad's own message", full, { ...unnamed, rule: 'capacity' }],
     ['a message of an unknown form', violation('plan basic: size: is odd'), bare],
     ["an error that is no command's", violation('size: is odd', { position: undefined }), bare],
-    ['a shortened reply to a retry', violation('it was rejected', { check: undefined }), bare],
+    ['a shortened reply to a retry', violation('it was rejected', { check: undefined }), unnamed],
     ['a server error', new MetadError('NO_LEADER', 'n1'), { statusCode: 503, code: 'NO_LEADER' }],
     [
       'an internal error',
@@ -82,15 +86,14 @@ describe("with messages: 'declared'", () => {
         return [thrown.code, thrown.message, thrown.details];
       }
     };
-    const full = violation('free of cell eu-1 is 5', { rule: 'capacity' });
-    expect(thrownBy(filter, full)).toEqual(['RULE_VIOLATED', 'RULE_VIOLATED', {}]);
-    expect(thrownBy(filter, violation('size: is odd'))).toEqual(['RULE_VIOLATED', 'is odd', {}]);
+    expect(thrownBy(filter, full)).toEqual(['RULE_VIOLATED', 'RULE_VIOLATED', { rule: 'capacity' }]);
+    expect(thrownBy(filter, violation('size: is odd'))).toEqual(['RULE_VIOLATED', 'is odd', { rule: 'check', check: 'even' }]);
     expect(thrownBy(filter, new MetadError('FORBIDDEN', 'the cause'))).toEqual([
       undefined,
       'Internal server error',
       undefined,
     ]);
-    expect(thrownBy(new MetadExceptionFilter(), full)).toEqual([
+    expect(thrownBy(new MetadExceptionFilter({ messages: 'all' }), full)).toEqual([
       full.code,
       full.message,
       full.details,

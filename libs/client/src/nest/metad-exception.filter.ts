@@ -24,7 +24,14 @@ interface HttpResponse {
   status(code: number): { send(body: object): unknown };
 }
 
-interface ErrorReply {
+interface RuleNames {
+  /** The rule that the request has violated, such as `capacity` or `check`. */
+  readonly rule?: string;
+  /** The declared name of the violated check, requirement or condition. */
+  readonly check?: string;
+}
+
+interface ErrorReply extends RuleNames {
   readonly statusCode: number;
   readonly code?: ErrorCode;
   readonly message?: string;
@@ -33,15 +40,16 @@ interface ErrorReply {
 export interface MetadExceptionFilterOptions {
   /**
    * With `declared`, a reply has a message only if the application has declared it, as the `message` of a
-   * check, a requirement or a condition. metad's own messages can describe other records. Default: `all`.
+   * check, a requirement or a condition. `all` also sends metad's own messages, which can describe other
+   * records, and is meant for internal APIs. Default: `declared`.
    */
   readonly messages?: 'all' | 'declared' | undefined;
 }
 
 /**
  * Answers an HTTP request or a microservice's message that failed with a `MetadError` with the
- * error's code and status. The reply omits the error's details, which can contain records, and the
- * message of a server error, which can name brokers and nodes.
+ * error's code, status and rule. The reply omits the error's other details, which can contain records,
+ * and the message of a server error, which can name brokers and nodes.
  */
 export class MetadExceptionFilter implements ExceptionFilter<MetadError> {
   private readonly logger = new Logger(MetadExceptionFilter.name);
@@ -53,7 +61,7 @@ export class MetadExceptionFilter implements ExceptionFilter<MetadError> {
         value === 'all' || value === 'declared' ? null : "must be 'all' or 'declared'",
       ),
     });
-    this.sendsOnlyDeclaredMessages = options.messages === 'declared';
+    this.sendsOnlyDeclaredMessages = options.messages !== 'all';
   }
 
   catch(error: MetadError, host: ArgumentsHost): ReturnType<ExceptionFilter['catch']> {
@@ -82,11 +90,17 @@ Catch(MetadError)(MetadExceptionFilter);
 function replyTo(error: MetadError, sendsOnlyDeclaredMessages: boolean): ErrorReply {
   const { code, status: statusCode } = error;
   if (INTERNAL_ERRORS.has(code)) return { statusCode: 500, message: 'Internal server error' };
-  if (!sendsOnlyDeclaredMessages)
-    return { statusCode, code, message: statusCode < 500 ? error.message : 'Service unavailable' };
-  const message = declaredMessageOf(error);
-  return { statusCode, code, ...(message !== null && { message }) };
+  const ownMessage = statusCode < 500 ? error.message : 'Service unavailable';
+  const message = sendsOnlyDeclaredMessages ? declaredMessageOf(error) : ownMessage;
+  return { statusCode, code, ...ruleNamesOf(error.details), ...(message !== null && { message }) };
 }
 
-const toError = ({ code, message }: ErrorReply): Error =>
-  code === undefined ? new Error(message) : new MetadError(code, message ?? code);
+const ruleNamesOf = ({ rule, check }: RuleNames | MetadError['details']): RuleNames => ({
+  ...(typeof rule === 'string' && { rule }),
+  ...(typeof check === 'string' && { check }),
+});
+
+const toError = ({ code, message, ...reply }: ErrorReply): Error =>
+  code === undefined
+    ? new Error(message)
+    : new MetadError(code, message ?? code, { ...ruleNamesOf(reply) });

@@ -10,6 +10,7 @@ import type { AnyKindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
 import { extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
+import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
 import type { OpenConnectionOptions } from '../wire/open-connection.js';
 import type { WireConnection } from '../wire/wire-connection.js';
 import { METADATA_CLIENT } from './client-token.js';
@@ -35,6 +36,13 @@ export interface MetadataClientAsyncOptions extends MetadataClientGlobalOption {
     ...dependencies: never[]
   ) => MetadataClientOptions | Promise<MetadataClientOptions>;
 }
+
+const ASYNC_OPTION_NAMES = optionNames<MetadataClientAsyncOptions>({
+  imports: true,
+  inject: true,
+  useFactory: true,
+  global: true,
+});
 
 /** Injects the client that `MetadataClientModule` provides. */
 export const InjectMetadataClient = (): ParameterDecorator & PropertyDecorator =>
@@ -67,6 +75,7 @@ export class MetadataClientModule implements OnApplicationShutdown {
   }
 
   static forRootAsync(options: MetadataClientAsyncOptions): DynamicModule {
+    rejectUnknownOptions('MetadataClientModule', options, ASYNC_OPTION_NAMES);
     const { imports = [], inject = [], useFactory, global = true } = options;
     const provider: FactoryProvider<MetadClient> = {
       provide: METADATA_CLIENT,

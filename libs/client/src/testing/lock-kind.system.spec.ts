@@ -9,7 +9,7 @@ const acquire = (owner: string, fence?: number | null, ttlMs = 1_000) =>
 const heldLocks = async () => (await client.query('_ListLocks', {})).items;
 
 beforeEach(async () => {
-  metad = new MemoryMetad({ strictBatches: true, gathered: 'none' });
+  metad = new MemoryMetad({ gathered: 'none' });
   client = await metad.client('acme');
 });
 afterEach(() => metad.close());

@@ -207,8 +207,8 @@ describe('a batch over two tenants that share a partition', () => {
     data: { tenantId, cell: 'eu' },
   }));
 
-  it('succeeds with a warning, which the client reports once', async () => {
-    const single = new MemoryMetad({ partitions: 1, gathered: 'none' });
+  it('succeeds with strictBatches: false and a warning, which the client reports once', async () => {
+    const single = new MemoryMetad({ partitions: 1, gathered: 'none', strictBatches: false });
     const reported: unknown[] = [];
     const client = await single.client({
       namespace: 'prod',
@@ -224,16 +224,16 @@ describe('a batch over two tenants that share a partition', () => {
     await single.close();
   });
 
-  it('succeeds without a warning by default, because every namespace is gathered', async () => {
-    const gathered = new MemoryMetad();
+  it('succeeds without a warning in a gathered namespace with strictBatches: false', async () => {
+    const gathered = new MemoryMetad({ strictBatches: false });
     const reply = await (await gathered.client('prod')).batch(commands);
     expect(reply).toMatchObject({ outcome: 'applied' });
     expect(reply).not.toHaveProperty('warnings');
     await gathered.close();
   });
 
-  it.each(['none', '*'])('is rejected with strictBatches (gathered: %s)', async (gathered) => {
-    const single = new MemoryMetad({ partitions: 1, strictBatches: true, gathered });
+  it.each(['none', '*'])('is rejected by default (gathered: %s)', async (gathered) => {
+    const single = new MemoryMetad({ partitions: 1, gathered });
     const client = await single.client('prod');
     await expect(client.batch(commands)).rejects.toMatchObject({ code: 'CROSS_PARTITION' });
     expect(await client.find('GetTenant', { tenantId: 'a' })).toBeNull();

@@ -16,7 +16,7 @@ import type { ClientOptions } from '../client-options.js';
 import { copyData, extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import { ON_MEMORY_METAD } from '../test-marks.js';
-import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
+import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { applyKind } from './double/apply-kind.js';
 import { MemoryClientClock } from './double/memory-client-clock.js';
@@ -50,11 +50,11 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
   readonly gathered?: string;
   /**
    * If true, a batch whose records have different partition keys is rejected with CROSS_PARTITION,
-   * even if they are in one partition. A batch that passes thus works in every layout. Default false,
-   * as in a real cluster.
+   * even if they are in one partition. A batch that passes thus works in every layout. Default true.
+   * With false, batches are accepted as in a real cluster.
    */
   readonly strictBatches?: boolean;
-  /** The default of the option `strict` for the clients that `client()` creates. */
+  /** Has no effect, like the client's option `strict`. */
   readonly strict?: boolean;
   /** The initial time. Default: the current time. Afterwards only `advance` moves the clock. */
   readonly now?: Date;
@@ -101,16 +101,14 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly service: MemoryConnection = this.broker.connect();
   private readonly partitions: MemoryPartitions;
   private readonly kinds: readonly K[];
-  private readonly strict: boolean;
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
   private readonly backups = new WeakMap<MemoryBackup, SavedLogs | Promise<SavedLogs>>();
 
   constructor(options: MemoryMetadOptions<K> = {}) {
-    warnOfUnknownOptions('MemoryMetad', options, OPTION_NAMES);
-    const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
+    rejectUnknownOptions('MemoryMetad', options, OPTION_NAMES);
+    const { kinds = [], partitions = 8, strictBatches = true, now = new Date() } = options;
     this.kinds = parseKinds(copyData(kinds)) as K[];
-    this.strict = options.strict ?? false;
     this.partitions = new MemoryPartitions(
       this.kinds,
       layoutOf(partitions, options.gathered),
@@ -161,8 +159,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   async client(options: string | ClientOptions<K>): Promise<MetadClient<K>> {
     const { connection, ...wire } = this.wire;
     const given = typeof options === 'string' ? { namespace: options } : options;
-    const defaults = { ...wire, strict: this.strict };
-    const client = await MetadClient.over<K>(connection, extendOptions(given, {}, defaults));
+    const client = await MetadClient.over<K>(connection, extendOptions(given, {}, wire));
     this.clients.push(client);
     return client;
   }

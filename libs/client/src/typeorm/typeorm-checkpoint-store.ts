@@ -3,7 +3,7 @@ import { EntitySchema, type DataSource, type EntityManager, type Repository } fr
 import { checkArgument, integer } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
-import { optionNames, warnOfUnknownOptions } from '../unknown-options.js';
+import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
 import { PostgresTransactions, timeoutMsDefault, timeoutMsMin } from './postgres-transactions.js';
 import { describeBlockers, type Blocker } from './server-sessions.js';
 
@@ -81,7 +81,7 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
     options: TypeOrmCheckpointStoreOptions = {},
   ) {
     const known = optionNames<TypeOrmCheckpointStoreOptions>({ timeoutMs: true });
-    warnOfUnknownOptions('TypeOrmCheckpointStore', options, known);
+    rejectUnknownOptions('TypeOrmCheckpointStore', options, known);
     const { timeoutMs = timeoutMsDefault } = options;
     checkArgument(
       'TypeOrmCheckpointStore',

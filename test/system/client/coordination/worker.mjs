@@ -51,7 +51,6 @@ const client = await MetadClient.connect({
   servers,
   subjectPrefix,
   namespace,
-  strict: true,
   waitForConnection: false,
 });
 const stopping = new AbortController();

@@ -132,7 +132,7 @@ async function simulate(seed, plantBug = (body) => body) {
   // The requests that are still in a stalled node arrive late.
   await nodes.clock.advance(60_000);
 
-  const model = new MemoryMetad({ kinds: [NOTE], gathered: 'none' });
+  const model = new MemoryMetad({ kinds: [NOTE], gathered: 'none', strictBatches: false });
   const [sequential, reader] = [await model.client('prod'), await nodes.metad.client('prod')];
   const [actual, expected] = [{}, {}];
   const uncertain = new Set();

@@ -50,7 +50,7 @@ export async function clientWay(
 
 /** Calls the in-memory test double for applications instead of a real service. */
 export async function memoryWay(kinds: readonly Body[] = []): Promise<Way> {
-  const memory = new MemoryMetad({ kinds, gathered: 'none' });
+  const memory = new MemoryMetad({ kinds, gathered: 'none', strictBatches: false });
   const way = through('the double in memory', await memory.client('prod'));
   return { ...way, advance: (ms) => memory.advance(ms) };
 }

@@ -73,7 +73,10 @@ export async function decideCommand(
   );
   const warnings = partitions.map.isGathered(namespace) ? undefined : checked.warnings;
   const spansKeys = checked.warnings?.find(({ code }) => code === 'BATCH_SPANS_PARTITION_KEYS');
-  if (strictBatches && spansKeys) throw new MetadError('CROSS_PARTITION', spansKeys.message);
+  if (strictBatches && spansKeys) {
+    const message = `${spansKeys.message}; if your cluster gathers this namespace, you can instead give MemoryMetad strictBatches: false`;
+    throw new MetadError('CROSS_PARTITION', message);
+  }
   const partition = asPartitionId(checked.partition);
   const scope = { incarnation: partitions.incarnation, partition };
   const { parts } = checked;

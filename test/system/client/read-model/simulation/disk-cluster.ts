@@ -28,7 +28,7 @@ export class DiskCluster {
 
   constructor(layout: Layout = 'gathered') {
     const gathered = layout === 'spread' ? 'none' : 'prod';
-    this.memory = new MemoryMetad({ kinds: [diskKind(), noteKind], partitions: 3, gathered });
+    this.memory = new MemoryMetad({ kinds: [diskKind(), noteKind], partitions: 3, gathered, strictBatches: false });
     this.oracle = new CommandOracle(this.memory);
   }
 
