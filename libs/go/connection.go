@@ -42,7 +42,7 @@ func mayBeRejectedLogin(err error) bool {
 // its connection is closed.
 //
 // An announced broker may have a certificate for its own address. A certificate for localhost at another
-// address is logged, or refused if NATS_TLS_STRICT_HOST is on. For both, a tls.Config of the program must
+// address is refused, unless NATS_TLS_STRICT_HOST is off. For both, a tls.Config of the program must
 // precede this option.
 //
 // A ws:// URL connects without TLS, unless an option such as nats.Secure asks for it. If you apply this

@@ -3,7 +3,6 @@ package metad
 import (
 	"crypto/tls"
 	"fmt"
-	"log"
 	"net"
 	"net/url"
 	"os"
@@ -33,7 +32,6 @@ type identityCheck struct {
 	address string
 	// serverName is the value that this check has last put into config.
 	serverName string
-	hasWarned  bool
 }
 
 // installIdentityCheck adds the check to the options of a connection that may use TLS.
@@ -42,7 +40,7 @@ func installIdentityCheck(o *nats.Options) (*identityCheck, error) {
 	if strict != "" && strict != "on" && strict != "off" {
 		return nil, fmt.Errorf("%w: NATS_TLS_STRICT_HOST must be on or off", ErrInvalidArgument)
 	}
-	check := &identityCheck{isStrict: strict == "on", failures: map[string]int{}}
+	check := &identityCheck{isStrict: strict != "off", failures: map[string]int{}}
 	// nats.go uses TLS for a WebSocket whenever the options have a TLS configuration, even with ws://.
 	if !isPlainWebsocket(o) {
 		check.install(o)
@@ -135,15 +133,9 @@ func (c *identityCheck) verify(state tls.ConnectionState) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	host, _, _ := net.SplitHostPort(c.address)
-	if state.ServerName == "localhost" && isOtherAddress(host) && state.PeerCertificates[0].VerifyHostname(host) != nil {
-		problem := fmt.Sprintf("metad: the broker at %s has a certificate for localhost and not for its own address", host)
-		if c.isStrict {
-			return fmt.Errorf("%s, which is refused under NATS_TLS_STRICT_HOST", problem)
-		}
-		if !c.hasWarned {
-			c.hasWarned = true
-			log.Printf("%s; it is still accepted, but replace it and set NATS_TLS_STRICT_HOST=on", problem)
-		}
+	if c.isStrict && state.ServerName == "localhost" && isOtherAddress(host) && state.PeerCertificates[0].VerifyHostname(host) != nil {
+		return fmt.Errorf("metad: the broker at %s has a certificate for localhost and not for its own address, so it is refused; "+
+			"replace the certificate, or set NATS_TLS_STRICT_HOST=off to accept it", host)
 	}
 	if c.failures[c.address] > 0 {
 		c.failures[c.address]--

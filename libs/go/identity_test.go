@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"log"
 	"math/big"
 	"net"
 	"os"
@@ -84,7 +83,7 @@ func (b tlsBroker) count(text string) int {
 	return bytes.Count(lines, []byte(text))
 }
 
-// These tests set the environment and the logger, so they do not run in parallel.
+// These tests set the environment, so they do not run in parallel.
 func TestCertificateOfAnAnnouncedBroker(t *testing.T) {
 	// With ws://, it is the option RootCAs, after ConnectOptions, that turns TLS on.
 	for _, scheme := range []string{"tls", "wss", "ws"} {
@@ -96,18 +95,14 @@ func testCertificateOfAnAnnouncedBroker(t *testing.T, scheme string) {
 	for _, c := range []struct {
 		certifiedName, strict string
 		isAccepted            bool
-		warnings              int
 	}{
-		{"127.0.0.2", "on", true, 0},
-		{"127.0.0.3", "", false, 0},
-		{"localhost", "", true, 1},
-		{"localhost", "on", false, 0},
+		{"127.0.0.2", "", true},
+		{"127.0.0.3", "off", false},
+		{"localhost", "off", true},
+		{"localhost", "", false},
 	} {
 		t.Run(c.certifiedName+" "+c.strict, func(t *testing.T) {
 			t.Setenv("NATS_TLS_STRICT_HOST", c.strict)
-			var logged bytes.Buffer
-			log.SetOutput(&logged)
-			defer log.SetOutput(os.Stderr)
 			first := startTLSBroker(t, "127.0.0.1", "localhost", "")
 			second := startTLSBroker(t, "127.0.0.2", c.certifiedName, first.route)
 			port := first.websocketPort
@@ -130,8 +125,6 @@ func testCertificateOfAnAnnouncedBroker(t *testing.T, scheme string) {
 				return isLoggedIn() || second.count("TLS handshake error") >= 5
 			})
 			equal(t, isLoggedIn(), c.isAccepted)
-			conn.Close()
-			equal(t, strings.Count(logged.String(), "still accepted"), c.warnings)
 		})
 	}
 }

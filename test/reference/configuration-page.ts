@@ -100,7 +100,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   NATS_TLS_STRICT_HOST: {
     meaning:
-      "`on` refuses a broker's [certificate for `localhost`](broker.md#tls) at another address.",
+      "`off` accepts a broker's [certificate for `localhost`](broker.md#tls) at another address.",
   },
   METAD_BUCKET_NATS_URL: {
     meaning:

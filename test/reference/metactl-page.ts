@@ -38,7 +38,7 @@ const ENVIRONMENT = [
   ],
   [
     '`NATS_TLS_STRICT_HOST`',
-    "`on` refuses a broker's [certificate for `localhost`](broker.md#tls) at another address. The field `tls_strict_host` of a context has the same effect.",
+    "`off` accepts a broker's [certificate for `localhost`](broker.md#tls) at another address. So does `tls_strict_host: false` in a context. An explicit `on` or `true` overrides the other setting.",
   ],
   [
     '`NATS_INBOX_PREFIX`',

@@ -115,9 +115,7 @@ export class ClientCore {
         for (const listener of this.denialListeners) listener(subject);
       },
     });
-    this.requestSerializer = new RequestSerializer(
-      (command) => this.points.kindOfCommand(command),
-    );
+    this.requestSerializer = new RequestSerializer((command) => this.points.kindOfCommand(command));
     this.caller = this.newCaller(options);
     this.watchWindows = new SendWindows(this.clock);
     this.defaultRouting = options.routing ?? this.routingOfBrokerRole();

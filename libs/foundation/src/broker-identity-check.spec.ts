@@ -8,7 +8,7 @@ const announced = (peer: object) => ({ ...peer, isAnnounced: true });
 
 /** The verdicts without and with `isStrict`. */
 const VALID = ['accepted', 'accepted'];
-const DOUBTFUL = ['warned', 'refused'];
+const DOUBTFUL = ['accepted', 'refused'];
 const INVALID = ['refused', 'refused'];
 
 it.each([
@@ -34,14 +34,12 @@ it.each([
   [announced(byName('localhost', '10.0.0.4')), 'DNS:localhost', DOUBTFUL],
 ])('judges %j with a certificate for %s', (peer, subjectaltname, expected) => {
   const verdicts = [false, true].map((isStrict) => {
-    let verdict = 'accepted';
     const check = new BrokerIdentityCheck({
       servers: ['10.0.0.1:4222', '10.0.0.3', '127.0.0.1', 'nats-2:4222'],
       checkName: checkServerIdentity,
       isStrict,
-      warn: () => (verdict = 'warned'),
     });
-    return check.verify(peer, { subject: {}, subjectaltname }) ? 'refused' : verdict;
+    return check.verify(peer, { subject: {}, subjectaltname }) ? 'refused' : 'accepted';
   });
   expect(verdicts).toEqual(expected);
 });

@@ -23,9 +23,8 @@ export interface BrokerIdentityOptions {
   readonly servers: readonly string[];
   /** Node's `checkServerIdentity`. */
   checkName(name: string, certificate: object): Error | undefined;
-  /** True to refuse a certificate for localhost at another address, which otherwise warns. */
+  /** True to refuse a certificate for localhost at another address. */
   readonly isStrict: boolean;
-  warn(message: string): void;
 }
 
 const LOCAL_NAMES: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '::1']);
@@ -36,7 +35,6 @@ export const isIpAddress = (host: string): boolean => /^[\d.]+$|:/.test(host);
 
 export class BrokerIdentityCheck {
   private readonly configuredHosts: readonly string[];
-  private hasWarned = false;
 
   constructor(private readonly options: BrokerIdentityOptions) {
     this.configuredHosts = options.servers.flatMap((server) => {
@@ -55,16 +53,10 @@ export class BrokerIdentityCheck {
     const errors = names.map((name) => this.options.checkName(name, certificate));
     const matches = names.filter((_name, at) => errors[at] === undefined);
     if (matches.length === 0) return errors[0];
-    if (!matches.every(isLocal) || isLocal(peer.address)) return undefined;
-    const problem = `the broker at ${peer.address} has a certificate for localhost and not for its own address`;
-    if (this.isStrict) return new Error(`${problem}, which is refused under NATS_TLS_STRICT_HOST`);
-    if (!this.hasWarned) {
-      this.hasWarned = true;
-      this.options.warn(
-        `${problem}; it is still accepted, but replace it and set NATS_TLS_STRICT_HOST=on`,
-      );
-    }
-    return undefined;
+    if (!this.isStrict || !matches.every(isLocal) || isLocal(peer.address)) return undefined;
+    return new Error(
+      `the broker at ${peer.address} has a certificate for localhost and not for its own address, so it is refused; replace the certificate, or set NATS_TLS_STRICT_HOST=off to accept it`,
+    );
   }
 
   /**

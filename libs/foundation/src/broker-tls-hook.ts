@@ -69,7 +69,8 @@ export async function openWithRequiredTls<Connection extends BrokerConnection>(
   const problem = 'ignores the option checkServerIdentity';
   if (check.isStrict) {
     await connection.close();
-    throw new Error(describeUnknownVersion(problem, 'NATS_TLS_STRICT_HOST cannot be enforced'));
+    const effect = 'NATS_TLS_STRICT_HOST cannot be enforced, and must be off to connect';
+    throw new Error(describeUnknownVersion(problem, effect));
   }
   warn(describeUnknownVersion(problem, 'its own rules for certificates apply'));
   return connection;

@@ -97,7 +97,7 @@ export const environmentSchema = z.object({
   NATS_TLS_CERT: optional,
   NATS_TLS_KEY: optional,
   NATS_TLS_HANDSHAKE_FIRST: onOrOff.default('off'),
-  NATS_TLS_STRICT_HOST: onOrOff.default('off'),
+  NATS_TLS_STRICT_HOST: onOrOff.default('on'),
   METAD_BUCKET_NATS_URL: brokerUrls.optional(),
   METAD_BUCKET_NATS_CREDS: optional,
   METAD_BUCKET_DOMAIN: token.optional(),

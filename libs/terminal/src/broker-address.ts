@@ -41,8 +41,8 @@ export interface BrokerAddress {
   readonly tlsKey?: string;
   /** True if the broker expects the TLS handshake before its greeting (`handshake_first`). */
   readonly tlsFirst?: boolean;
-  /** True to refuse a certificate for localhost at another address. */
-  readonly tlsStrictHost?: boolean;
+  /** True to accept a certificate for localhost at another address. */
+  readonly acceptsLocalhostCertificate?: boolean;
   /** True if the login has only the broker role of a service. */
   readonly isService?: boolean;
   /** True if the address comes from a node's settings, so that the login is probably the node's. */
@@ -76,8 +76,8 @@ export const brokerAddressFromEnv = (urls: string, env: NodeJS.ProcessEnv): Brok
     tlsCa: env['NATS_TLS_CA'],
     tlsCert: env['NATS_TLS_CERT'],
     tlsKey: env['NATS_TLS_KEY'],
-    tlsFirst: isOn(env, 'NATS_TLS_HANDSHAKE_FIRST'),
-    tlsStrictHost: isOn(env, 'NATS_TLS_STRICT_HOST'),
+    tlsFirst: readSwitch(env, 'NATS_TLS_HANDSHAKE_FIRST'),
+    acceptsLocalhostCertificate: readSwitch(env, 'NATS_TLS_STRICT_HOST') === false,
     inboxPrefix: env['NATS_INBOX_PREFIX'],
     isService: isServiceRole('METAD_BROKER_ROLE', env['METAD_BROKER_ROLE']),
     isOfNode: Boolean(env['METAD_NODE']),
@@ -89,8 +89,10 @@ export function isServiceRole(setting: string, role = ''): boolean {
   return role === 'service';
 }
 
-export function isOn(env: NodeJS.ProcessEnv, variable: string): boolean {
-  const value = env[variable] || 'off';
+/** Returns true for `on`, false for `off`, and undefined if the variable is not set. */
+export function readSwitch(env: NodeJS.ProcessEnv, variable: string): boolean | undefined {
+  const value = env[variable];
+  if (!value) return undefined;
   if (value !== 'on' && value !== 'off') throw new UsageError(`${variable} must be on or off`);
   return value === 'on';
 }
@@ -102,7 +104,7 @@ export function isOn(env: NodeJS.ProcessEnv, variable: string): boolean {
 export async function connectBroker(address: BrokerAddress, name: string): Promise<NatsConnection> {
   const unusable = describeUnusableBrokerUrl(address.servers);
   if (unusable !== null) throw new CannotConnect(unusable);
-  const { tlsCa, tlsCert, tlsKey, tlsFirst = false, tlsStrictHost: isStrict = false } = address;
+  const { tlsCa, tlsCert, tlsKey, tlsFirst = false } = address;
   const isTlsRequired =
     requiresTls(address.servers) || tlsCa !== undefined || tlsCert !== undefined || tlsFirst;
   const { servers } = parseBrokerServersAndCredentials(address.servers);
@@ -112,8 +114,7 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
     identityCheck: new BrokerIdentityCheck({
       servers,
       checkName: checkServerIdentity,
-      isStrict,
-      warn,
+      isStrict: address.acceptsLocalhostCertificate !== true,
     }),
     warnOfLibrary: warn,
     name,

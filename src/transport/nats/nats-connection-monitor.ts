@@ -132,7 +132,7 @@ export function connectionOptions(
     requiresTls(urls) || tls.ca !== null || tls.cert !== null || tls.handshakeFirst;
   const { servers } = parseBrokerServersAndCredentials(urls);
   const warn = (message: string): void => logger.warn(message);
-  const identity = { servers, checkName: checkServerIdentity, isStrict: tls.strictHost, warn };
+  const identity = { servers, checkName: checkServerIdentity, isStrict: tls.strictHost };
   const options: BrokerConnectionOptions = {
     servers,
     identityCheck: new BrokerIdentityCheck(identity),

@@ -93,7 +93,10 @@ beforeAll(async () => {
       return action();
     }
   }
-  @Module({ controllers: [Orders], providers: [{ provide: APP_FILTER, useClass: MetadExceptionFilter }] })
+  @Module({
+    controllers: [Orders],
+    providers: [{ provide: APP_FILTER, useClass: MetadExceptionFilter }],
+  })
   class Shop {}
   app = await NestFactory.create(Shop, { logger: false, abortOnError: false });
   await app.listen(0, '127.0.0.1');
@@ -114,81 +117,81 @@ async function replyTo(send: () => Promise<unknown>) {
 
 const violation = (rule: string, message: string | undefined) => ({
   status: 422,
-  body: { statusCode: 422, code: 'RULE_VIOLATED', rule, check: rule === 'check' ? expect.any(String) : undefined, message },
+  body: {
+    statusCode: 422,
+    code: 'RULE_VIOLATED',
+    rule,
+    check: rule === 'check' ? expect.any(String) : undefined,
+    message,
+  },
   rule,
 });
 
-describe.each(['MemoryMetad', 'a real node'])(
-  'the filter on %s',
-  (on) => {
-    let server;
-    let client;
+describe.each(['MemoryMetad', 'a real node'])('the filter on %s', (on) => {
+  let server;
+  let client;
 
-    beforeAll(async () => {
-      if (on === 'MemoryMetad') {
-        server = new MemoryMetad({ kinds, gathered: 'prod', strictBatches: false });
-        client = await server.client('prod');
-      } else {
-        server = await TestCluster.start({
-          partitions: 4,
-          env: { METAD_GATHERED_NAMESPACES: 'prod' },
-        });
-        ({ client } = server);
-        for (const written of kinds) await client.admin('kind.apply', { written });
-        await server.settled();
-      }
-      await client.command('PutCell', { cell: 'eu-1', slots: 5 });
-      await client.command('PutCell', { cell: 'eu: closed', slots: 5, open: false });
-      await client.command('PutCell', { cell: 'large', slots: 500 });
-      for (const one of [client, client.in('spread')]) await one.command('PutPlan', plan({}).data);
-    });
-    afterAll(() => server.close());
+  beforeAll(async () => {
+    if (on === 'MemoryMetad') {
+      server = new MemoryMetad({ kinds, gathered: 'prod', strictBatches: false });
+      client = await server.client('prod');
+    } else {
+      server = await TestCluster.start({
+        partitions: 4,
+        env: { METAD_GATHERED_NAMESPACES: 'prod' },
+      });
+      ({ client } = server);
+      for (const written of kinds) await client.admin('kind.apply', { written });
+      await server.settled();
+    }
+    await client.command('PutCell', { cell: 'eu-1', slots: 5 });
+    await client.command('PutCell', { cell: 'eu: closed', slots: 5, open: false });
+    await client.command('PutCell', { cell: 'large', slots: 500 });
+    for (const one of [client, client.in('spread')]) await one.command('PutPlan', plan({}).data);
+  });
+  afterAll(() => server.close());
 
-    const others = ['a', 'b', 'c', 'd', 'e'].map((name) => plan({ name }));
+  const others = ['a', 'b', 'c', 'd', 'e'].map((name) => plan({ name }));
 
-    it.each([...PLAN_CASES, ...STAY_CASES])(
-      'answers %s',
-      async (_name, rejected, rule, message) => {
-        const { command, data } = rejected;
-        for (const send of [
-          () => client.command(command, data),
-          () => client.command(command, data, { dryRun: true }),
-          () => client.batch([...others, rejected]),
-          () => client.transaction([...others, rejected]),
-        ])
-          expect(await replyTo(send)).toEqual(violation(rule, message));
-      },
-    );
-
-    it.each(PLAN_CASES)('answers %s across partitions', async (_name, rejected, rule, message) => {
-      const send = () => client.in('spread').transaction([...others, rejected]);
+  it.each([...PLAN_CASES, ...STAY_CASES])('answers %s', async (_name, rejected, rule, message) => {
+    const { command, data } = rejected;
+    for (const send of [
+      () => client.command(command, data),
+      () => client.command(command, data, { dryRun: true }),
+      () => client.batch([...others, rejected]),
+      () => client.transaction([...others, rejected]),
+    ])
       expect(await replyTo(send)).toEqual(violation(rule, message));
-    });
+  });
 
-    it('answers a condition on a target that a later step creates', async () => {
-      const steps = [stay('new'), step('PutCell', { cell: 'new', slots: 1, open: false })];
-      expect(await replyTo(() => client.batch(steps))).toEqual(
-        violation('check', 'the cell takes no new tenants'),
-      );
-    });
+  it.each(PLAN_CASES)('answers %s across partitions', async (_name, rejected, rule, message) => {
+    const send = () => client.in('spread').transaction([...others, rejected]);
+    expect(await replyTo(send)).toEqual(violation(rule, message));
+  });
 
-    it('answers a repeated command like the first', async () => {
-      const commandId = randomUUID();
-      const send = () => client.command('GrowPlan', grow(0).data, { commandId });
-      for (const _ of [1, 2])
-        expect(await replyTo(send)).toEqual(violation('check', 'a plan must grow'));
-    });
+  it('answers a condition on a target that a later step creates', async () => {
+    const steps = [stay('new'), step('PutCell', { cell: 'new', slots: 1, open: false })];
+    expect(await replyTo(() => client.batch(steps))).toEqual(
+      violation('check', 'the cell takes no new tenants'),
+    );
+  });
 
-    it.each([
-      ['NOT_FOUND', 404, () => client.query('GetCell', { cell: 'none' })],
-      ['INVALID_ARGUMENT', 400, () => client.command('PutCell', { cell: 'eu-2', slots: -1 })],
-      [
-        'VERSION_CONFLICT',
-        409,
-        () => client.command('PutPlan', plan({}).data, { expect: { version: 7 } }),
-      ],
-    ])('answers %s with the code alone', async (code, statusCode, send) => {
-      expect((await replyTo(send)).body).toEqual({ statusCode, code });
-    });
-  },
-);
+  it('answers a repeated command like the first', async () => {
+    const commandId = randomUUID();
+    const send = () => client.command('GrowPlan', grow(0).data, { commandId });
+    for (const _ of [1, 2])
+      expect(await replyTo(send)).toEqual(violation('check', 'a plan must grow'));
+  });
+
+  it.each([
+    ['NOT_FOUND', 404, () => client.query('GetCell', { cell: 'none' })],
+    ['INVALID_ARGUMENT', 400, () => client.command('PutCell', { cell: 'eu-2', slots: -1 })],
+    [
+      'VERSION_CONFLICT',
+      409,
+      () => client.command('PutPlan', plan({}).data, { expect: { version: 7 } }),
+    ],
+  ])('answers %s with the code alone', async (code, statusCode, send) => {
+    expect((await replyTo(send)).body).toEqual({ statusCode, code });
+  });
+});

@@ -134,7 +134,8 @@ function expectNamesOfRules(root: string): void {
   const reply = /\{"statusCode":422,"code":"RULE_VIOLATED"(?:,"message":"(.*)")?\}/g;
   const withNames = (_reply: string, message = 'would lower it by'): string => {
     const check = CHECKS_BY_MESSAGE[message];
-    const [, rule] = Object.entries(RULES_BY_MESSAGE).find(([text]) => message.includes(text)) ?? [];
+    const [, rule] =
+      Object.entries(RULES_BY_MESSAGE).find(([text]) => message.includes(text)) ?? [];
     const names = check === undefined ? { rule } : { rule: 'check', check, message };
     return JSON.stringify({ statusCode: 422, code: 'RULE_VIOLATED', ...names });
   };
@@ -142,7 +143,10 @@ function expectNamesOfRules(root: string): void {
   for (const path of paths.filter((one) => one.endsWith('.md'))) {
     const text = readFileSync(join(root, path), 'utf8')
       .replace(reply, withNames)
-      .replace("code: 'RULE_VIOLATED' });\n  await http", "code: 'RULE_VIOLATED', rule: 'capacity' });\n  await http");
+      .replace(
+        "code: 'RULE_VIOLATED' });\n  await http",
+        "code: 'RULE_VIOLATED', rule: 'capacity' });\n  await http",
+      );
     writeFileSync(join(root, path), text);
   }
 }

@@ -34,10 +34,9 @@ import { testPort } from '../../fixtures/ports.js';
 import { makeCertificates } from '../../fixtures/secured/broker-accounts.js';
 
 const LOCALHOST = 'DNS:localhost,IP:127.0.0.1';
-const STRICT = { NATS_TLS_STRICT_HOST: 'on' };
+const DEFAULTS = {};
 const LENIENT = { NATS_TLS_STRICT_HOST: 'off' };
-const WARNING = /broker at 127\.0\.0\.2 has a certificate for localhost.*NATS_TLS_STRICT_HOST/;
-const REFUSAL = /broker at 127\.0\.0\.2 has a certificate for localhost.*refused/;
+const REFUSAL = /broker at 127\.0\.0\.2 has a certificate for localhost.*NATS_TLS_STRICT_HOST=off/;
 
 let folder: string;
 let certificates: ReturnType<typeof makeCertificates>;
@@ -110,8 +109,8 @@ function interceptHandshakes(change = (_options): unknown => undefined) {
 const asClientWithoutTlsOptions: Connect = (url, env, warn) =>
   asClient(url, env, warn, { nats: { noRandomize: true } });
 
-const asClientOfUnknownLibrary: Connect = (servers, env, warn) => {
-  const options = { servers, nats: { noRandomize: true }, tlsStrictHost: env === STRICT };
+const asClientOfUnknownLibrary: Connect = (servers, _env, warn) => {
+  const options = { servers, nats: { noRandomize: true } };
   return openBrokerConnection(
     async (given) => hidePrivateParts(await clientNatsLibrary().connect(given)),
     natsOptionsOf(options, ({ code, message }) => warn(`${code}: ${message}`)),
@@ -169,7 +168,7 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
       'accepts the own address of a broker that %s announces',
       async (host) => {
         const [first, second] = await startPair('DNS:localhost', 'IP:127.0.0.2');
-        const warnings = await stayConnected(connect, first.url(host), STRICT);
+        const warnings = await stayConnected(connect, first.url(host), DEFAULTS);
         await first.server.stop();
         await eventually('it logs in at the second broker', () => second.logins() > 0);
         expect(warnings).toEqual([]);
@@ -177,8 +176,8 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
     );
 
     it.each([
-      ['localhost, if it is strict', LOCALHOST, STRICT],
-      ['a third address', 'IP:127.0.0.3', {}],
+      ['localhost', LOCALHOST, DEFAULTS],
+      ['a third address', 'IP:127.0.0.3', LENIENT],
     ])('sends no login to an announced broker with a certificate for %s', async (_, names, env) => {
       const [first, second] = await startPair(LOCALHOST, names);
       await stayConnected(connect, first.url(), env);
@@ -188,13 +187,13 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
       expect(second.logins()).toBe(0);
     });
 
-    it('warns once of a certificate for localhost at another address', async () => {
+    it('accepts a certificate for localhost at another address if the check is off', async () => {
       const broker = await startBroker('127.0.0.2', LOCALHOST);
-      const warnings = await stayConnected(connect, broker.url());
+      const warnings = await stayConnected(connect, broker.url(), LENIENT);
       const before = broker.logins();
       await broker.server.restart(0);
       await eventually('it logs in again', () => broker.logins() > before);
-      expect(warnings).toEqual([expect.stringMatching(WARNING)]);
+      expect(warnings).toEqual([]);
     });
   });
 
@@ -229,19 +228,20 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
       expect(warnings).toEqual([]);
     });
 
-    it('moves to an announced broker that shares the certificate', async () => {
+    it('moves to an announced broker that shares the certificate, if the check is off', async () => {
       const [first, second] = await startPair(LOCALHOST, LOCALHOST);
-      await stayConnected(asClientWithoutTlsOptions, first.url('127.0.0.1', 'nats'));
+      await stayConnected(asClientWithoutTlsOptions, first.url('127.0.0.1', 'nats'), LENIENT);
       await first.server.stop();
       await eventually('it logs in at the second broker', () => second.logins() > 0);
     });
 
-    it('moves on to a broker without TLS', async () => {
+    it('moves on to a broker without TLS, if the check is off', async () => {
       const secure = await startBroker('127.0.0.1', LOCALHOST);
       const plain = await startPlainBroker();
       await stayConnected(
         asClientWithoutTlsOptions,
         `${secure.url('127.0.0.1', 'nats')},${plain.url}`,
+        LENIENT,
       );
       expect(secure.logins()).toBe(1);
       await secure.server.stop();
@@ -265,12 +265,12 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
       const first = await startBroker('127.0.0.1', LOCALHOST);
       const second = await startBroker('127.0.0.2', LOCALHOST);
       const urls = [first.url('127.0.0.1', scheme), second.url('127.0.0.2', scheme)];
-      const warnings = await stayConnected(connect, urls.join(), STRICT);
+      const warnings = await stayConnected(connect, urls.join(), DEFAULTS);
       expect(warnings).toContainEqual(expect.stringMatching(/^UNKNOWN_LIBRARY_VERSION: .*certif/));
       await first.server.stop();
       await eventually('it retries', () => second.attempts() > 2 || second.logins() > 0);
       expect(second.logins()).toBe(0);
-      await expect(stayConnected(connect, urls[1], STRICT)).rejects.toThrow(REFUSAL);
+      await expect(stayConnected(connect, urls[1], DEFAULTS)).rejects.toThrow(REFUSAL);
     });
 
     it('refuses a doubtful certificate if the handshake has no address', async () => {
@@ -279,7 +279,7 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
         options.checkServerIdentity = (_host, certificate) => check('localhost', certificate);
       });
       const broker = await startBroker('127.0.0.2', LOCALHOST);
-      await expect(stayConnected(asClient, broker.url(), STRICT)).rejects.toThrow(
+      await expect(stayConnected(asClient, broker.url(), DEFAULTS)).rejects.toThrow(
         /unknown address.*refused/,
       );
       expect(broker.logins()).toBe(0);
@@ -288,10 +288,10 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
       );
     });
 
-    it('warns, or fails if it is strict, when its check is not called', async () => {
+    it('fails, or warns if the check is off, when its check is not called', async () => {
       interceptHandshakes((options) => Object.assign(options, { checkServerIdentity }));
       const url = (await startBroker('127.0.0.1', LOCALHOST)).url();
-      await expect(stayConnected(asClient, url, STRICT)).rejects.toThrow('cannot be enforced');
+      await expect(stayConnected(asClient, url, DEFAULTS)).rejects.toThrow('cannot be enforced');
       expect(await stayConnected(asClient, url, LENIENT)).toEqual([
         expect.stringContaining('ignores the option checkServerIdentity'),
       ]);
@@ -301,25 +301,25 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
   it('lets the option of the client override the variable', async () => {
     const broker = await startBroker('127.0.0.2', LOCALHOST);
     const connect = (env, options = {}) => asClient(broker.url(), env, () => undefined, options);
-    await expect(connect(STRICT)).rejects.toThrow(REFUSAL);
-    await expect(connect({}, { tlsStrictHost: true })).rejects.toThrow(REFUSAL);
+    await expect(connect(DEFAULTS)).rejects.toThrow(REFUSAL);
+    await expect(connect(LENIENT, { tlsStrictHost: true })).rejects.toThrow(REFUSAL);
     await expect(connect({ NATS_TLS_STRICT_HOST: 'yes' })).rejects.toThrow('must be on or off');
     expect(broker.logins()).toBe(0);
-    await (await connect(STRICT, { tlsStrictHost: false })).close();
+    await (await connect({ NATS_TLS_STRICT_HOST: 'on' }, { tlsStrictHost: false })).close();
   });
 
-  it('makes a strict node say why it waits', async () => {
+  it('makes a node say why it waits', async () => {
     const broker = await startBroker('127.0.0.2', LOCALHOST);
-    const env = { NATS_URL: broker.url(), NATS_TLS_CA: certificates.ca, ...STRICT };
+    const env = { NATS_URL: broker.url(), NATS_TLS_CA: certificates.ca };
     const node = new TestNode(mkdtempSync(join(folder, 'node-')), env);
     cleanups.push(() => (node.signal('SIGKILL'), node.exited()));
     await node.says(REFUSAL);
     expect(broker.logins()).toBe(0);
   });
 
-  it('is strict for a context with tls_strict_host', async () => {
+  it('is strict for a context', async () => {
     const broker = await startBroker('127.0.0.2', LOCALHOST);
-    const context = { url: broker.url(), ca: certificates.ca, tls_strict_host: true };
+    const context = { url: broker.url(), ca: certificates.ca };
     mkdirSync(join(folder, 'nats/context'), { recursive: true });
     writeFileSync(join(folder, 'nats/context/prod.json'), JSON.stringify(context));
     const args = ['node', 'list', '--context', 'prod'];
@@ -328,17 +328,17 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
     expect(broker.logins()).toBe(0);
   });
 
-  it('also warns and refuses if only the broker demands TLS', async () => {
+  it('also refuses if only the broker demands TLS', async () => {
     const url = (await startBroker('127.0.0.2', LOCALHOST)).url('127.0.0.2', 'nats');
     const run = (env = {}) =>
       startMetactl(url, ['node', 'list'], { NODE_EXTRA_CA_CERTS: certificates.ca, ...env }).ended;
-    expect((await run()).err).toMatch(WARNING);
-    expect((await run(STRICT)).err).toMatch(REFUSAL);
+    expect((await run()).err).toMatch(REFUSAL);
+    expect((await run(LENIENT)).err).not.toMatch(REFUSAL);
   });
 
   it('does not demand TLS because it is strict', async () => {
     const server = await startPlainBroker();
-    const connection = await connectBroker(brokerAddressFromEnv(server.url, STRICT), 'test');
+    const connection = await connectBroker(brokerAddressFromEnv(server.url, DEFAULTS), 'test');
     expect(connection.isClosed()).toBe(false);
     await connection.close();
   });

@@ -2,7 +2,14 @@ import 'reflect-metadata';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { CommandBus, CqrsModule, ofType, QueryBus, Saga, UnhandledExceptionBus } from '@nestjs/cqrs';
+import {
+  CommandBus,
+  CqrsModule,
+  ofType,
+  QueryBus,
+  Saga,
+  UnhandledExceptionBus,
+} from '@nestjs/cqrs';
 import { mergeMap } from 'rxjs';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import { MetadataClientModule } from '../nest/index.js';

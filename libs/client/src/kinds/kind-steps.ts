@@ -65,10 +65,7 @@ export class KindSteps<K extends AnyKindDeclaration> {
     return this.step(command, data, extendOptions(options, { expect }));
   }
 
-  delete(
-    key: KindDeleteKey<K>,
-    options: KindStepOptions<K> & DeleteOptions = {},
-  ): BatchEntry {
+  delete(key: KindDeleteKey<K>, options: KindStepOptions<K> & DeleteOptions = {}): BatchEntry {
     const command = findCommand(this.kind, ['delete'], 'deletes a record by its key');
     return this.step(command, toKeyFields(this.kind, key), options);
   }

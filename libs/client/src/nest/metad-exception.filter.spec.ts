@@ -12,16 +12,19 @@ it.each([
   ['OUTCOME_UNKNOWN', 504, { code: 'OUTCOME_UNKNOWN', message: 'Service unavailable' }],
   ['FORBIDDEN', 500, { message: 'Internal server error' }],
   ['UNKNOWN_KIND', 500, { message: 'Internal server error' }],
-] as const)("with messages: 'all', answers %s with status %d and no details", (code, statusCode, body) => {
-  const sent: unknown[] = [];
-  const response = {
-    status: (status: number) => ({ send: (json: object) => sent.push(status, json) }),
-  };
-  const host = { getType: () => 'http', switchToHttp: () => ({ getResponse: () => response }) };
-  const filter = new MetadExceptionFilter({ messages: 'all' });
-  filter.catch(new MetadError(code, 'the cause', { record: 1 }), host as never);
-  expect(sent).toEqual([statusCode, { statusCode, ...body }]);
-});
+] as const)(
+  "with messages: 'all', answers %s with status %d and no details",
+  (code, statusCode, body) => {
+    const sent: unknown[] = [];
+    const response = {
+      status: (status: number) => ({ send: (json: object) => sent.push(status, json) }),
+    };
+    const host = { getType: () => 'http', switchToHttp: () => ({ getResponse: () => response }) };
+    const filter = new MetadExceptionFilter({ messages: 'all' });
+    filter.catch(new MetadError(code, 'the cause', { record: 1 }), host as never);
+    expect(sent).toEqual([statusCode, { statusCode, ...body }]);
+  },
+);
 
 const rpcReplyOf = (filter: MetadExceptionFilter, error: MetadError) =>
   lastValueFrom(filter.catch(error, { getType: () => 'rpc' } as never)).catch((reply) => reply);
@@ -86,8 +89,16 @@ describe('by default', () => {
         return [thrown.code, thrown.message, thrown.details];
       }
     };
-    expect(thrownBy(filter, full)).toEqual(['RULE_VIOLATED', 'RULE_VIOLATED', { rule: 'capacity' }]);
-    expect(thrownBy(filter, violation('size: is odd'))).toEqual(['RULE_VIOLATED', 'is odd', { rule: 'check', check: 'even' }]);
+    expect(thrownBy(filter, full)).toEqual([
+      'RULE_VIOLATED',
+      'RULE_VIOLATED',
+      { rule: 'capacity' },
+    ]);
+    expect(thrownBy(filter, violation('size: is odd'))).toEqual([
+      'RULE_VIOLATED',
+      'is odd',
+      { rule: 'check', check: 'even' },
+    ]);
     expect(thrownBy(filter, new MetadError('FORBIDDEN', 'the cause'))).toEqual([
       undefined,
       'Internal server error',

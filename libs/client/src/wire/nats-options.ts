@@ -49,14 +49,13 @@ export function natsOptionsOf(
       servers: addresses,
       checkName: checkServerIdentity,
       isStrict: tlsStrictHost,
-      warn: (message) => onWarning({ code: 'BROKER_CERTIFICATE', message }),
     }),
     warnOfLibrary: (message) => onWarning({ code: 'UNKNOWN_LIBRARY_VERSION', message }),
   };
 }
 
 function isStrictByEnvironment(): boolean {
-  const value = process.env['NATS_TLS_STRICT_HOST'] || 'off';
+  const value = process.env['NATS_TLS_STRICT_HOST'] || 'on';
   if (value === 'on' || value === 'off') return value === 'on';
   throw new errors.InvalidArgumentError('NATS_TLS_STRICT_HOST must be on or off');
 }

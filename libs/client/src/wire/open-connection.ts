@@ -40,8 +40,7 @@ export interface OpenConnectionOptions {
   readonly nats?: NatsOptions;
   /**
    * If true, a broker's certificate for localhost is refused at other addresses than 127.0.0.1 and
-   * ::1. If false, it causes the warning `BROKER_CERTIFICATE`. Default: true if the environment has
-   * `NATS_TLS_STRICT_HOST=on`.
+   * ::1. Default: true, unless the environment has `NATS_TLS_STRICT_HOST=off`.
    */
   readonly tlsStrictHost?: boolean;
   /** Prefix of the subjects on which the client receives replies. See `ClientOptions`. */

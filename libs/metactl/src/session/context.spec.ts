@@ -100,12 +100,15 @@ describe('the context of metactl', () => {
     expect(printed).toBe('');
   });
 
-  it('is strict about the certificate if it or the environment says so', () => {
+  it('is strict about the certificate unless it or the environment says otherwise', () => {
     save('strict', { tls_strict_host: true });
-    save('lax', {});
-    expect(brokerOf({}, 'strict').tlsStrictHost).toBe(true);
-    expect(brokerOf({}, 'lax').tlsStrictHost).toBeUndefined();
-    expect(brokerOf({ NATS_TLS_STRICT_HOST: 'on' }, 'lax').tlsStrictHost).toBe(true);
+    save('lax', { tls_strict_host: false });
+    save('plain', {});
+    const accepted = (NATS_TLS_STRICT_HOST) =>
+      ['strict', 'lax', 'plain'].filter(
+        (name) => brokerOf({ NATS_TLS_STRICT_HOST }, name).acceptsLocalhostCertificate,
+      );
+    expect([undefined, 'off', 'on'].map(accepted)).toEqual([['lax'], ['lax', 'plain'], []]);
     expect(printed).toBe('');
   });
 

@@ -5,7 +5,7 @@ import { isObject } from '@metad/foundation';
 import {
   createBrokerAddress,
   brokerAddressFromEnv,
-  isOn,
+  readSwitch,
   isServiceRole,
   type BrokerAddress,
 } from '@metad/terminal/broker-address.js';
@@ -123,17 +123,18 @@ function selectedContext(env: NodeJS.ProcessEnv): string | null {
 function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
   const isPath = isAbsolute(name) && name.endsWith('.json');
   const file = isPath ? name : join(folderOf(env), 'context', `${name}.json`);
-  const { fields, enabled } = parse(name, file);
+  const { fields, switches } = parse(name, file);
   const { url = defaultServer, ca, cert, key, inbox_prefix, broker_role, namespace } = fields;
   const { creds, nkey, user, password, token } = fields;
   const login = { creds, nkey, user, password, token };
+  const strictness = [readSwitch(env, 'NATS_TLS_STRICT_HOST'), switches['tls_strict_host']];
   const broker = createBrokerAddress(url, {
     ...login,
     tlsCa: ca,
     tlsCert: cert,
     tlsKey: key,
-    tlsFirst: enabled.includes('tls_first'),
-    tlsStrictHost: isOn(env, 'NATS_TLS_STRICT_HOST') || enabled.includes('tls_strict_host'),
+    tlsFirst: switches['tls_first'],
+    acceptsLocalhostCertificate: strictness.includes(false) && !strictness.includes(true),
     inboxPrefix: inbox_prefix,
     isService: isServiceRole(`"broker_role" in ${file}`, broker_role),
   });
@@ -143,8 +144,8 @@ function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
 interface ContextFile {
   /** The fields whose values are non-empty strings. */
   readonly fields: Readonly<Record<string, string | undefined>>;
-  /** The keys whose values are true. */
-  readonly enabled: readonly string[];
+  /** The fields whose values are booleans. */
+  readonly switches: Readonly<Record<string, boolean | undefined>>;
 }
 
 function parse(name: string, file: string): ContextFile {
@@ -160,7 +161,10 @@ function parse(name: string, file: string): ContextFile {
     const namesBroker = Object.keys(context).some((key) => BROKER_KEY.test(key) && context[key]);
     if (namesBroker && fields['url'] === undefined)
       throw new Error('"url" must be a string with the URLs of the brokers, separated by commas');
-    return { fields, enabled: BOOLEAN_KEYS.filter((key) => context[key] === true) };
+    const booleans = Object.entries(context).filter(
+      (field): field is [string, boolean] => typeof field[1] === 'boolean',
+    );
+    return { fields, switches: Object.fromEntries(booleans) };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT')
       throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);

@@ -28,7 +28,12 @@ export class DiskCluster {
 
   constructor(layout: Layout = 'gathered') {
     const gathered = layout === 'spread' ? 'none' : 'prod';
-    this.memory = new MemoryMetad({ kinds: [diskKind(), noteKind], partitions: 3, gathered, strictBatches: false });
+    this.memory = new MemoryMetad({
+      kinds: [diskKind(), noteKind],
+      partitions: 3,
+      gathered,
+      strictBatches: false,
+    });
     this.oracle = new CommandOracle(this.memory);
   }
 
