@@ -108,7 +108,8 @@ describe('a delete with ifExists', () => {
     expect(await metad[method]([step, step])).toMatchObject({ outcome: 'applied' });
     expect(await metad[method]([step])).toMatchObject({ outcome: 'noop' });
     expect(idsOf(await disks.list())).toBe('bc');
-    await expect(metad[method]([step], { ifExists })).rejects.toThrow('the individual commands');
+    const problem = method === 'batch' ? 'the individual commands' : 'ifExists is not an option';
+    await expect(metad[method]([step], { ifExists })).rejects.toThrow(problem);
     await expect(metad[method]([{ ...step, ifExists: 'yes' }])).rejects.toThrow('true or false');
   });
 

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import { BerthKind, CraneKind, kinds } from '../../../../test/types/generated/metad-kinds.js';
 import { MemoryMetad } from '../testing/index.js';
@@ -49,12 +49,14 @@ it('gives the same origin in a watch and in the history', async () => {
 });
 
 it('rejects a function in the place of an input, and omits a method named like a field', async () => {
-  const move = (more) => berths.command('MoveShip', { ship, to: 'd2', ...more });
-  const warned = jest.spyOn(process, 'emitWarning').mockReturnValue();
+  class Move {
+    ship = ship;
+    to = 'd2';
+  }
+  const move = (more) => berths.command('MoveShip', Object.assign(new Move(), more));
   await expect(move({ due: () => 1 })).rejects.toThrow(/data\.due/);
   await move({ note: () => 1 });
-  expect([await dockOf(), warned.mock.calls.length]).toEqual(['d2', 1]);
-  warned.mockRestore();
+  expect(await dockOf()).toBe('d2');
 });
 
 it('takes ifExists for a declared deletion', async () => {

@@ -130,7 +130,7 @@ describe('a handle', () => {
     ['key.name is required', () => workloads().get({ ...web, name: undefined })],
     ['key.name is required', () => workloads().steps.check({ tenantId: 'acme' }, { absent: true })],
     ['id must have the form <tenantId>/<name>', () => workloads().delete(undefined)],
-    ['filter.tenantId is undefined', () => workloads().list({ tenantId: undefined })],
+    ['params.tenantId is undefined', () => workloads().list({ tenantId: undefined })],
     ['filter.cpu.gt is undefined', () => workloads().watch({ cpu: { gt: undefined, lt: 2 } })],
     ['filter.cpu is undefined', () => workloads().cache({ filter: { cpu: undefined } })],
     [
@@ -152,7 +152,7 @@ describe('a handle', () => {
       () => metad.kind(MachineKind).finalize(machine, 'cloud'),
     ],
     ['has no command that changes single fields', () => metad.kind(InstanceKind).patch({})],
-  ])('of a client that is not strict reports: %s', async (message, call) => {
+  ])('reports: %s', async (message, call) => {
     await expect(async () => call()).rejects.toMatchObject({
       code: 'INVALID_ARGUMENT',
       message: expect.stringContaining(message),
