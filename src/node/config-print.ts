@@ -1,5 +1,5 @@
 import { DEFAULT_GATHERED_NAMESPACES } from '@metad/contract';
-import { UnknownFlagError } from '@metad/settings/command-line.js';
+import { parseCommandLine, UnknownFlagError } from '@metad/settings/command-line.js';
 import {
   ConfigurationError,
   defaultDatabaseSchema,
@@ -17,7 +17,11 @@ import {
   type MergedSettings,
   type SettingSource,
 } from '@metad/settings/sources.js';
-import { readServiceVariables, takeSettingsFlag } from '@metad/settings/service-settings.js';
+import {
+  readServiceVariables,
+  SETTINGS_FLAG,
+  settingsFileOf,
+} from '@metad/settings/service-settings.js';
 import { readKeyFile } from '@metad/settings/field-key-file.js';
 
 export interface MaskedSetting {
@@ -83,12 +87,12 @@ function settingsTable(settings: readonly MaskedSetting[]): string {
     .join('\n');
 }
 
-const OUTPUT_FLAG = /^--output(=|$)/;
+const PRINT_FLAGS = { ...SETTINGS_FLAG, output: { type: 'string', default: 'table' } } as const;
 
 /**
  * Implements `metad config print [--output json] [--settings <file>] [flags…]`. Returns the effective
  * settings as text, the warnings about their files, and the configuration errors, which the caller
- * prints before exiting with code 1. Throws the same errors as `mergeSettingsFromAllSources`.
+ * prints before exiting with code 1. Throws `UnknownFlagError` or `ConfigurationError`.
  */
 export function formatConfiguration(
   args: readonly string[],
@@ -98,17 +102,14 @@ export function formatConfiguration(
   readonly faults: readonly ConfigurationProblem[];
   readonly warnings: readonly ConfigurationProblem[];
 } {
-  const at = args.findIndex((arg) => OUTPUT_FLAG.test(arg));
-  const given = args[at] ?? '';
-  const inline = given.includes('=');
-  const output = at < 0 ? 'table' : inline ? given.split('=')[1] : args[at + 1];
+  const { settings: fromFlags, flags } = parseCommandLine(args, PRINT_FLAGS);
+  const { output } = flags;
   if (output !== 'table' && output !== 'json') {
     throw new UnknownFlagError('--output must be table or json');
   }
-  const rest = at < 0 ? args : args.filter((_, i) => i !== at && (inline || i !== at + 1));
-  const { file, flags } = takeSettingsFlag(rest);
+  const file = settingsFileOf(flags.settings);
   const variables = file === null ? environment : readServiceVariables(file);
-  const gathered = mergeSettingsFromAllSources(flags, variables);
+  const gathered = mergeSettingsFromAllSources(fromFlags, variables);
   const settings = effectiveSettings(gathered);
   const out = output === 'json' ? JSON.stringify(settings, null, 2) : settingsTable(settings);
   const warnings = [...gathered.warnings, ...keyFileWarnings(gathered.environment)];

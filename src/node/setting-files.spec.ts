@@ -18,10 +18,13 @@ function fileWith(name: string, content: string | Buffer): string {
 
 const utf16 = (text: string) => Buffer.from(`\uFEFF${text}`, 'utf16le');
 const merge = (content: string | Buffer, environment = {}) =>
-  mergeSettingsFromAllSources([], {
-    METAD_CONFIG_FILE: fileWith('settings.yaml', content),
-    ...environment,
-  });
+  mergeSettingsFromAllSources(
+    {},
+    {
+      METAD_CONFIG_FILE: fileWith('settings.yaml', content),
+      ...environment,
+    },
+  );
 
 describe('a settings file', () => {
   const digits = 'METAD_NODE: 007\r\nMETAD_CLUSTER: 2e2\r\nMETAD_ZONE: 0x10\r\n';
@@ -55,7 +58,7 @@ describe('a settings file', () => {
 
 describe('a secret file', () => {
   const read = (content: Buffer, variable = 'METAD_NODE_SECRET_FILE') =>
-    mergeSettingsFromAllSources([], { [variable]: fileWith('secret', content) });
+    mergeSettingsFromAllSources({}, { [variable]: fileWith('secret', content) });
 
   it('may be UTF-16', () => {
     expect(read(utf16('nats://b\r\n'), 'NATS_URL_FILE').environment['NATS_URL']).toBe('nats://b');

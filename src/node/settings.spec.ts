@@ -8,6 +8,7 @@ import { readAndCheckConfiguration } from '@metad/settings/checked-configuration
 import { formatConfiguration } from './config-print.js';
 import { maskedUrl } from '@metad/settings/masked-url.js';
 import { collectSecrets } from '@metad/settings/masking.js';
+import { parseCommandLine } from '@metad/settings/command-line.js';
 import { mergeSettingsFromAllSources } from '@metad/settings/sources.js';
 import { configurationWarnings } from '@metad/settings/warnings.js';
 
@@ -161,7 +162,10 @@ describe('the source of a setting', () => {
 
   it('is a flag, the environment, the file or the default, in that order of precedence', () => {
     const process = { METAD_CONFIG_FILE: file, NATS_URL: 'nats://e', METAD_CLUSTER: 'east' };
-    const { environment, sources } = mergeSettingsFromAllSources(['--cluster', 'west'], process);
+    const { environment, sources } = mergeSettingsFromAllSources(
+      { METAD_CLUSTER: 'west' },
+      process,
+    );
     expect(environment).toMatchObject({ METAD_CLUSTER: 'west', NATS_URL: 'nats://e' });
     const of = ['METAD_CLUSTER', 'NATS_URL', 'METAD_PARTITIONS', 'METAD_LOG_LEVEL'] as const;
     expect(of.map((name) => sources.get(name))).toEqual(['flag', 'environment', 'file', 'default']);
@@ -229,7 +233,7 @@ describe('the source of a setting', () => {
       DATABASE_URL_FILE: fileOf('url', 'postgres://metad:hunter22@db/metad\n'),
     };
     const flags = ['--node-secret-file', fileOf('secret', 'sixteen characters,another\n')];
-    const gathered = mergeSettingsFromAllSources(flags, environment);
+    const gathered = mergeSettingsFromAllSources(parseCommandLine(flags, {}).settings, environment);
     const { nodeSecrets, database } = readConfiguration(gathered.environment);
     expect(nodeSecrets).toEqual(['sixteen characters', 'another']);
     expect(database && resolveDatabaseUrl(database)).toBe('postgres://metad:hunter22@db/metad');
@@ -267,7 +271,7 @@ describe('the source of a setting', () => {
       /METAD_NODE_SECRET_FILE: cannot be used together with METAD_NODE_SECRET$/,
     ];
     const all = new RegExp(message.map(({ source }) => source).join(''));
-    expect(() => mergeSettingsFromAllSources([], environment)).toThrow(all);
+    expect(() => mergeSettingsFromAllSources({}, environment)).toThrow(all);
   });
 
   it('is the default if a variable is empty', () => {
@@ -294,7 +298,7 @@ describe('the source of a setting', () => {
     ['a: &x 1\nb: *x', 'alias'],
   ])('rejects a file with %p', (text, reason) => {
     const environment = { METAD_CONFIG_FILE: fileOf('bad.yaml', text) };
-    expect(() => mergeSettingsFromAllSources([], environment)).toThrow(reason);
+    expect(() => mergeSettingsFromAllSources({}, environment)).toThrow(reason);
   });
 });
 

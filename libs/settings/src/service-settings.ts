@@ -5,17 +5,14 @@ import { FILE_BYTES_MAX, readTextFile } from './files/text-file.js';
 import { UnknownFlagError } from './command-line.js';
 import { ConfigurationError, readNonEmptyEnvVariable } from './configuration.js';
 
-/** Separates `--settings <file>` from the other flags. Throws `UnknownFlagError`. */
-export function takeSettingsFlag(args: readonly string[]): {
-  readonly file: string | null;
-  readonly flags: readonly string[];
-} {
-  const flags = args.flatMap((arg) => /^(--settings)=(.*)/s.exec(arg)?.slice(1) ?? arg);
-  const at = flags.indexOf('--settings');
-  const file = at < 0 ? null : (flags.splice(at, 2)[1] ?? '');
-  if (file === '' || file?.startsWith('--') || flags.includes('--settings'))
+/** The flag `--settings <file>`, as an option of `parseCommandLine`. */
+export const SETTINGS_FLAG = { settings: { type: 'string', multiple: true } } as const;
+
+/** Returns the file that `--settings` names, or null without that flag. Throws `UnknownFlagError`. */
+export function settingsFileOf([file, ...others]: readonly string[] = []): string | null {
+  if (file === '' || others.length > 0)
     throw new UnknownFlagError('--settings needs one file, such as /etc/metad/n1.env');
-  return { file, flags };
+  return file ?? null;
 }
 
 /**

@@ -1,4 +1,3 @@
-import { flagsToEnvironment } from './command-line.js';
 import {
   ConfigurationError,
   environmentSchema,
@@ -40,14 +39,13 @@ const readFromDisk: SecretFileReader = (secret, path, warn) =>
 /**
  * Merges the settings from all sources. Flags override the environment, which overrides the YAML or
  * JSON file that `METAD_CONFIG_FILE` names. Secrets are read from their files. Throws
- * ConfigurationError or UnknownFlagError.
+ * ConfigurationError.
  */
 export function mergeSettingsFromAllSources(
-  flags: readonly string[],
+  fromFlags: Readonly<Record<string, string>>,
   process: NodeJS.ProcessEnv,
   readSecretFile: SecretFileReader = readFromDisk,
 ): MergedSettings {
-  const fromFlags = flagsToEnvironment(flags);
   const file = process['METAD_CONFIG_FILE'] ?? '';
   const { values: fromFile, legacy } = file === '' ? NO_FILE : readSettingsFile(file);
   const sources = new Map<EnvironmentVariable, SettingSource>();

@@ -84,7 +84,7 @@ it('writes settings that a node accepts without a warning', () => {
   expect(init().isDone).toBe(true);
   cpSync(join(root, 'setup/nodes/n2/metad'), join(root, 'etc/metad'), { recursive: true });
   const { environment, warnings } = mergeSettingsFromAllSources(
-    [],
+    {},
     source('nodes/n2/metad/n2.env'),
   );
   expect([...warnings, ...configurationWarnings(environment)]).toEqual([]);

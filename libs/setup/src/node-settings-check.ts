@@ -82,7 +82,7 @@ function judge({ environment: given, files }: NodeInput) {
     files.get(path)?.trim() ?? STAND_INS.find(([name]) => name === secret)?.[1] ?? 'nats://unknown';
   try {
     const variables = { ...given, METAD_CONFIG_FILE: '' };
-    const { environment } = mergeSettingsFromAllSources([], variables, readSecretFile);
+    const { environment } = mergeSettingsFromAllSources({}, variables, readSecretFile);
     // The configuration would open these files again.
     for (const variable of SECRET_FILE_VARIABLES) delete environment[variable];
     readConfiguration(environment);

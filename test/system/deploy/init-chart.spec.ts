@@ -82,7 +82,7 @@ describeWith(missingProgram('helm'), 'metad init --kubernetes', () => {
       ]);
       expect(env.NATS_TLS_CA && read(env.NATS_TLS_CA)).toBe(ca);
     }
-    const { environment } = mergeSettingsFromAllSources([], nodes[4]);
+    const { environment } = mergeSettingsFromAllSources({}, nodes[4]);
     const { members, gatheredNamespaces, fieldKeysFile, http } = readConfiguration(environment);
     expect([members, gatheredNamespaces]).toEqual([nodes.map((env) => env.METAD_NODE), '*']);
     expect(readKeyFile(fieldKeysFile)).toHaveLength(1);
@@ -113,7 +113,7 @@ describeWith(missingProgram('helm'), 'metad init --kubernetes', () => {
   ])('lets a pod report its revision if asFiles is %s', async (asFiles, afterRotation) => {
     const { folder } = init(HTTPS);
     const mount = () => render(folder, `--set=secrets.asFiles=${asFiles}`).pods.nodes()[0];
-    const configuration = readConfiguration(mergeSettingsFromAllSources([], mount()).environment);
+    const configuration = readConfiguration(mergeSettingsFromAllSources({}, mount()).environment);
     const tracker = new SetupRevisionTracker(configuration, { async *status() {} });
     try {
       expect(tracker.compare()).toMatchObject({ used: { number: 1 }, needs: null, differing: [] });

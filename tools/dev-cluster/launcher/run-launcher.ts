@@ -40,7 +40,7 @@ async function runUntilStopped(
   startApplication?: StartApplication,
 ): Promise<void> {
   const terminal = new Terminal(options.verbose ? TRACE : WARN);
-  const { environment } = mergeSettingsFromAllSources([], process.env);
+  const { environment } = mergeSettingsFromAllSources({}, process.env);
   const launcher = new Launcher(
     options,
     await withoutLauncherDatabase(environment, options.dataDir),

@@ -12,7 +12,8 @@ import {
   type FirstReleaseSource,
 } from '../migrate/source/index.js';
 import { checkMigrationTarget } from '../migrate/target.js';
-import { UnknownFlagError } from '@metad/settings/command-line.js';
+import { parseCommandLine, UnknownFlagError } from '@metad/settings/command-line.js';
+import { SETTINGS_FLAG, settingsFileOf } from '@metad/settings/service-settings.js';
 import { readNonEmptyEnvVariable } from '@metad/settings/configuration.js';
 import { ProgressBar } from '@metad/terminal/progress-bar.js';
 import { readTargetNode } from './target-node.js';
@@ -30,19 +31,14 @@ interface MigrateArgs extends Pick<MigrationOptions, 'directory' | 'owner' | 'no
  * Throws `UnknownFlagError` or `ConfigurationError`.
  */
 export function parseMigrateArgs(args: readonly string[], process: NodeJS.ProcessEnv): MigrateArgs {
-  const sources: string[] = [];
-  const flags: string[] = [];
-  for (const rest = [...args]; rest.length > 0;) {
-    const arg = rest.shift() as string;
-    if (!arg.startsWith('--')) sources.push(arg);
-    else flags.push(arg, ...rest.splice(0, arg.includes('=') ? 0 : 1));
-  }
+  const { settings, flags, positionals: sources } = parseCommandLine(args, SETTINGS_FLAG, Infinity);
   if (sources.length === 0 || sources.includes('')) {
     throw new UnknownFlagError(
       'name the old data directory of each node: metad migrate <old directory>… --node n1 --data-dir <new directory>',
     );
   }
-  const { node, members, dataDir, owner, environment } = readTargetNode(flags, process);
+  const file = settingsFileOf(flags.settings);
+  const { node, members, dataDir, owner, environment } = readTargetNode(settings, file, process);
   return {
     sources,
     directory: dataDir,

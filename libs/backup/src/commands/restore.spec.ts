@@ -43,9 +43,10 @@ describe('metad restore', () => {
     [['--node', 'n1'], /no backup location/],
     [[backup], /METAD_NODE: is required/],
     [[backup, '--node', 'n1', '--at', 'yesterday'], /--at requires a time/],
-    [[backup, '--node', 'n1', '--at'], /--at requires a time/],
+    [[backup, '--node', 'n1', '--at'], /'--at <value>' argument missing/],
+    [[backup, '--node', 'n1', '--at=2026-12-22T12:00:00Z', '--keep-history'], /omit --at/],
     [[backup, '--node', 'n1', '--members', 'n1,n1'], /must not name a node twice/],
-    [[backup, '--node', 'n1', '--since', '1h'], /unknown flag --since/],
+    [[backup, '--node', 'n1', '--since', '1h'], /Unknown option '--since'/],
   ])('rejects %j', (flags, reason) => {
     expect(() => parseRestoreArgs(flags, {})).toThrow(reason);
   });

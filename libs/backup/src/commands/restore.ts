@@ -8,7 +8,8 @@ import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
 import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
-import { UnknownFlagError } from '@metad/settings/command-line.js';
+import { parseCommandLine, UnknownFlagError } from '@metad/settings/command-line.js';
+import { SETTINGS_FLAG, settingsFileOf } from '@metad/settings/service-settings.js';
 import {
   readNonEmptyEnvVariable,
   NEW_CLUSTER_PARTITIONS_MAX,
@@ -39,45 +40,51 @@ type RestoreArgs = Pick<
   readonly fieldKeysFile: string | null | undefined;
 };
 
+const RESTORE_FLAGS = {
+  ...SETTINGS_FLAG,
+  at: { type: 'string' },
+  gather: { type: 'string' },
+  'keep-partial-transactions': { type: 'boolean', default: false },
+  'keep-history': { type: 'boolean', default: false },
+  'drop-history': { type: 'boolean', default: false },
+} as const;
+
 /**
- * Parses the arguments of `metad restore`: the backup and the flags of the restore, followed
- * by node settings. Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws
- * `UnknownFlagError` or `ConfigurationError`.
+ * Parses the arguments of `metad restore`: the backup, the flags of the restore, and node settings.
+ * Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws `UnknownFlagError` or
+ * `ConfigurationError`.
  */
 export function parseRestoreArgs(args: readonly string[], process: NodeJS.ProcessEnv): RestoreArgs {
-  const flags = args.filter(
-    (arg) => !['--keep-partial-transactions', '--keep-history', '--drop-history'].includes(arg),
-  );
-  const keepsPartialTransactions = args.includes('--keep-partial-transactions');
-  const keepsHistory = args.includes('--keep-history');
-  const changesLayout = keepsHistory || args.includes('--drop-history');
-  const lossy = ['--drop-history', '--at', '--keep-partial-transactions'].find((flag) =>
-    args.includes(flag),
+  const { settings, flags, positionals } = parseCommandLine(args, RESTORE_FLAGS, 1);
+  const keepsPartialTransactions = flags['keep-partial-transactions'];
+  const keepsHistory = flags['keep-history'];
+  const changesLayout = keepsHistory || flags['drop-history'];
+  const lossy = (['drop-history', 'at', 'keep-partial-transactions'] as const).find(
+    (flag) => flags[flag],
   );
   if (keepsHistory && lossy !== undefined)
     throw new UnknownFlagError(
-      `--keep-history keeps every change of a paused cluster: omit ${lossy}`,
+      `--keep-history keeps every change of a paused cluster: omit --${lossy}`,
     );
-  const named = flags[0]?.startsWith('--') === false ? flags.shift() : undefined;
-  const backup = named ?? process['METAD_BACKUP'] ?? '';
+  const backup = positionals[0] ?? process['METAD_BACKUP'] ?? '';
   if (backup === '') {
     throw new UnknownFlagError(
       'no backup location was given: run metad restore <backup> --settings <file>, or set METAD_BACKUP',
     );
   }
-  const at = flags.indexOf('--at');
-  const time = at < 0 ? null : (flags.splice(at, 2)[1] ?? '');
+  const time = flags.at ?? null;
   const moment = time === null ? null : parseIsoTime(time);
   if (time !== null && moment === null) {
     throw new UnknownFlagError(
       '--at requires a time with a time zone, such as 2026-12-22T12:00:00Z',
     );
   }
-  const settings = flags.map((flag) => flag.replace(/^--gather(?==|$)/, '--gathered-namespaces'));
-  const { node, members, dataDir, owner, environment, explicit, hasSettingsFile } = readTargetNode(
-    settings,
-    process,
-  );
+  const file = settingsFileOf(flags.settings);
+  const explicit: Readonly<Record<string, string>> =
+    flags.gather === undefined
+      ? settings
+      : { ...settings, METAD_GATHERED_NAMESPACES: flags.gather };
+  const { node, members, dataDir, owner, environment } = readTargetNode(explicit, file, process);
   const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } = explicit;
   if (gathered !== undefined && !changesLayout) {
     throw new UnknownFlagError(
@@ -92,7 +99,7 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     owner,
     fieldKeysFile:
       readNonEmptyEnvVariable(environment, 'METAD_FIELD_KEYS_FILE') ??
-      (hasSettingsFile ? null : undefined),
+      (file === null ? undefined : null),
     node,
     expected: members.filter((member) => member !== node),
     cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,

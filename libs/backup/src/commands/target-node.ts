@@ -1,7 +1,7 @@
 /** Reads the settings of the node for which `metad restore` or `metad migrate` creates a directory. */
 import { basename, dirname, resolve } from 'node:path';
 import { findUnprivilegedOwner, type FileOwner } from '../restore/file-owner.js';
-import { flagsToEnvironment, UnknownFlagError } from '@metad/settings/command-line.js';
+import { UnknownFlagError } from '@metad/settings/command-line.js';
 import {
   ConfigurationError,
   environmentSchema,
@@ -10,35 +10,33 @@ import {
   type NodeIdentityAndDataDirectory,
 } from '@metad/settings/configuration.js';
 import { SECRET_FILE_VARIABLES } from '@metad/settings/secrets.js';
-import {
-  readServiceVariables,
-  requireAbsolutePath,
-  takeSettingsFlag,
-} from '@metad/settings/service-settings.js';
+import { readServiceVariables, requireAbsolutePath } from '@metad/settings/service-settings.js';
 import { mergeSettingsFromAllSources } from '@metad/settings/sources.js';
 import { misspeltVariables } from '@metad/settings/unknown-variables.js';
 
 interface TargetNode extends NodeIdentityAndDataDirectory {
   readonly environment: NodeJS.ProcessEnv;
-  /** The settings that were given as flags. */
-  readonly explicit: NodeJS.ProcessEnv;
-  readonly hasSettingsFile: boolean;
   readonly owner?: FileOwner | undefined;
 }
 
-/** The file of `--settings` replaces the environment. Throws `UnknownFlagError` or `ConfigurationError`. */
-export function readTargetNode(args: readonly string[], process: NodeJS.ProcessEnv): TargetNode {
-  const { file, flags } = takeSettingsFlag(args);
-  const explicit = flagsToEnvironment(flags);
+/**
+ * `explicit` has the settings that were given as flags. The `file` of `--settings` replaces the
+ * environment. Throws `UnknownFlagError` or `ConfigurationError`.
+ */
+export function readTargetNode(
+  explicit: Readonly<Record<string, string>>,
+  file: string | null,
+  process: NodeJS.ProcessEnv,
+): TargetNode {
   const environment =
     file === null
-      ? mergeSettingsFromAllSources(flags, process).environment
+      ? mergeSettingsFromAllSources(explicit, process).environment
       : overrideSettings(file, readServiceSettings(file), explicit);
   const node = readNodeIdentityAndDataDirectory(environment);
   const { dataDir } = node;
   const owned = file === null ? [] : [dataDir, dirname(resolve(dataDir)), file];
   const owner = findUnprivilegedOwner(owned);
-  return { ...node, environment, explicit, hasSettingsFile: file !== null, owner };
+  return { ...node, environment, owner };
 }
 
 function readServiceSettings(file: string): NodeJS.ProcessEnv {
@@ -47,7 +45,7 @@ function readServiceSettings(file: string): NodeJS.ProcessEnv {
   if (misspelt.length > 0) throw new ConfigurationError(misspelt);
   // A restore needs none of these secrets, and their files may exist only while the service runs.
   for (const variable of SECRET_FILE_VARIABLES) variables[variable] = '';
-  return mergeSettingsFromAllSources([], variables).environment;
+  return mergeSettingsFromAllSources({}, variables).environment;
 }
 
 /** Applies the flags. No default may replace the directory, because the service may set another. */

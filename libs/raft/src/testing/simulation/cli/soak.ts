@@ -1,11 +1,8 @@
+import { parseArgs } from 'node:util';
 import { generateSimulationPlan } from '../faults/plan.js';
 import { runSimulation } from '../simulate.js';
 import type { SimulationDetailLevel, SimulationReport } from '../simulate.js';
-import {
-  parseSimulationDetailLevel,
-  parseArguments,
-  shellCommandToReplaySeed,
-} from './arguments.js';
+import { parseSimulationDetailLevel, shellCommandToReplaySeed } from './arguments.js';
 
 // npm run sim:soak -- --minutes N [--from <seed>] [--level members|whole|core|retention|placement]
 //
@@ -49,11 +46,18 @@ const LEVELS: readonly SimulationDetailLevel[] = [
 ];
 
 async function main(): Promise<void> {
-  const { options } = parseArguments(process.argv.slice(2));
-  if ('help' in options) return console.log(usage);
-  const minutes = Number(options['minutes'] ?? 30);
-  const from = Number(options['from'] ?? Date.now() % 1_000_000_000);
-  const only = options['level'] === undefined ? null : parseSimulationDetailLevel(options['level']);
+  const { values: options } = parseArgs({
+    options: {
+      minutes: { type: 'string' },
+      from: { type: 'string' },
+      level: { type: 'string' },
+      help: { type: 'boolean' },
+    },
+  });
+  if (options.help) return console.log(usage);
+  const minutes = Number(options.minutes ?? 30);
+  const from = Number(options.from ?? Date.now() % 1_000_000_000);
+  const only = options.level === undefined ? null : parseSimulationDetailLevel(options.level);
   const until = Date.now() + minutes * 60_000;
   const totals: Totals = {
     seeds: { core: 0, whole: 0, members: 0, retention: 0, placement: 0 },
