@@ -10,7 +10,11 @@ const lettersPerEdit = 3;
  */
 const lettersMax = 64;
 
-/** Returns the known name with the smallest edit distance to `name`, or null if none is close. */
+/**
+ * Returns the known name with the smallest edit distance to `name`, or null if none is close.
+ * Deciders put the result into rejections that every replica remembers, so it must not depend on the
+ * version of a library.
+ */
 export function findClosestName(name: string, known: Iterable<string>): string | null {
   if (name.length > lettersMax) return null;
   const allowed = Math.min(editsMax, Math.max(1, Math.floor(name.length / lettersPerEdit)));
