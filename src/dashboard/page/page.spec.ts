@@ -1,27 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { diffRecords } from '@metad/kinds';
-import { ServerSentEventParser } from './data/server-sent-event-parser.js';
 import { formatBytes, formatDuration, formatMs, formatRate } from './parts/format.js';
 import { toWhereParameter, withCondition } from './records/conditions.js';
 import { changedLines } from './records/diff.js';
 import { layOutShards, nodesOfShards } from './records/shard-layout.js';
-
-describe('the stream', () => {
-  it('is parsed regardless of how it is split into chunks', () => {
-    const whole = 'event: snapshot\ndata: {"a":1}\n\nevent: delta\ndata: {"b":\ndata: 2}\n\n';
-    for (let size = 1; size <= whole.length; size += 7) {
-      const parser = new ServerSentEventParser();
-      const events = [];
-      for (let at = 0; at < whole.length; at += size) {
-        events.push(...parser.feed(whole.slice(at, at + size)));
-      }
-      expect(events).toEqual([
-        { event: 'snapshot', data: '{"a":1}' },
-        { event: 'delta', data: '{"b":\n2}' },
-      ]);
-    }
-  });
-});
 
 describe('two versions of a record', () => {
   it('differ by leaf, whatever the nesting', () => {

@@ -1,9 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { parseJson } from '@metad/foundation';
 
-const { resolve } = createRequire(import.meta.url);
 const served = /\.(html|css|js|svg|woff2)$/;
 /** The HTML pages, as a map from URL path to file. */
 export const HTML_FILES_BY_URL_PATH: Readonly<Record<string, string>> = {
@@ -43,7 +41,7 @@ export function readDashboardStaticFiles() {
   const [, importMap = ''] = /"importmap">([^]*?)<\/script>/.exec(page) ?? [];
   const { imports } = parseJson(importMap) as { imports: Record<string, string> };
   for (const [library, address] of Object.entries(imports)) {
-    files.set(address, readFileSync(resolve(library)));
+    files.set(address, readFileSync(new URL(import.meta.resolve(library))));
   }
   return { files, importMap };
 }

@@ -1,6 +1,6 @@
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { ApiError, fetchOrThrow, storedBearerToken } from './api.js';
 import { loadPermissions } from './rights.js';
-import { ServerSentEventParser, type ServerSentEvent } from './server-sent-event-parser.js';
 
 /** The state of the dashboard's connection to its node. */
 export type ConnectionState =
@@ -38,7 +38,7 @@ export class DashboardConnection {
 
   constructor(
     private readonly path: string,
-    private readonly onEvent: (event: ServerSentEvent) => void,
+    private readonly onEvent: (event: EventSourceMessage) => void,
     /** Called whenever the state of the dashboard's connection to the node changes. */
     private readonly onChange: () => void,
   ) {}
@@ -74,7 +74,7 @@ export class DashboardConnection {
   private async read(): Promise<never> {
     this.attempt = new AbortController();
     this.listenForSilence();
-    const parser = new ServerSentEventParser();
+    const parser = createParser({ onEvent: (event) => this.take(event) });
     await loadPermissions(this.attempt.signal);
     const token = storedBearerToken.get();
     const response = await fetchOrThrow(this.path, { signal: this.attempt.signal });
@@ -83,7 +83,7 @@ export class DashboardConnection {
       const part = await reader?.read();
       if (part === undefined || part.done) throw new Error('the node ended the stream');
       this.listenForSilence();
-      for (const event of parser.feed(part.value)) this.take(event);
+      parser.feed(part.value);
       // Events drive the renewal, because browsers delay the timers of a background tab.
       void storedBearerToken.renewIfDue();
       // The node closes a stream when the token that opened it expires.
@@ -91,7 +91,7 @@ export class DashboardConnection {
     }
   }
 
-  private take(event: ServerSentEvent): void {
+  private take(event: EventSourceMessage): void {
     if (event.event === 'closing') return;
     this.failures = 0;
     this.link = { kind: 'live' };

@@ -1,5 +1,5 @@
 import type { ClusterStatusSnapshot } from '../../cluster/snapshot.js';
-import type { ServerSentEvent } from './server-sent-event-parser.js';
+import type { EventSourceMessage } from 'eventsource-parser';
 import { mergeRecentCommands } from './newest-commands.js';
 
 /**
@@ -17,7 +17,7 @@ export interface DashboardState extends ClusterStatusSnapshot {
 }
 
 /** Applies a `snapshot` or `delta` event to the cluster state, and returns the new state. */
-export function applyEventToDashboardState(seen: DashboardState | null, { event, data }: ServerSentEvent): DashboardState {
+export function applyEventToDashboardState(seen: DashboardState | null, { event, data }: EventSourceMessage): DashboardState {
   const news = JSON.parse(data) as ClusterStatusSnapshot;
   const { partitions = [], commands = [], rates = [] } = seen ?? {};
   const known = event === 'delta' ? partitions : [];
