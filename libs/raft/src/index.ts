@@ -28,6 +28,7 @@ export { DirectoryError, readDirectoryIdentityFile } from './storage/disk/direct
 export { FileDiskIdentity } from './storage/disk/file-disk-identity.js';
 export type { DiskIdentity, DiskIdsByNode } from './storage/identity-port.js';
 export { toDirectoryError } from './storage/disk/directory-error.js';
+export { acquireLockFile } from './storage/disk/lock-file.js';
 export { LockedError, readWholeFile, writeFileAtomically } from './storage/file-system-port.js';
 export type { FileSystem } from './storage/file-system-port.js';
 export { FRAME_KIND } from './node/frame/round-frame.js';

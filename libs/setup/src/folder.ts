@@ -19,6 +19,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
 import { parseJson } from '@metad/foundation';
+import { acquireLockFile } from '@metad/raft';
 import { FILE_BYTES_MAX, readTextFile } from '@metad/settings/files/text-file.js';
 import { parseYamlDocument } from '@metad/settings/files/yaml-file.js';
 import { formatYaml } from '@metad/settings/files/yaml-text.js';
@@ -113,14 +114,11 @@ export class SetupFolder {
 
   /** Runs `change` while no other process changes the folder, because one of two new secrets would be lost. */
   withLock<Result>(change: () => Result): Result {
-    const lock = join(this.path, LOCK_PATH);
-    if (existsSync(lock))
-      throw new UsageError(`another metad setup is running; if none is, delete ${lock}`);
-    this.reportErrors('write into', () => writeFileSync(lock, '', { flag: 'wx' }));
+    const release = this.reportErrors('lock', () => acquireLockFile(join(this.path, LOCK_PATH)));
     try {
       return change();
     } finally {
-      rmSync(lock);
+      release();
     }
   }
 

@@ -171,7 +171,7 @@ describe('--reset', () => {
     const run = await start([], NO_TABLES);
     write('data/n1/old', '');
     const reset = ['--reset', '--yes'];
-    expect(await refusal(reset)).toContain(`in use by the launcher with process id ${run.pid}`);
+    expect(await refusal(reset)).toContain(`in use by process ${run.pid} on`);
     await run.stop();
     expect(await refusal(['--reset'])).toMatch(/data\/n1\n[^]*Pass --yes to confirm/);
     expect(await refusal([...reset, '--apply', at('none')])).toContain('no such file or folder');
@@ -185,7 +185,7 @@ describe('--reset', () => {
 
   it('refuses while a node runs without its launcher', async () => {
     const run = await start([], { ...NO_TABLES, ...REAL_NODES });
-    rmSync(at('data/launcher.pid'));
+    rmSync(at('data/launcher.lock'));
     const holder = `in use by process ${read('data/n1/pid').trim()}`;
     expect(await refusal(['--reset', '--yes'])).toContain(holder);
     expect(await run.stop()).toBe(0);
@@ -219,6 +219,6 @@ describe('--apply', () => {
     const text = await refusal(['--apply', file], { ...NO_TABLES, ...REAL_NODES });
     expect(text).toMatch(/bad\.yaml:9:\d+ +data\.text/);
     expect(text).toContain(`metad: cannot apply ${file}`);
-    expect(existsSync(at('data/launcher.pid'))).toBe(false);
+    expect(existsSync(at('data/launcher.lock'))).toBe(false);
   });
 });

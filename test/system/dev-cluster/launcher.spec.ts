@@ -192,7 +192,7 @@ describe('npm start', () => {
     const pid = await firstNode(first);
     const second = new LauncherUnderTest(['--data', folder], { DATABASE_URL: '' });
     expect(await second.exited()).toBe(1);
-    expect(second.text).toMatch(/in use by the launcher with process id \d+/);
+    expect(second.text).toMatch(/another launcher runs in .* in use by process \d+/);
     first.signal('SIGKILL');
     await first.exited();
     await eventually('its node has ended too', () => !isAlive(pid));

@@ -71,7 +71,7 @@ export class Launcher {
   private bringingUp: Promise<BrokerAndDatabase> | null = null;
   private requester: ServiceRequester | undefined;
   private layoutChange: Promise<void> | undefined;
-  private release: () => Promise<void> = async () => undefined;
+  private release: () => void = () => undefined;
   private readonly stopping = new AbortController();
   private stopped: Promise<void> | null = null;
 
@@ -156,7 +156,7 @@ export class Launcher {
     // If the broker or database is still starting, wait for it so that it can be stopped.
     const infrastructure = await this.bringingUp?.catch(() => null);
     await infrastructure?.stop();
-    await this.release();
+    this.release();
   }
 
   private createCluster(names: readonly string[]): LocalCluster {
