@@ -49,8 +49,12 @@ describe('--settings', () => {
     const parse = (...flags) =>
       parseRestoreArgs(['b', ...settings(N1), '--partitions', '2', '--keep-history', ...flags], {});
     expect(parse().layoutChange).toEqual({ partitions: 2, keepsHistory: true });
-    for (const flag of ['--drop-history', '--at', '--keep-partial-transactions'])
-      expect(() => parse(flag)).toThrow(`omit ${flag}`);
+    for (const flag of [
+      '--drop-history',
+      '--at=2027-01-05T12:00:00Z',
+      '--keep-partial-transactions',
+    ])
+      expect(() => parse(flag)).toThrow(`omit ${flag.split('=')[0]}`);
   });
 
   it('follows METAD_CONFIG_FILE, and yields to flags', () => {
