@@ -455,7 +455,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     const changes = `TABLE public.billed UNION ALL SELECT namespace, record_id, valid_from_index, step, record, valid_from
       FROM (${CHANGES}) later
       WHERE type <> 'HistoryBegins' AND valid_from > (SELECT max(valid_from) FROM public.billed)`;
-    await metactl('retention set --keep 30d');
+    await metactl('retention set --keep 30d --yes');
     await metactl('retention trim --before now --yes --wait');
     writer.start();
     await expectRightRows(changes);

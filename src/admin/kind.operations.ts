@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { KindCancelOutcome, KindList, KindOutcome } from '@metad/contract';
+import type { KindCancelOutcome, KindDependents, KindList, KindOutcome } from '@metad/contract';
 import { HeadroomMeter, type Headroom } from '../consensus/internal-writes/headroom-meter.js';
 import { KindChangeJobRunner } from '../consensus/kind-changes/kind-change-job-runner.js';
 import {
@@ -69,6 +69,11 @@ export class KindOperations {
   @MutatingAdminOperation('kind.cancel', showBody)
   cancel(body: z.infer<typeof showBody>): Promise<KindCancelOutcome> {
     return this.kinds.cancel(body.kind);
+  }
+
+  @ReadOnlyAdminOperation('kind.dependents', showBody, { isPrivate: true })
+  dependents(body: z.infer<typeof showBody>): Promise<KindDependents> {
+    return this.kinds.dependents(body.kind);
   }
 
   @MutatingAdminOperation('kind.remove', removeBody)

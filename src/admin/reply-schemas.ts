@@ -271,6 +271,9 @@ export const ADMIN_REPLY_SCHEMAS: {
     generation: count,
     silent: z.array(text),
   }),
+  'kind.dependents': z.object({
+    objects: z.array(text).describe("The users' database objects that `kind.remove` would drop"),
+  }),
   'kind.remove': anyObject,
   'bucket.set': z.object({
     name: text,

@@ -164,7 +164,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       [
         'remove <kind>',
         'remove a kind that was created with kind apply',
-        from(kinds, 'removeKind'),
+        from(() => import('./kinds/remove-kind.js'), 'removeKind'),
       ],
       [
         'from-crd <file>',

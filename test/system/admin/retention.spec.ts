@@ -136,7 +136,12 @@ describe('retention and erasure through metactl', () => {
   });
 
   it('follows a policy, and reports it in the metrics', async () => {
-    expect(await outputOf('retention set --keep 30d --max-entries 100')).toBe(
+    await place('acme', 'eu-4');
+    expect(await outputOf('retention set --keep 8s')).toMatch(
+      /^exit 1: History is kept forever\. It now has \d+ log entr.*\nAll of that history will be removed after 8s\.\n.*--yes/,
+    );
+    expect(await json('retention show')).toMatchObject({ keepMs: null });
+    expect(await outputOf('retention set --keep 30d --max-entries 100 --yes')).toBe(
       'exit 0: History is kept for 30d, up to 100 log entries per partition.\n',
     );
     await Promise.all(Array.from({ length: 200 }, (_, at) => place('acme', `cell-${at}`)));

@@ -250,7 +250,7 @@ describeWith(missingNatsServer() ?? missingGo(), 'buckets of a cluster', () => {
     );
     await metactl('bucket set eu --kind site -n eu --fields cell');
     await metactl(`backup create ${backup}`);
-    await metactl('bucket set eu --kind site -n eu');
+    await metactl('bucket set eu --kind site -n eu --yes');
     await put('prod', { org: 'acme', name: 'after-the-backup' }, 'lost');
     for (let count = 0; count < 4; count += 1) await change();
     await expectCopiesToEqualRecords();
@@ -274,7 +274,7 @@ describeWith(missingNatsServer() ?? missingGo(), 'buckets of a cluster', () => {
     expect(await metactl('bucket set sites --kind site -n prod --take-over')).not.toMatch(
       /changed/,
     );
-    expect(await metactl('bucket set eu --kind site -n eu --take-over')).toContain(
+    expect(await metactl('bucket set eu --kind site -n eu --take-over --yes')).toContain(
       'The declaration has changed from --fields cell to whole records.',
     );
     await expectCopiesToEqualRecords();

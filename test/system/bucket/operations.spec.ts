@@ -105,7 +105,12 @@ describeWith(missingNatsServer(), 'the operations on buckets', () => {
       { key: 'site.acme/old', value: null },
     ]);
     expect(JSON.parse(await metactl(`${set} -o json`))).toMatchObject({ outcome: 'unchanged' });
-    expect(await metactl('bucket set gold --kind site -n test', 4)).toMatch(/namespace prod/);
+    const entries = await brokers.entries('gold');
+    const question = await metactl('bucket set gold --kind site -n prod --where cell=eu-1', 1);
+    expect(question).toMatch(/Without --fields cell, .* exposes .*tier/);
+    expect(question).toMatch(/Without the condition tier="gold".*\nWithout --key .*\n.*--yes/);
+    expect(await brokers.entries('gold')).toEqual(entries);
+    expect(await metactl('bucket set gold --kind site -n test --yes', 4)).toMatch(/namespace prod/);
   });
 
   it('reject a change to the kind that a bucket depends on', async () => {
@@ -183,14 +188,18 @@ describeWith(missingNatsServer(), 'the operations on buckets', () => {
     const [, hint] = await eventually('the bucket is held', async () =>
       /^held: .* run metactl (.*)$/m.exec(await metactl('bucket list')),
     );
-    expect(await metactl(set, 4)).toContain(`to keep the declaration, run metactl ${hint}`);
+    expect(await metactl(`${set} --yes`, 4)).toContain(
+      `to keep the declaration, run metactl ${hint}`,
+    );
     const words = execFileSync('sh', ['-c', `printf '%s ' ${hint}`], { encoding: 'utf8' });
     const reply = JSON.parse(await metactl(`${words}-o json`));
     expect([reply.outcome, reply.state, reply.changes]).toEqual(['unchanged', 'live', undefined]);
 
     const change = 'from --fields cell,tier to whole records.';
     expect(await metactl(`${set} --dry-run`)).toContain(`The declaration would change ${change}`);
-    expect(await metactl(`${set} --take-over`)).toContain(`The declaration has changed ${change}`);
+    expect(await metactl(`${set} --take-over --yes`)).toContain(
+      `The declaration has changed ${change}`,
+    );
     await metactl('bucket remove held');
   });
 

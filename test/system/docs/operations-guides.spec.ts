@@ -50,6 +50,8 @@ const COMPLETIONS = {
   edit: 'resource acme/db-1 -n prod',
   'job show': '<jobId>',
   'log dump': 'data/n3',
+  'retention set --keep 30d': '--yes',
+  'retention set --keep 30d --max-entries 5000000': '--yes',
   'retention trim --before 30d --wait': '--yes',
   'schema adopt': '--yes',
   undo: '-n prod --since 2h',

@@ -84,3 +84,8 @@ interface FieldChange {
   readonly before?: unknown;
   readonly after?: unknown;
 }
+
+export interface KindDependents {
+  /** The users' database objects that the kind's removal would drop, such as `view reports.usage`. */
+  readonly objects: readonly string[];
+}

@@ -29,7 +29,7 @@ import type {
   FeatureLevelRaiseResult,
   MemberStatus,
 } from './cluster-replies.js';
-import type { KindCancelOutcome, KindList, KindOutcome } from './kind-replies.js';
+import type { KindCancelOutcome, KindDependents, KindList, KindOutcome } from './kind-replies.js';
 import type {
   ProjectionStatusReply,
   VerificationStatusReply,
@@ -170,6 +170,7 @@ export interface AdminOperations {
     readonly assume?: readonly object[];
   }>;
   'kind.cancel': Operation<{ readonly kind: string }, KindCancelOutcome>;
+  'kind.dependents': Operation<{ readonly kind: string }, KindDependents>;
   'kind.remove': Operation<{ readonly kind: string; readonly withRecords?: boolean }>;
   'bucket.set': Operation<BucketSetRequest, BucketSetReply>;
   'bucket.list': Operation<NoArguments, Items<BucketReply>>;

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BucketComparison, BucketReply } from '@metad/contract';
 import { describeState, findBucketWarnings } from '@metad/diagnosis/health/bucket-problems.js';
+import { confirm } from '@metad/terminal/confirm.js';
 import { CheckFailedError, isTransientError, NoRespondersError } from '@metad/terminal/errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, integerFlag, keyValueFlag, stringFlag } from '../flags.js';
@@ -13,6 +14,7 @@ import {
 } from '../output/table.js';
 import { parseWhereConditions } from '../records/where.js';
 import { replyItemsToTableRows, type MetactlSession } from '../session/metactl-session.js';
+import { describeOmittedSettings } from './omitted-bucket-settings.js';
 
 /** The default timeout of the subcommands that read or write a whole bucket. */
 const wholeBucketMs = 300_000;
@@ -35,6 +37,7 @@ const SET_FLAGS = {
   replicas: integerFlag('<n>', 'the number of replicas of a new bucket (default: 1)', 1, 5),
   takeOver: booleanFlag('replace the keys of another writer, or resume writing after a restore'),
   dryRun: booleanFlag('count the keys that would be added, changed and deleted, and write nothing'),
+  yes: booleanFlag('do not ask for confirmation if the bucket has a setting that the flags omit'),
 } as const;
 
 export const setBucket = subcommandWithRequestTimeout(
@@ -48,6 +51,12 @@ export const setBucket = subcommandWithRequestTimeout(
     const where = flags.where && parseWhereConditions(flags.where, [declaration]);
     const fields = flags.fields?.split(',').map((field) => field.trim());
     const bucket = { name, namespace, kind: declaration.kind, where, fields, key, replicas };
+    const { items } = await session.admin('_any', 'bucket', 'list');
+    const before = items.find((one) => one.name === name) ?? bucket;
+    const effects = describeOmittedSettings(before, bucket, declaration);
+    for (const effect of effects) printer.note(effect);
+    if (effects.length > 0 && !dryRun && !flags.yes)
+      await confirm(`Replace the declaration of the bucket ${name}?`);
     const reply = await session.admin('_any', 'bucket', 'set', { ...bucket, takeOver, dryRun });
     const { outcome, changes } = reply;
     for (const change of changes ?? [])

@@ -1,11 +1,6 @@
-import { MetadError, type KindStatus } from '@metad/contract';
+import type { KindStatus } from '@metad/contract';
 import { managedFieldNames, type KindDeclaration } from '@metad/kinds';
-import { CliRejectedError } from '@metad/terminal/errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
-import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from '../cluster/backup-first.js';
-import { booleanFlag } from '../flags.js';
-import { confirm } from '@metad/terminal/confirm.js';
-import { formatCliError } from '../output/error-text.js';
 import {
   fieldColumn,
   fieldColumns,
@@ -62,41 +57,6 @@ export const cancelKindChange = subcommandWithRequestTimeout(
     const reply = await session.admin('_any', 'kind', 'cancel', { kind });
     if (printer.format !== 'table') printer.value(reply);
     else printer.text(`the change of ${reply.kind} was cancelled`);
-  },
-  kindDeclarationChangeTimeoutMs,
-);
-
-const REMOVE_FLAGS = {
-  ...BACKUP_BEFORE_CHANGE_FLAGS,
-  withRecords: booleanFlag('also permanently delete the records of the kind in all namespaces'),
-  yes: booleanFlag('do not ask for confirmation before deleting records'),
-};
-
-export const removeKind = subcommandWithRequestTimeout(
-  REMOVE_FLAGS,
-  async (session, { withRecords, yes, ...first }, kind) => {
-    const declaration = withRecords && (await session.kinds.findIfPermitted(kind));
-    if (declaration?.finalizers !== undefined) {
-      session.printer.note(
-        `warning: the records are deleted at once, and no finalizer runs (${declaration.finalizers.join(', ')}); ` +
-          'to clean up, delete the records first',
-      );
-    }
-    if (withRecords === true && yes !== true) {
-      await confirm(`Remove the kind ${kind} and its records in every namespace?`);
-    }
-    if (withRecords === true) await backUpBeforeChange(session, first);
-    const request = { kind, withRecords: withRecords === true };
-    const reply = await session.admin('_any', 'kind', 'remove', request).catch((error: unknown) => {
-      const { rule } = error instanceof MetadError ? error.details : {};
-      if (rule !== 'records-fit') throw error;
-      throw new CliRejectedError(
-        `${formatCliError(error)}\nHint: pass --with-records to delete the records of the kind as well`,
-      );
-    });
-    const { printer } = session;
-    if (printer.format !== 'table') printer.value(reply);
-    else printer.text(`${kind} ${reply['outcome'] === 'removed' ? 'removed' : 'is being removed'}`);
   },
   kindDeclarationChangeTimeoutMs,
 );

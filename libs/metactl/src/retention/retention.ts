@@ -2,11 +2,13 @@ import type { RetentionPolicyReply, TrimReply } from '@metad/contract';
 import { formatByteSize } from '@metad/foundation';
 import { RETENTION_MINIMUMS } from '@metad/state-machine';
 import { durationSchema } from '@metad/settings/configuration.js';
+import { confirm } from '@metad/terminal/confirm.js';
 import { UsageError } from '@metad/terminal/errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { integerFlag, type FlagDefinition } from '../flags.js';
 import { parsePastTime } from '../input/past-time.js';
 import { fieldColumn, timeColumn } from '../output/table.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import {
   describeTrimmedHistory,
   formatCount,
@@ -59,6 +61,31 @@ function describePolicy({ keepMs, maxEntries }: RetentionPolicyReply): string {
   return `History is kept ${period ?? 'without a time limit'}, ${limit}.`;
 }
 
+/** Asks before a policy becomes stricter, because the history that it then removes cannot be brought back. */
+async function confirmPolicy(session: MetactlSession, next: RetentionPolicyReply): Promise<void> {
+  const current = await session.admin('_any', 'retention', 'show');
+  const isLower = (limit: 'keepMs' | 'maxEntries'): boolean =>
+    (next[limit] ?? Infinity) < (current[limit] ?? Infinity);
+  if (!isLower('keepMs') && !isLower('maxEntries')) return;
+  const { items } = await session.admin('_any', 'retention', 'trim', {
+    before: 'now',
+    dryRun: true,
+  });
+  if (!items.some(removesHistory)) return;
+  const { printer } = session;
+  printer.note(`${describePolicy(current)} It now has ${describeTrimmedHistory(items)}.`);
+  if (next.keepMs !== null && isLower('keepMs'))
+    printer.note(`All of that history will be removed after ${formatPeriod(next.keepMs)}.`);
+  if (next.maxEntries !== null && isLower('maxEntries')) {
+    const { maxEntries } = next;
+    const excess = items.reduce((sum, { entries }) => sum + Math.max(0, entries - maxEntries), 0);
+    printer.note(
+      `The partitions exceed the new limit by ${formatCount(excess, 'log entry', 'log entries')}, which will be removed at once.`,
+    );
+  }
+  await confirm('Set the policy? Removed history cannot be brought back.');
+}
+
 /** `metactl retention set --keep 30d` replaces the whole retention policy. */
 export const setRetention = subcommandWithRequestTimeout(
   {
@@ -69,10 +96,12 @@ export const setRetention = subcommandWithRequestTimeout(
       RETENTION_MINIMUMS.maxEntries,
       1e12,
     ),
+    yes: REMOVAL_FLAGS.yes,
   },
-  async (session, { keep, maxEntries = null }) => {
+  async (session, { keep, maxEntries = null, yes }) => {
     const { printer } = session;
-    const keepMs = keep === 'forever' ? null : keep;
+    const keepMs = typeof keep === 'number' ? keep : null;
+    if (!yes) await confirmPolicy(session, { keepMs, maxEntries });
     const reply = await session.admin('_any', 'retention', 'set', { keepMs, maxEntries });
     if (printer.format !== 'table') return printer.value(reply);
     printer.text(describePolicy(reply));

@@ -4,8 +4,9 @@ import type { ProjectionTableDefinition } from '../table/table-shape.js';
 /**
  * Returns the name of the SQL function, such as `resource_as_of`, that shows a view's past rows.
  */
-export const pointInTimeSqlFunctionName = ({ name }: ProjectionTableDefinition): string =>
-  quoteIdentifier(`${name}_as_of`);
+export const pointInTimeSqlFunctionName = ({
+  name,
+}: Pick<ProjectionTableDefinition, 'name'>): string => quoteIdentifier(`${name}_as_of`);
 
 /**
  * Returns the statement that creates a view's `_as_of` function, which returns the view's rows at a

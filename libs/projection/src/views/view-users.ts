@@ -1,6 +1,7 @@
-// Finds the sessions that block a schema change, and the users' views that the change affects.
+// Finds the sessions that block a schema change, and the users' objects that the change affects.
 import type { SqlSession } from '../postgres/sql-database.js';
 import { quoteIdentifier } from '../table/statements.js';
+import { pointInTimeSqlFunctionName } from './as-of-function.js';
 
 /** Maximum number of transactions or views that are returned for one view. */
 const usersMax = 20;
@@ -72,6 +73,37 @@ export async function findDependentViews(
       SELECT format('%s.%I', relnamespace::regnamespace, relname) AS name
       FROM found JOIN pg_class c ON c.oid = dependent ORDER BY 1 LIMIT ${usersMax + 1}`,
     values: [quoteIdentifier(view), column],
+  });
+  return rows.map(({ name }, at) => (at < usersMax ? name : 'and others'));
+}
+
+/**
+ * Describes the users' objects that are dropped with a kind's tables, such as `materialized view
+ * reports.usage`. The query follows `pg_depend` as `DROP … CASCADE` does. It omits what is only a
+ * part of another dropped object, such as an index or a row type.
+ */
+export async function findDependentObjects(
+  session: SqlSession,
+  view: string,
+): Promise<readonly string[]> {
+  const { rows } = await session.run<{ readonly name: string }>({
+    text: `WITH RECURSIVE dropped (classid, objid, objsubid, is_users) AS (
+        SELECT tableoid, oid, 0, false FROM pg_class
+          WHERE relnamespace = to_regnamespace(quote_ident(current_schema))
+            AND (relname = $1 OR relname IN (
+              SELECT projection || '_v' || version FROM projection_version WHERE projection = $1))
+        UNION SELECT tableoid, oid, 0, false FROM pg_proc WHERE oid = to_regprocedure($2)
+        UNION SELECT coalesce(rule.view_classid, d.classid), coalesce(rule.ev_class, d.objid),
+            d.objsubid, d.deptype = 'n'
+          FROM dropped JOIN pg_depend d ON (d.refclassid, d.refobjid) = (dropped.classid, dropped.objid)
+              AND dropped.objsubid IN (0, d.refobjsubid)
+            LEFT JOIN (SELECT tableoid, oid, ev_class, 'pg_class'::regclass::oid AS view_classid
+                FROM pg_rewrite WHERE ev_type = '1') rule ON (rule.tableoid, rule.oid) = (d.classid, d.objid)
+          WHERE rule.ev_class IS DISTINCT FROM dropped.objid)
+      SELECT o.type || ' ' || o.identity AS name
+      FROM dropped, pg_identify_object(classid, objid, objsubid) o
+      GROUP BY 1 HAVING bool_and(is_users) ORDER BY 1 LIMIT ${usersMax + 1}`,
+    values: [view, `${pointInTimeSqlFunctionName({ name: view })}(timestamptz)`],
   });
   return rows.map(({ name }, at) => (at < usersMax ? name : 'and others'));
 }
