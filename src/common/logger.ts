@@ -1,6 +1,6 @@
 import { pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
 import type { Configuration } from '@metad/settings/configuration.js';
-import { SECRET_MASK, maskedUrl } from '@metad/settings/masked-url.js';
+import { maskUrlsInText, SECRET_MASK } from '@metad/settings/masked-url.js';
 import { escapeControlCharactersInLines, formatLogLine } from '@metad/foundation';
 import { isJournal, withPriority, type JournalLevel } from '@metad/terminal/journal.js';
 import { LogOutput } from './log-output.js';
@@ -75,6 +75,6 @@ function humanReadable(terminal: LogTerminal): LogTerminal {
 }
 
 function withoutSecrets(line: string, secrets: readonly string[]): string {
-  const text = line.includes('://') ? maskedUrl(line) : line;
+  const text = line.includes('://') ? maskUrlsInText(line) : line;
   return secrets.reduce((rest, secret) => rest.replaceAll(secret, SECRET_MASK), text);
 }

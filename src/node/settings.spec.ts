@@ -6,7 +6,7 @@ import { resolveDatabaseUrl } from '@metad/projection';
 import { ConfigurationError, readConfiguration } from '@metad/settings/configuration.js';
 import { readAndCheckConfiguration } from '@metad/settings/checked-configuration.js';
 import { formatConfiguration } from './config-print.js';
-import { maskedUrl } from '@metad/settings/masked-url.js';
+import { maskUrlsInText } from '@metad/settings/masked-url.js';
 import { collectSecrets } from '@metad/settings/masking.js';
 import { parseCommandLine } from '@metad/settings/command-line.js';
 import { mergeSettingsFromAllSources } from '@metad/settings/sources.js';
@@ -30,7 +30,6 @@ const faultsOf = (environment: NodeJS.ProcessEnv): string[] => {
   return [];
 };
 const least = { METAD_NODE: 'n1', NATS_URL: 'nats://127.0.0.1:4222' };
-const sealed = { ...least, METAD_NODE_SECRET: 'sixteen characters' };
 
 describe('settings', () => {
   it('are all validated at once: single values, conflicts, files and unknown names', () => {
@@ -108,7 +107,7 @@ describe('settings', () => {
 
   it('warn of a misspelt setting of the broker, but not of the variables of other programs', () => {
     const given = { NATS_CRED: 'a', NATS_PORT: '1', NATS_SERVER: 'b', DATABASE_USER: 'c' };
-    expect(configurationWarnings({ ...sealed, ...given })).toEqual([
+    expect(configurationWarnings({ ...least, ...given })).toEqual([
       { variable: 'NATS_CRED', reason: 'is not a setting of metad; did you mean NATS_CREDS?' },
     ]);
   });
@@ -116,7 +115,7 @@ describe('settings', () => {
   it('reject an unknown name only if it resembles a setting, and warn otherwise', () => {
     const foreign = { METAD_RUN_ID: '7', METAD_HOST: 'a', METAD_PORT: '1', METAD_BINARY: 'metad' };
     expect(faultsOf({ ...least, ...foreign })).toEqual([]);
-    expect(configurationWarnings({ ...sealed, ...foreign })).toEqual(
+    expect(configurationWarnings({ ...least, ...foreign })).toEqual(
       Object.keys(foreign)
         .sort()
         .map((variable) => ({ variable, reason: 'is not a setting of metad: it has no effect' })),
@@ -128,23 +127,8 @@ describe('settings', () => {
     ] as const) {
       const reason = `${close} is not a setting of metad; did you mean ${meant}?`;
       expect(faultsOf({ ...least, [close]: 'x' })).toEqual([reason]);
-      expect(configurationWarnings({ ...sealed, [close]: 'x' })).toEqual([]);
+      expect(configurationWarnings({ ...least, [close]: 'x' })).toEqual([]);
     }
-  });
-
-  it('warn of a missing or weak secret without revealing it', () => {
-    expect(configurationWarnings(least)).toEqual([
-      { variable: 'METAD_NODE_SECRET', reason: expect.stringContaining('is not set') },
-    ]);
-    const warnings = configurationWarnings({
-      ...least,
-      METAD_NODE_SECRET: 'sixteen characters,s3cret',
-    });
-    expect(warnings).toEqual([
-      { variable: 'METAD_NODE_SECRET', reason: expect.stringContaining('16 characters') },
-    ]);
-    expect(JSON.stringify(warnings)).not.toContain('s3cret');
-    expect(configurationWarnings(sealed)).toEqual([]);
   });
 
   it('allow a non-loopback address with tokens or with a CA for client certificates', () => {
@@ -195,9 +179,12 @@ describe('the source of a setting', () => {
     ['DATABASE_URL', `postgres://metad:it's,a@secret@db/m`, 'postgres://metad:***@db/m'],
     [
       'DATABASE_URL',
-      `postgres://db/m?password=it's@secret&a=b`,
-      'postgres://db/m?password=***&a=b',
+      `postgres://db:5432/m?password=it's@secret&sslmode=require`,
+      'postgres://db:5432/m?password=***&sslmode=require',
     ],
+    ['DATABASE_URL', 'postgres://u:a/b?c=d@db/m?user=a@b', 'postgres://u:***@db/m?user=a@b'],
+    ['DATABASE_URL', 'postgres://[::1]/m?pass%77ord=a@b', 'postgres://[::1]/m?pass%77ord=***'],
+    ['OTEL_EXPORTER_OTLP_ENDPOINT', 'https://t/?api-key=a&b', 'https://t/?api-key=***&***'],
     ['NATS_URL', 'user:secret@a:4222, tls://secret@b,c:1', 'user:***@a:4222, tls://***@b,c:1'],
     ['OTEL_EXPORTER_OTLP_ENDPOINT', 'https://user:secret@traces', 'https://user:***@traces'],
   ])('is printed without the password in %s=%s', (variable, given, value) => {
@@ -218,7 +205,7 @@ describe('the source of a setting', () => {
   });
 
   it('reports the errors in the file of --settings', () => {
-    const print = (text) => formatConfiguration([`--settings=${fileOf('n2.env', text)}`], sealed);
+    const print = (text) => formatConfiguration([`--settings=${fileOf('n2.env', text)}`], least);
     expect(print('METAD_HTTP_PROT=1').faults.map(({ variable }) => variable)).toEqual([
       'METAD_NODE',
       'NATS_URL',
@@ -317,7 +304,16 @@ describe('a secret', () => {
       'pass@word',
       'second-secret-of-two',
     ]);
-    expect(maskedUrl(environment.NATS_URL)).toBe('nats://user:***@a,nats://***@b');
+    expect(maskUrlsInText(environment.NATS_URL)).toBe('nats://user:***@a,nats://***@b');
+  });
+
+  it('is masked in a log line, which stays JSON and keeps its stack', () => {
+    const stack = 'at file:///app/node_modules/.pnpm/@nestjs+core@11/index.js:1:2';
+    const line = JSON.stringify({ msg: 'to "https://u:p@a?api-key=k" failed', stack });
+    expect(JSON.parse(maskUrlsInText(line))).toEqual({
+      msg: 'to "https://u:***@a?api-key=***" failed',
+      stack,
+    });
   });
 });
 

@@ -1,5 +1,5 @@
 import { decodeUrlComponent } from '@metad/foundation';
-import { SECRET_MASK } from './masked-url.js';
+import { maskUrl, SECRET_MASK } from './masked-url.js';
 import { SECRET_SETTINGS } from './secrets.js';
 import type { EnvironmentVariable } from './configuration.js';
 
@@ -8,14 +8,6 @@ const MASKED: Partial<Readonly<Record<EnvironmentVariable, 'secret' | 'url'>>> =
   METAD_OIDC_ISSUER: 'url',
   OTEL_EXPORTER_OTLP_ENDPOINT: 'url',
 };
-
-/**
- * Matches the scheme, the user and the password or token of a whole URL. The patterns of `maskedUrl`
- * search a longer text, and therefore stop at characters that a password may contain, such as `'`,
- * `,` and `@`. A broker's URL needs no scheme.
- */
-const CREDENTIALS = /^(\s*[a-z]+:\/\/)?([^:]*:)?(.*)@/is;
-const PASSWORD_PARAMETER = /([?&](?:password|pass|token|sslpassword)=)([^&]*)/gi;
 
 /**
  * Minimum length of a secret that is removed from log lines, because a shorter one could match
@@ -27,18 +19,15 @@ const secretCharsMin = 8;
 export function maskSecretsInSetting(variable: EnvironmentVariable, value: string): string {
   const how = MASKED[variable];
   if (how === 'secret') return value === '' ? '' : SECRET_MASK;
-  return how === 'url' ? splitUrls(variable, value).map(maskUrl).join(',') : value;
+  if (how === undefined) return value;
+  return splitUrls(variable, value)
+    .map((url) => maskUrl(url))
+    .join(',');
 }
 
 /** Only the brokers' URLs are lists. In any other URL, a comma may be part of the password. */
 const splitUrls = (variable: string, value: string): string[] =>
   variable.endsWith('NATS_URL') ? value.split(',') : [value];
-
-const maskParameters = (url: string): string => url.replace(PASSWORD_PARAMETER, `$1${SECRET_MASK}`);
-
-/** The parameters are masked first, because an `@` in their values does not end the credentials. */
-const maskUrl = (url: string): string =>
-  maskParameters(url).replace(CREDENTIALS, `$1$2${SECRET_MASK}@`);
 
 /** Returns all secrets in the environment, so that the logger can remove them from its output. */
 export function collectSecrets(
@@ -48,17 +37,12 @@ export function collectSecrets(
   for (const [variable, how] of Object.entries(MASKED)) {
     const value = environment[variable] ?? '';
     if (how === 'secret') value.split(',').forEach((part) => found.add(part.trim()));
-    if (how === 'url')
-      splitUrls(variable, value).forEach((url) => secretsOfUrl(url).forEach((s) => found.add(s)));
+    if (how !== 'url') continue;
+    for (const url of splitUrls(variable, value))
+      maskUrl(url, (secret) => found.add(secret).add(decodeUrlComponent(secret)));
   }
   const long = [...found].filter((secret) => secret.length >= secretCharsMin);
   // Put the longest secrets first. One secret may contain another, and masking the shorter one
   // first would leave the rest of the longer one visible.
   return long.sort((a, b) => b.length - a.length);
-}
-
-function secretsOfUrl(url: string): string[] {
-  const password = CREDENTIALS.exec(maskParameters(url))?.[3] ?? '';
-  const parameters = [...url.matchAll(PASSWORD_PARAMETER)].map(([, , value = '']) => value);
-  return [password, ...parameters].flatMap((secret) => [secret, decodeUrlComponent(secret)]);
 }

@@ -16,7 +16,7 @@ import {
   type BrokerOptions,
 } from '@metad/foundation';
 import { writeAtLevel } from './journal.js';
-import { maskedUrl } from '@metad/settings/masked-url.js';
+import { maskUrl } from '@metad/settings/masked-url.js';
 import {
   credsFileAuthenticator,
   isLoginRejection,
@@ -133,7 +133,7 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
   try {
     return await openBrokerConnection(connect, options);
   } catch (error) {
-    const urls = maskedUrl(address.servers.join(', '));
+    const urls = address.servers.map((url) => maskUrl(url)).join(', ');
     throw new CannotConnect(`cannot connect to ${urls}: ${textOf(error)}`);
   }
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { splitBrokerUrls } from '@metad/foundation';
-import { maskedUrl } from '@metad/settings/masked-url.js';
+import { maskSecretsInSetting } from '@metad/settings/masking.js';
 import { startBroker } from '../broker/embedded-broker.js';
 import { findNatsServer, startNatsServer } from '../broker/nats-server.js';
 import { startPglite } from '../pglite/pglite.js';
@@ -68,7 +68,7 @@ async function bringUpBroker(
   const { broker: chosen, natsPort, dataDir } = options;
   if (usesOwnBroker(options, env)) {
     const urls = splitBrokerUrls(env['NATS_URL'] ?? '').join(',');
-    onNotice(`broker at ${maskedUrl(urls)}`);
+    onNotice(`broker at ${maskSecretsInSetting('NATS_URL', urls)}`);
     return external(urls);
   }
   const program = chosen === 'embedded' ? null : findNatsServer(env);

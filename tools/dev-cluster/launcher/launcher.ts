@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { PartitionMap, type Layout } from '@metad/contract';
 import { NEW_CLUSTER_PARTITIONS_MAX } from '@metad/settings/configuration.js';
-import { maskedUrl } from '@metad/settings/masked-url.js';
+import { maskSecretsInSetting } from '@metad/settings/masking.js';
 import { brokerAddressFromEnv } from '@metad/terminal/broker-address.js';
 import { ServiceRequester } from '@metad/terminal/service-requester.js';
 import { applyFiles, checkFilesToApply } from './apply-files.js';
@@ -271,7 +271,7 @@ export class Launcher {
   ): void {
     const nodes = this.cluster.names;
     const addresses = nodes.map((node) => this.cluster.httpAddress(node));
-    const shownUrl = maskedUrl(natsUrl);
+    const shownUrl = maskSecretsInSetting('NATS_URL', natsUrl);
     this.terminal.result(
       `metad ready  http=${addresses.join(',')}  nats=${shownUrl}  ` +
         `nodes=${nodes.join(',')}  partitions=${this.partitions}`,
