@@ -209,7 +209,7 @@ describeWith(missingNatsServer(), 'reveal', () => {
     expect(status).toMatchObject({ code: 0, out: expect.stringContaining(newKey.id) });
   });
 
-  it('answers metactl with a warning if its user is denied the private inboxes', async () => {
+  it('does not answer metactl if its user is denied the private inboxes', async () => {
     await node.stop();
     await broker.stop();
     const edit = (text) =>
@@ -217,9 +217,9 @@ describeWith(missingNatsServer(), 'reveal', () => {
     broker = await TenantBroker.start(folder, { edit });
     await restart();
     expect(await revealAs('admin')).toEqual({
-      code: 0,
-      out: expect.stringContaining(MARK),
-      err: expect.stringMatching(/^warning: .* _INBOX\.acme\.reveal\.>/),
+      code: 3,
+      out: '',
+      err: expect.stringMatching(/subscribe to _INBOX\.acme\.reveal\.>, and other users/),
     });
   });
 

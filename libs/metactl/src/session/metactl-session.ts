@@ -66,7 +66,6 @@ export class MetactlSession {
   private readonly subjects = createNatsSubjectBuilders(this.prefix);
   /** Codes of the warnings that have been printed. Each code is printed once. */
   private readonly warned = new Set<string>();
-  private readonly revealInboxes = new Map<string, Promise<string>>();
 
   private constructor(
     private readonly requester: ServiceRequester,
@@ -155,9 +154,15 @@ export class MetactlSession {
   /** Runs a kind's lookup by key, and returns the record with the clear values of its secret fields. */
   async reveal(kind: string, request: object, namespace = this.namespace): Promise<QueryReply> {
     const subject = this.subjects.reveal(namespace, kind);
-    if (!this.revealInboxes.has(namespace))
-      this.revealInboxes.set(namespace, this.chooseRevealInboxes(namespace));
-    const inboxes = await this.revealInboxes.get(namespace);
+    // A namespace's services may read all of its inboxes except those below `reveal`.
+    const inboxes = `${namespace}.reveal`;
+    const denied = await this.requester.inboxes.findDenied(inboxes);
+    if (denied !== null) {
+      throw new NotPermitted(
+        `the broker does not permit this user to subscribe to ${denied}, and other users could read the clear values in any other inbox`,
+        'grant this user that subscription; see "Broker roles" in docs/reference/access-control.md',
+      );
+    }
     try {
       const reply = await retryQuery(() => this.request(subject, request, inboxes));
       return reply as unknown as QueryReply;
@@ -167,20 +172,6 @@ export class MetactlSession {
         `no node answers on ${subject}: a node needs METAD_FIELD_KEYS_FILE, and the broker's permission to subscribe to that subject`,
       );
     }
-  }
-
-  /**
-   * Returns what replaces the namespace in the reply subject of `reveal`. A namespace's services may
-   * read all of its inboxes except those below `reveal`.
-   */
-  private async chooseRevealInboxes(namespace: string): Promise<string> {
-    const inboxes = `${namespace}.reveal`;
-    const denied = await this.requester.inboxes.findDenied(inboxes);
-    if (denied === null) return inboxes;
-    this.printer.note(
-      `warning: the broker does not permit this user to subscribe to ${denied}, so other users of the namespace may receive the clear values`,
-    );
-    return namespace;
   }
 
   /** Makes a subcommand on records administrative, because its flags or files ask for administration. */
