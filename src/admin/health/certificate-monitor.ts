@@ -145,11 +145,14 @@ export class CertificateMonitor implements OnModuleInit, OnModuleDestroy {
   }
 
   private followDatabase(database: NonNullable<Configuration['database']>): void {
-    // With `sslmode=allow`, the first target has no TLS, and the URL does not ask for it.
-    const tlsOptions = (): ConnectionOptions | null =>
-      parseConnectionTargets(resolveDatabaseUrl(database)).find(
-        ({ config, isFallback }) => config.ssl && !isFallback,
-      )?.config.ssl || null;
+    const tlsOptions = (): ConnectionOptions | null => {
+      const targets = parseConnectionTargets(resolveDatabaseUrl(database));
+      const tls = targets.find(({ config, isFallback }) => config.ssl && !isFallback)?.config.ssl;
+      if (!tls) return null;
+      // With `sslmode=prefer` and no authority, the URL neither requires TLS nor checks a certificate.
+      const isOptional = targets.some(({ isFallback }) => isFallback);
+      return isOptional && tls.rejectUnauthorized === false ? null : tls;
+    };
     const presented = new ServerChain(async () => {
       if (tlsOptions() === null) return [];
       const { certificate } = await PgDatabase.findServer({

@@ -42,7 +42,9 @@ it.each([
 });
 
 it.each([
-  ['', {}, ['plain', 'unverified']],
+  ['', {}, ['unverified', 'plain']],
+  ['sslmode=allow', {}, ['plain', 'unverified']],
+  ['sslrootcert=system', {}, ['verified']],
   ['', { PGSSLMODE: 'verify-full' }, ['verified']],
   ['sslmode=disable', { PGSSLMODE: 'require' }, ['plain']],
   ['sslmode=prefer', {}, ['unverified', 'plain']],

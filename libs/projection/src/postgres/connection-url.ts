@@ -87,7 +87,7 @@ export function parseConnectionTargets(
 export function tlsVerificationWarning(url: string, environment: NodeJS.ProcessEnv): string | null {
   const parameters = parametersOf(URL_PARTS.exec(url)?.[4] ?? '');
   const mode = sslModeOf(parameters, environment);
-  const isDefault = mode === 'allow' && !parameters.has('sslmode');
+  const isDefault = ['allow', 'prefer'].includes(mode) && !parameters.has('sslmode');
   if (isDefault || mode === 'no-verify' || parameters.get('uselibpqcompat') === 'true') return null;
   try {
     const tls = parseConnectionTargets(url, environment).find(({ config }) => config.ssl)?.config
@@ -134,9 +134,8 @@ function decodeHost(host: string): string {
 }
 
 /**
- * Returns the effective `sslmode`. The defaults differ from libpq's `prefer`, so that a URL without
- * `sslmode` connects as node-postgres does: with full verification if it has any TLS parameter, and
- * otherwise without TLS at first.
+ * Returns the effective `sslmode`. A URL without one gets full verification if it has any TLS parameter,
+ * as in node-postgres, and otherwise `prefer`, as in libpq.
  */
 function sslModeOf(
   parameters: ReadonlyMap<string, string>,
@@ -150,7 +149,7 @@ function sslModeOf(
   const ssl = parameters.get('ssl');
   if (ssl !== undefined) return SSL_PARAMETER_MODES.get(ssl) ?? 'verify-full';
   if (parameters.get('sslnegotiation') === 'direct') return 'verify-full';
-  return environment['PGSSLMODE'] || 'allow';
+  return environment['PGSSLMODE'] || 'prefer';
 }
 
 function tlsOptionsOf(

@@ -45,13 +45,14 @@ export class ServerSelector {
 
   /**
    * Selects the first usable target, skipping those in `failures`. Rejects with the reason for each
-   * host if there is none.
+   * host if there is none. A host's second target is tried only if its choice of TLS may matter.
    */
   async find(failures = new Map<number, unknown>()): Promise<UsableServer> {
     const targets = parseConnectionTargets(this.url());
     for (const [index, { config, isFallback }] of targets.entries()) {
       if (failures.has(index)) continue;
-      if (isFallback && !mayDependOnTls(failures.get(index - 1))) continue;
+      const twin = isFallback ? index - 1 : targets[index + 1]?.isFallback ? index + 1 : -1;
+      if (failures.has(twin) && !mayDependOnTls(failures.get(twin))) continue;
       try {
         const server = await this.probe(config);
         this.selected = index;
@@ -60,6 +61,8 @@ export class ServerSelector {
         failures.set(index, error);
       }
     }
+    // The host may offer TLS when it returns.
+    if (targets[this.selected]?.isFallback) this.selected -= 1;
     throw combineFailures(targets, failures);
   }
 

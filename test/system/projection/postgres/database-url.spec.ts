@@ -56,8 +56,8 @@ describe('a server without TLS', () => {
     server = await start('plain');
   });
 
-  it('is accepted by sslmode=prefer and rejected by sslmode=require', async () => {
-    expect(await usesTls(`${server.url}?sslmode=prefer`)).toBe(false);
+  it('is accepted by default and rejected by sslmode=require', async () => {
+    expect(await usesTls(server.url)).toBe(false);
     await expect(usesTls(`${server.url}?sslmode=require`)).rejects.toThrow('does not support SSL');
   });
 
@@ -101,6 +101,14 @@ describe('a server that requires TLS and has a certificate from a private author
     'is accepted with "%s"',
     async (query) => expect(await usesTls(`${url}?${query}`)).toBe(true),
   );
+
+  it('is used with TLS by default where it would also accept a session without', async () => {
+    const optional = new URL('/postgres', url).href;
+    expect([await usesTls(optional), await usesTls(`${optional}?sslmode=allow`)]).toEqual([
+      true,
+      false,
+    ]);
+  });
 
   it.each(['require', 'verify-ca'])('has its chain checked by %s with a root', async (mode) => {
     expect(await usesTls(`${url}?sslmode=${mode}&sslrootcert=${own.ca}`)).toBe(true);
