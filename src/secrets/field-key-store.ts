@@ -12,6 +12,10 @@ const NO_FILE = 'METAD_FIELD_KEYS_FILE is not set';
 /**
  * Holds the keys of this node's key file. A file that cannot be used never stops the node: the keys that
  * were read before stay in use, and only the requests that need another key fail.
+ *
+ * A key that is removed from the file may exist nowhere else. The store therefore keeps it until
+ * `SealedValueMonitor` has found that it is neither active nor seals a value, so that the operator can
+ * still rotate to another key. The node reports only the keys of the file, which fails the health check.
  */
 @Injectable()
 export class FieldKeyStore implements KeyRing, OnModuleDestroy {
@@ -23,6 +27,8 @@ export class FieldKeyStore implements KeyRing, OnModuleDestroy {
   readonly inUse = new Map<object, FieldKey>();
   readonly onModuleDestroy: () => void;
   private readonly file: string | null;
+  /** The keys that the file has lost, and that may be in use. */
+  private removed: readonly FieldKey[] = [];
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) configuration: Pick<Configuration, 'fieldKeysFile'>,
@@ -48,13 +54,25 @@ export class FieldKeyStore implements KeyRing, OnModuleDestroy {
       this.error = (error as Error).message;
     }
     const keys = this.keys.map(({ id }) => id);
+    this.removed = [...this.removed, ...before].filter(({ id }) => !keys.includes(id));
     if (this.error === errorBefore && keys.join() === before.map(({ id }) => id).join()) return;
     if (this.error === null) this.logger.info({ file, keys }, 'read the field keys');
     else this.logger.error({ file, keys, reason: this.error }, 'failed to read the field keys');
   }
 
   find(id: string): FieldKey | undefined {
-    return this.keys.find((key) => key.id === id);
+    return this.keys.find((key) => key.id === id) ?? this.removed.find((key) => key.id === id);
+  }
+
+  /** Returns the ids of the removed keys that can seal no further value. */
+  listRetired(): string[] {
+    if (this.removed.length === 0) return [];
+    const sealing = new Set([this.activeId, ...[...this.inUse.values()].map(({ id }) => id)]);
+    return this.removed.map(({ id }) => id).filter((id) => !sealing.has(id));
+  }
+
+  forget(ids: readonly string[]): void {
+    this.removed = this.removed.filter(({ id }) => !ids.includes(id));
   }
 
   sealingKey(): FieldKey {

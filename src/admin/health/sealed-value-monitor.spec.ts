@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { SealedValueMonitor } from './sealed-value-monitor.js';
@@ -22,7 +22,7 @@ it('counts in slices, and again only after a change and a pause or new keys', ()
     timers.push(run);
     return () => undefined;
   };
-  const store = { keys: [], find: (id) => store.keys.find((key) => key.id === id) };
+  const store = { keys: [], listRetired: () => ['aaaaaaaa'], forget: jest.fn() };
   const machines = { localPartitions: () => [1], has: () => true, user: () => log.machine };
   const monitor = new SealedValueMonitor(
     machines,
@@ -43,8 +43,11 @@ it('counts in slices, and again only after a change and a pause or new keys', ()
   expect(settled()).toEqual([['aaaaaaaa'], 10]);
   sealAll('bbbbbbbb');
   expect(settled()).toEqual([['aaaaaaaa'], 10]);
+  expect(store.forget).not.toHaveBeenCalledWith(['aaaaaaaa']);
   store.keys = [{ id: 'bbbbbbbb' }];
+  expect(monitor.keysInUse()).toBeNull();
   expect(settled()).toEqual([['bbbbbbbb'], 0]);
+  expect(store.forget).toHaveBeenCalledWith(['aaaaaaaa']);
   now += 60_000;
   monitor.keysInUse();
   expect(timers).toEqual([]);

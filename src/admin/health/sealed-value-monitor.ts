@@ -19,7 +19,7 @@ type Counts = ReadonlyMap<string, number>;
 
 export const sealedValueMetrics = (unreadable: () => number): MetricDefinitions => ({
   metad_unreadable_secrets: [
-    'Current values of secret fields on this node whose key it lacks; NaN until they are counted.',
+    'Current values of secret fields on this node whose key its key file lacks; NaN until they are counted.',
     unreadable,
   ],
 });
@@ -27,7 +27,8 @@ export const sealedValueMetrics = (unreadable: () => number): MetricDefinitions 
 /**
  * Counts the current values on this node that each field key seals. A timer or a request starts a scan
  * if the counts are outdated. A request gets the previous counts unless one slice completes the scan.
- * Writes do no work for it, and kinds without secret fields are never read.
+ * Writes do no work for it, and kinds without secret fields are never read. The key store forgets the
+ * removed keys that a scan has not met.
  */
 @Injectable()
 export class SealedValueMonitor implements OnModuleInit, OnModuleDestroy {
@@ -67,15 +68,19 @@ export class SealedValueMonitor implements OnModuleInit, OnModuleDestroy {
   countUnreadable(): number {
     const counts = this.refresh();
     if (counts === null) return Number.NaN;
-    return [...counts].reduce((sum, [id, count]) => sum + (this.keyStore.find(id) ? 0 : count), 0);
+    const inFile = new Set(this.keyStore.keys.map(({ id }) => id));
+    return [...counts].reduce((sum, [id, count]) => sum + (inFile.has(id) ? 0 : count), 0);
   }
 
   private refresh(): Counts | null {
     const { machines, scanned } = this;
     const kinds = this.kinds.declarations.filter((kind) => secretFieldNames(kind).length > 0);
-    if (kinds.length === 0) return new Map();
+    if (kinds.length === 0) {
+      this.keyStore.forget(this.keyStore.listRetired());
+      return new Map();
+    }
     if (this.cancelScan !== null || this.nodeInfo.state === 'starting') return this.counts;
-    // A change of the keys ends the pause, or a key that is removed after a rotation would seem needed.
+    // A change of the keys ends the pause and voids old counts, or a key that is removed after a rotation would seem needed.
     const keys = this.keyStore.keys.map(({ id }) => id).join();
     if (keys === scanned.keys && this.clock.monotonic() < this.pausedUntil) return this.counts;
     const digests = machines
@@ -83,8 +88,17 @@ export class SealedValueMonitor implements OnModuleInit, OnModuleDestroy {
       .map((id) => machines.user(id).digest())
       .join();
     this.scanned = { digests, keys };
-    if (this.counts === null || digests !== scanned.digests) this.runSlice(this.scan(kinds), 0);
+    if (this.counts !== null && digests === scanned.digests) {
+      this.forgetUnused(this.keyStore.listRetired(), this.counts);
+      return this.counts;
+    }
+    if (keys !== scanned.keys) this.counts = null;
+    this.runSlice(this.scan(kinds), 0);
     return this.counts;
+  }
+
+  private forgetUnused(retired: readonly string[], counts: Counts): void {
+    this.keyStore.forget(retired.filter((id) => !counts.has(id)));
   }
 
   private runSlice(scan: Generator<void, Counts>, earlierMs: number): void {
@@ -102,6 +116,7 @@ export class SealedValueMonitor implements OnModuleInit, OnModuleDestroy {
   private *scan(kinds: readonly KindDeclaration[]): Generator<void, Counts> {
     const { machines } = this;
     const counts = new Map<string, number>();
+    const retired = this.keyStore.listRetired();
     for (const kind of kinds) {
       const fields = secretFieldNames(kind);
       for (const partition of machines.localPartitions()) {
@@ -112,6 +127,7 @@ export class SealedValueMonitor implements OnModuleInit, OnModuleDestroy {
         }
       }
     }
+    this.forgetUnused(retired, counts);
     return counts;
   }
 }

@@ -104,7 +104,14 @@ describeWith(missingChromium(), 'the health check, the metrics and the dashboard
     writeKeys(cluster, [first, second]);
     await cluster.admin('_any', 'secret.activate');
     writeKeys(cluster, [second], ['n2']);
-    await expectWarning(`field key ${first.id} is missing on n2`, 'metad_unreadable_secrets');
+    const text = `field key ${first.id} is missing on n2`;
+    await page.locator('.problems li', { hasText: text }).waitFor();
+    expect(await metactl('check health')).toMatchObject({
+      code: 7,
+      out: expect.stringContaining(text),
+    });
+    const metrics = await (await fetch(`${cluster.httpOf('n2')}/metrics`)).text();
+    expect(metrics).toMatch(/^metad_unreadable_secrets\{.*\} 1$/m);
     writeKeys(cluster, [first, second]);
     expect(await metactl('secret rotate')).toMatchObject({ code: 0 });
     writeKeys(cluster, [second]);

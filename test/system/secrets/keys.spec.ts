@@ -156,6 +156,20 @@ it('keeps its keys while the file is damaged', async () => {
   writeKeys(cluster, [first, second]);
 });
 
+it('keeps the keys in use when the files are overwritten, and fails the health check', async () => {
+  writeKeys(cluster, [generateFieldKey()]);
+  const { code, out, err } = await cluster.metactl(['check', 'health']);
+  expect([code, out + err]).toEqual([7, expect.stringContaining(`active field key ${second.id}`)]);
+  expect(await command('PutCustomer', { name: 'kept', email: MARK })).not.toHaveProperty('error');
+  for (const node of cluster.nodes) {
+    for (const name of ['ann', 'kept']) {
+      const { item } = await post(node, 'reveal/prod/customer', { params: { name } });
+      expect(item.data.email).toContain(MARK);
+    }
+  }
+  writeKeys(cluster, [first, second]);
+});
+
 it('cannot add or remove the option, and still seals a dropped secret', async () => {
   const { plan, email } = CUSTOMER.fields;
   for (const fields of [
@@ -208,4 +222,11 @@ it('rotates a secret that a check protects', async () => {
   writeKeys(cluster, [first, second, third]);
   expect(await cluster.metactl(['secret', 'rotate'])).toMatchObject({ code: 0 });
   expect((await read('query.prod.GetLogin', 'a')).item.data.password).toContain(third.id);
+});
+
+it('rotates away from keys that only the running nodes still have', async () => {
+  const fourth = generateFieldKey();
+  writeKeys(cluster, [fourth]);
+  expect(await cluster.metactl(['secret', 'rotate'])).toMatchObject({ code: 0 });
+  expect((await read('query.prod.GetLogin', 'a')).item.data.password).toContain(fourth.id);
 });

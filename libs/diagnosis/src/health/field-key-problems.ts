@@ -36,8 +36,8 @@ const findKeyFileErrors = ({ active, members }: SecretStatusReply): string[] =>
     active === null || fileError === undefined ? [] : [`on ${node}, ${fileError}`],
   );
 
-/** Leaves out the active key, whose absence is a fault. */
-const findUnreadableValues = (
+/** Leaves out the active key, which `findMissingKeys` reports. */
+const findMissingKeysOfValues = (
   { active, members }: SecretStatusReply,
   keysInUse: readonly string[],
 ): string[] =>
@@ -46,7 +46,7 @@ const findUnreadableValues = (
       .filter(({ keys }) => keys?.includes(id) === false)
       .map(({ node }) => node);
     if (id === active || nodes.length === 0) return [];
-    return `secret values are unreadable, because their field key ${id} is missing on ${nodes.join(', ')}`;
+    return `the field key ${id} is missing on ${nodes.join(', ')}, although it seals current values`;
   });
 
 /** Checks the members' keys for `check health`. A failed request is only a warning. */
@@ -59,10 +59,8 @@ export async function checkFieldKeys(
   if (leader === null) return { faults: [], warnings: [] };
   try {
     const status = await requester.admin(leader, 'secret', 'status');
-    return {
-      faults: findMissingKeys(status),
-      warnings: [...findKeyFileErrors(status), ...findUnreadableValues(status, keysInUse)],
-    };
+    const missing = [...findMissingKeys(status), ...findMissingKeysOfValues(status, keysInUse)];
+    return { faults: missing, warnings: findKeyFileErrors(status) };
   } catch (error) {
     const warning = `the field keys were not checked: ${(error as Error).message}`;
     return { faults: [], warnings: [warning] };

@@ -49,6 +49,13 @@ describe('metactl check health', () => {
     });
   });
 
+  it('fails for the missing key of a current value', async () => {
+    const admin = async () => ({ active: newer, members: members.slice(0, 2) });
+    expect((await checkFieldKeys({ admin }, 'n1', [older])).faults).toEqual([
+      `the field key ${older} is missing on n2, although it seals current values`,
+    ]);
+  });
+
   it('passes without an active key', async () => {
     expect(await check(async () => ({ active: null, members }))).toEqual(PASSED);
   });
