@@ -37,6 +37,8 @@ x-environment: &environment
   # Example request: nats --inbox-prefix _INBOX.prod req metad.v1.query.prod.GetTenant …
   METAD_INBOX_PREFIX: '_INBOX.{namespace}'
   METAD_NODE_SECRET: ${METAD_NODE_SECRET:-development-secret-of-the-compose-file}
+  # The default node secret is public. Remove this line when you set your own.
+  METAD_ALLOW_SAMPLE_SECRET: 'on'
   NATS_URL: nats://nats-1:4222,nats://nats-2:4222,nats://nats-3:4222
   DATABASE_URL: postgres://metad:${POSTGRES_PASSWORD:-metad}@postgres:5432/metad
 

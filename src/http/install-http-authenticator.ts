@@ -22,11 +22,12 @@ export function installHttpAuthenticator(
   logger: Logger,
   onRefused: (refused: AccessDenial) => void,
 ): InstalledAuthenticator {
-  const { host, hosts, tokensFile, tls } = settings;
+  const { host, hosts, tokensFile, allowsAnonymous, tls } = settings;
   const tokens = tokensFile === null ? null : openTokens(tokensFile, logger);
   const router = app.get(AdminRouter);
   const authenticator = new HttpAuthenticator({
     tokens,
+    allowsAnonymous,
     provider: app.get<OpenIdProvider | null>(OpenIdProvider),
     loopbackNames: isLoopback(host) ? hosts : null,
     isTls: tls !== null,

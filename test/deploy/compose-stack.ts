@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NatsServer } from '../cluster/process/nats-server.js';
-import { TestNode } from '../fixtures/cluster/test-node.js';
+import { DEFAULT_GUARDS, TestNode } from '../fixtures/cluster/test-node.js';
 import { eventually } from '../fixtures/eventually.js';
 import { testPort } from '../fixtures/ports.js';
 import { composeFile } from './compose-file.js';
@@ -75,6 +75,7 @@ export class ComposeStack {
       ]);
       const hosts = environment.NATS_URL.split(',').map((url) => new URL(url).hostname);
       return new TestNode(this.folder, {
+        ...DEFAULT_GUARDS,
         ...Object.fromEntries(settings),
         NATS_URL: hosts.map((host) => this.brokers.get(host).url).join(','),
         METAD_HTTP_HOST: '127.0.0.1',

@@ -70,7 +70,11 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_FOUNDING_GUARD: {
     meaning:
-      '`on` forbids founding a new cluster [beside the tables of another](backups.md#the-founding-guard). `metad init` turns it on.',
+      '`off` allows founding a new cluster [beside the tables of another](backups.md#the-founding-guard).',
+  },
+  METAD_REMOVED_CLUSTERS: {
+    meaning:
+      'Ids of clusters whose tables the founding guard ignores, separated by commas. The launcher names those that `--reset` has removed.',
   },
   METAD_PARTITIONS: {
     meaning:
@@ -154,6 +158,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning:
       'Additional `Host` names that the node accepts while it listens on the loopback, separated by commas. Use it behind a reverse proxy.',
   },
+  METAD_HTTP_ANONYMOUS: {
+    meaning:
+      '`on` gives every user of the machine [full access over HTTP](../operations/security.md#http). It has no effect with a tokens file or client certificates. The launcher turns it on.',
+  },
   METAD_HTTP_TOKENS_FILE: {
     meaning:
       'Path of the tokens file, read again when it changes. See [Security](../operations/security.md).',
@@ -194,7 +202,11 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_NODE_SECRET: {
     meaning:
-      'HMAC key for messages between nodes. The node warns if it is missing or shorter than 16 characters. During a rotation, give two keys separated by a comma; the first one signs.',
+      '[Key for the messages between nodes](../operations/security.md#node-secret), of at least 16 characters. Several nodes require it. During a rotation, give two keys separated by a comma; the first one signs.',
+  },
+  METAD_ALLOW_SAMPLE_SECRET: {
+    meaning:
+      "`on` accepts a node secret that metad's samples have published. `docker-compose.yml` sets it.",
   },
   METAD_HEARTBEAT_MS: { meaning: "Interval between a leader's heartbeats, 10 to 60,000 ms." },
   METAD_ELECTION_MS: {

@@ -29,6 +29,7 @@ export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', '
 export const PARTITIONS_MAX = 16_384;
 export const NEW_CLUSTER_PARTITIONS_MAX = 4_096;
 export const DEFAULT_PARTITIONS = 8;
+export const removedClustersMax = 256;
 
 const token = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const list = z.string().transform((text) => text.split(',').map((part) => part.trim()));
@@ -82,7 +83,8 @@ export const environmentSchema = z.object({
   METAD_ZONE: token.optional(),
   METAD_DATA_DIR: optional,
   METAD_IGNORE_RESTORE: onOrOff.default('off'),
-  METAD_FOUNDING_GUARD: onOrOff.default('off'),
+  METAD_FOUNDING_GUARD: onOrOff.default('on'),
+  METAD_REMOVED_CLUSTERS: list.pipe(z.array(z.string().max(64)).max(removedClustersMax)).optional(),
   METAD_NOT_ADMITTED_EXIT_CODE: integer(1, 125).default(1),
   METAD_PARTITIONS: integer(1, PARTITIONS_MAX).default(DEFAULT_PARTITIONS),
   METAD_GATHERED_NAMESPACES: gatheredNamespaces.optional(),
@@ -122,6 +124,7 @@ export const environmentSchema = z.object({
     .pipe(z.number(stopDelayRule).max(stopDelayMsMax, stopDelayRule))
     .default(0),
   METAD_HTTP_HOSTS: list.pipe(z.array(z.string().min(1)).max(32)).optional(),
+  METAD_HTTP_ANONYMOUS: onOrOff.default('off'),
   METAD_HTTP_TOKENS_FILE: optional,
   METAD_HTTP_TLS_CERT: optional,
   METAD_HTTP_TLS_KEY: optional,
@@ -151,6 +154,7 @@ export const environmentSchema = z.object({
   METAD_NODE_SECRET: list
     .pipe(z.array(z.string().min(1, 'must not contain an empty secret')).max(2))
     .optional(),
+  METAD_ALLOW_SAMPLE_SECRET: onOrOff.default('off'),
   METAD_FIELD_KEYS_FILE: optional,
   METAD_EVENT_FEED: onOrOff.default('on'),
   METAD_WATCH_KINDS: onOrOff.default('off'),
@@ -363,6 +367,8 @@ function toConfiguration(env: Environment) {
   return {
     ...place,
     guardsFounding: env.METAD_FOUNDING_GUARD === 'on',
+    /** The incarnation ids of the clusters whose tables the founding guard ignores. */
+    removedClusters: env.METAD_REMOVED_CLUSTERS ?? [],
     ignoresRestore: env.METAD_IGNORE_RESTORE === 'on',
     zone: env.METAD_ZONE ?? null,
     partitions: env.METAD_PARTITIONS,
@@ -380,6 +386,7 @@ function toConfiguration(env: Environment) {
     subjectPrefix: env.METAD_SUBJECT_PREFIX,
     nodeSecrets: env.METAD_NODE_SECRET ?? [],
     nodeSecretFile: env.METAD_NODE_SECRET_FILE ?? null,
+    allowsSampleSecret: env.METAD_ALLOW_SAMPLE_SECRET === 'on',
     fieldKeysFile: env.METAD_FIELD_KEYS_FILE ?? null,
     hasEventFeed: env.METAD_EVENT_FEED === 'on',
     servesKindWatches: env.METAD_WATCH_KINDS === 'on',
@@ -513,6 +520,7 @@ function httpSettings(env: Environment) {
     connectionsMax: env.METAD_HTTP_CONNECTIONS_MAX,
     /** Host names that requests may use in addition to the loopback names. */
     hosts: env.METAD_HTTP_HOSTS ?? [],
+    allowsAnonymous: env.METAD_HTTP_ANONYMOUS === 'on',
     tokensFile: env.METAD_HTTP_TOKENS_FILE ?? null,
     /** The OpenID Connect provider that authenticates users, or null if there is none. */
     openId: openIdSettings(env),

@@ -147,7 +147,6 @@ export function renderSystemdSamples(): SetupFile[] {
     ...clusterSettings(['n1', 'n2', 'n3'], brokerUrls),
     NATS_NKEY: '/etc/metad/node.nk',
     DATABASE_URL: 'postgres://metad:change-me@db-1/metad',
-    METAD_FOUNDING_GUARD: 'on',
     METAD_NODE_SECRET: 'change-me-to-32-random-bytes-or-more',
     METAD_HTTP_HOST: '127.0.0.1',
     METAD_HTTP_PORT: 8080,

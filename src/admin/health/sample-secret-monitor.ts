@@ -4,15 +4,11 @@ import type { Logger } from '../../common/logger.js';
 import { watchNodeSecretFile } from '../../common/node-secret-file.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
+import { findNodeSecretWeakness, isSampleNodeSecret } from '@metad/settings/node-secret.js';
 import { pollFileForChanges } from '@metad/settings/poll-file.js';
 import { FieldKeyStore } from '../../secrets/field-key-store.js';
 import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics-registry.js';
-import {
-  hasSamplePassword,
-  isSampleFieldKey,
-  isSampleNodeSecret,
-  isSampleToken,
-} from './sample-secrets.js';
+import { hasSamplePassword, isSampleFieldKey, isSampleToken } from './sample-secrets.js';
 
 export const sampleSecretMetrics = (settings: () => readonly string[]): MetricDefinitions => ({
   metad_sample_secrets: [
@@ -24,6 +20,8 @@ export const sampleSecretMetrics = (settings: () => readonly string[]): MetricDe
 /** Finds the settings that contain a sample secret, also after their files change, and logs each. */
 @Injectable()
 export class SampleSecretMonitor implements OnModuleInit, OnModuleDestroy {
+  /** See `findNodeSecretWeakness`. */
+  nodeSecretWeakness: string | null = null;
   private readonly found = new Set<string>();
   private readonly stops: (() => void)[] = [];
 
@@ -36,8 +34,10 @@ export class SampleSecretMonitor implements OnModuleInit, OnModuleDestroy {
 
   onModuleInit(): void {
     const { configuration, stops } = this;
-    const checkNodeSecrets = (secrets: readonly string[]): void =>
+    const checkNodeSecrets = (secrets: readonly string[]): void => {
+      this.nodeSecretWeakness = findNodeSecretWeakness(secrets, configuration.allowsSampleSecret);
       this.update('METAD_NODE_SECRET', secrets.some(isSampleNodeSecret));
+    };
     checkNodeSecrets(configuration.nodeSecrets);
     stops.push(watchNodeSecretFile(configuration, null, checkNodeSecrets));
     const tokensFile = configuration.http?.tokensFile;

@@ -4,13 +4,9 @@ import { expect, it } from '@jest/globals';
 import { readTokensFile } from '@metad/settings/tokens-file.js';
 import { readConfiguration } from '@metad/settings/configuration.js';
 import { readKeyFile } from '@metad/settings/field-key-file.js';
+import { isSampleNodeSecret } from '@metad/settings/node-secret.js';
 import { SampleSecretMonitor } from './sample-secret-monitor.js';
-import {
-  hasSamplePassword,
-  isSampleFieldKey,
-  isSampleNodeSecret,
-  isSampleToken,
-} from './sample-secrets.js';
+import { hasSamplePassword, isSampleFieldKey, isSampleToken } from './sample-secrets.js';
 
 const pathOf = (...names) => join(import.meta.dirname, '../../..', ...names);
 const shipped = ['deploy', 'docs']
@@ -67,4 +63,5 @@ it('logs each setting with a sample once, at the start', () => {
   monitor.onModuleDestroy();
   expect(logged.sort()).toEqual(['DATABASE_URL', 'METAD_HTTP_TOKENS_FILE', 'METAD_NODE_SECRET']);
   expect(monitor.settings()).toEqual(logged);
+  expect(monitor.nodeSecretWeakness).toBe("is a public secret from metad's samples");
 });

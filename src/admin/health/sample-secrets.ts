@@ -1,18 +1,15 @@
 // The secrets that any release has published in its samples or its manual. Never remove one.
+// The node secrets are in libs/settings/src/node-secret.ts.
 import { FieldKey } from '@metad/kinds/rules';
 import { hashToken, type TokenEntry } from '@metad/settings/tokens-file.js';
 
 const PLACEHOLDER = /^change-me/i;
-const NODE_SECRETS = ['development-secret-of-the-compose-file'];
 const PASSWORDS = ['metad', 'secret'];
 const FIELD_KEY_ID = new FieldKey(Buffer.from('public key for development only.')).id;
 const TOKEN_HASHES = [
   'metad_development_token_of_prometheus_0001',
   'metad_development_token_of_an_operator_01',
 ].map(hashToken);
-
-export const isSampleNodeSecret = (secret: string): boolean =>
-  PLACEHOLDER.test(secret) || NODE_SECRETS.includes(secret);
 
 export const isSampleFieldKey = ({ id }: FieldKey): boolean => id === FIELD_KEY_ID;
 

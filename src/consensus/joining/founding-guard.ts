@@ -1,8 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { invariant, PeriodicTask, type Clock } from '@metad/foundation';
-import { describeFailure } from '@metad/projection';
+import { describeFailure, isMisconfiguration } from '@metad/projection';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
+import { findNodeSecretWeakness } from '@metad/settings/node-secret.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';
 
 const checkIntervalMs = 2_000;
@@ -13,9 +14,15 @@ const checkIntervalMs = 2_000;
  */
 export type TablesCheck = () => Promise<string | null>;
 
+type Settings = Pick<
+  Configuration,
+  'node' | 'members' | 'database' | 'guardsFounding' | 'nodeSecrets' | 'allowsSampleSecret'
+>;
+
 /**
- * Implements `METAD_FOUNDING_GUARD`. Empty disks beside the tables of a cluster usually mean that
- * the cluster has lost its disks, and a new cluster would then serve as if there were no records.
+ * Forbids a new cluster of several nodes without a sound node secret, and implements
+ * `METAD_FOUNDING_GUARD`. Empty disks beside the tables of a cluster usually mean that the cluster has
+ * lost its disks, and a new cluster would then serve as if there were no records.
  *
  * A node that has never joined a cluster checks its database in the background, and reports the
  * result in its handshake. Only the decision to found a cluster reads that result, so joining never
@@ -30,7 +37,7 @@ export class FoundingGuard {
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN)
-    private readonly configuration: Pick<Configuration, 'node' | 'database' | 'guardsFounding'>,
+    private readonly configuration: Settings,
     @Inject(RaftNodeResources) private readonly raft: Pick<RaftNodeResources, 'disk'>,
     @Inject(CLOCK) clock: Clock,
   ) {
@@ -40,7 +47,8 @@ export class FoundingGuard {
 
   /** The reason why this node forbids a new cluster, if it does. */
   get obstacle(): string | undefined {
-    return this.applies ? this.finding : undefined;
+    if (this.raft.disk.members !== null) return undefined;
+    return this.findSecretObstacle() ?? (this.applies ? this.finding : undefined);
   }
 
   /** The projection module supplies the check, because it knows the tables. */
@@ -62,6 +70,16 @@ export class FoundingGuard {
     return guardsFounding && database !== null && this.raft.disk.members === null;
   }
 
+  private findSecretObstacle(): string | undefined {
+    const { node, members, nodeSecrets, allowsSampleSecret } = this.configuration;
+    const weakness = findNodeSecretWeakness(nodeSecrets, allowsSampleSecret);
+    if (weakness === null || members.length === 1) return undefined;
+    return (
+      `METAD_NODE_SECRET ${weakness} on ${node}, so another user of the broker could act as a node. ` +
+      'Give all nodes the same secret from `openssl rand -base64 32`, and start them again'
+    );
+  }
+
   private async round(): Promise<void> {
     invariant(this.check !== undefined, 'a node with a database can check its tables');
     const subject = `the database of ${this.configuration.node}`;
@@ -73,7 +91,10 @@ export class FoundingGuard {
           : `in ${subject}, ${tables}. To start an empty cluster instead, choose another ` +
             'DATABASE_SCHEMA or set METAD_FOUNDING_GUARD=off';
     } catch (error) {
-      this.finding = `${subject} cannot be checked for the tables of another cluster: ${describeFailure(error)}`;
+      const problem = isMisconfiguration(error)
+        ? 'cannot be used'
+        : 'cannot be checked for the tables of another cluster';
+      this.finding = `${subject} ${problem}: ${describeFailure(error)}`;
     }
   }
 }

@@ -130,6 +130,8 @@ export class NodeReporter {
         handlerLosses: this.lostEvents.recent(),
         handlersLackDatabase: this.lostEvents.lacksDatabase,
         sampleSecrets: this.sampleSecrets.settings(),
+        nodeSecretWeakness:
+          (system?.members.length ?? 0) > 1 ? this.sampleSecrets.nodeSecretWeakness : null,
         pausedPartitions: this.machines.pausedPartitions(),
         isPauseComplete: system?.pause?.stage === 'paused',
         lateReaders: this.readers.describeLed().filter(isLateReader).length,

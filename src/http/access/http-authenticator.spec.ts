@@ -77,15 +77,17 @@ function serverWith(options: Partial<HttpAuthenticatorOptions>): Promise<Server>
 const portOf = (server: Server): number => (server.address() as AddressInfo).port;
 let guarded: Server;
 let open: Server;
+let closed: Server;
 let throttled: Server;
 
 beforeAll(async () => {
-  guarded = await serverWith({ tokens: tokenStore });
-  open = await serverWith({ loopbackNames: ['metad.example'] });
+  guarded = await serverWith({ tokens: tokenStore, allowsAnonymous: true });
+  closed = await serverWith({});
+  open = await serverWith({ loopbackNames: ['metad.example'], allowsAnonymous: true });
   throttled = await serverWith({ tokens: tokenStore });
 });
 afterAll(() => {
-  for (const server of [guarded, open, throttled]) server.close();
+  for (const server of [guarded, open, closed, throttled]) server.close();
 });
 
 interface Answer {
@@ -266,6 +268,24 @@ describe('a page of another origin', () => {
     expect((await call(open, GET, '/', linked)).status).toBe(200);
     const read = { host, 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' };
     expect((await call(open, GET, '/api/v1/watch/prod', read)).status).toBe(403);
+  });
+});
+
+describe('a node without tokens or client certificates', () => {
+  it.each(['/livez', '/readyz', '/startupz', '/metrics'])('serves %s', async (path) => {
+    expect((await call(closed, GET, path)).status).toBe(200);
+  });
+
+  it.each([
+    [POST, '/api/v1/reveal/prod/login'],
+    [POST, '/api/v1/admin/n1/retention/set'],
+    [GET, '/api/v1/watch/prod'],
+    [GET, '/'],
+    [GET, '/a-route-of-an-application'],
+    [POST, '/metrics'],
+  ])('refuses %s %s', async (method, path) => {
+    const answer = await call(closed, method, path, { authorization: `Bearer ${tokens.operator}` });
+    expect([answer.status, answer.code]).toEqual([403, 'FORBIDDEN']);
   });
 });
 

@@ -15,6 +15,7 @@ import { callerName, setKindCheck, setRequestCaller } from './caller.js';
 import {
   requiredPermissionOf,
   hasPermission,
+  isProbeOrMetrics,
   permissionForKind,
   summarizePermissions,
   type RequiredPermission,
@@ -34,12 +35,10 @@ export interface AccessDenial {
 }
 
 export interface HttpAuthenticatorOptions {
-  /**
-   * The valid API tokens. If null, tokens are not checked and anyone who can connect has full
-   * access. That is appropriate if the server listens only on loopback or requires client
-   * certificates.
-   */
+  /** The valid API tokens. If null, a verified client certificate gives full access. */
   readonly tokens: TokenStore | null;
+  /** True if, without `tokens`, a caller needs no certificate either. */
+  readonly allowsAnonymous?: boolean;
   /**
    * The OpenID provider that authenticates users. A user's permissions are those that the tokens
    * file grants to the user's groups.
@@ -70,6 +69,9 @@ interface GrantedAccess {
 const bearer = /^Bearer +([\x21-\x7e]+) *$/i;
 const pathCharsMax = 200;
 const notKnown = 'the token is not known, or has expired';
+const noAuthentication =
+  'this node serves only probes and metrics over HTTP, because it cannot authenticate callers; set ' +
+  'METAD_HTTP_TOKENS_FILE, or METAD_HTTP_ANONYMOUS=on to give every user of the machine full access';
 
 /**
  * The first middleware for every HTTP request. It sets security headers, checks the request's host
@@ -164,6 +166,7 @@ export class HttpAuthenticator {
   private async mustBeAllowed(request: Request): Promise<GrantedAccess | null> {
     const { holders } = this;
     if (holders === null) {
+      this.mustBeOpenWithoutTokens(request);
       setRequestCaller(request, certificateName(request));
       return null;
     }
@@ -187,6 +190,13 @@ export class HttpAuthenticator {
       this.requirePermission(access, rights);
     });
     return access;
+  }
+
+  private mustBeOpenWithoutTokens(request: Request): void {
+    if (this.options.allowsAnonymous || hasVerifiedCertificate(request)) return;
+    if (isProbeOrMetrics(request.method, request.path)) return;
+    this.report(request, null, 'FORBIDDEN', noAuthentication);
+    throw new MetadError('FORBIDDEN', noAuthentication);
   }
 
   /** Reports the request and throws FORBIDDEN unless `rights` grant what it needs. */
@@ -259,10 +269,13 @@ export class HttpAuthenticator {
   }
 }
 
+const hasVerifiedCertificate = ({ socket }: Request): boolean =>
+  'getPeerCertificate' in socket && (socket as TLSSocket).authorized;
+
 /** Returns the client certificate's name, or null if the certificate was not verified by the CA. */
-function certificateName({ socket }: Request): string | null {
-  if (!('getPeerCertificate' in socket) || !(socket as TLSSocket).authorized) return null;
-  const { subject } = (socket as TLSSocket).getPeerCertificate();
+function certificateName(request: Request): string | null {
+  if (!hasVerifiedCertificate(request)) return null;
+  const { subject } = (request.socket as TLSSocket).getPeerCertificate();
   const name = subject?.CN;
   return name === undefined ? null : formatIdentity('certificate', String(name));
 }

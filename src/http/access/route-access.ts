@@ -75,6 +75,9 @@ export function requiredPermissionOf(
   return isRead ? { kind: 'read', namespace: null } : OPERATE;
 }
 
+export const isProbeOrMetrics = (method: string, path: string): boolean =>
+  (method === 'GET' || method === 'HEAD') && (HEALTH_PROBE_PATHS.has(path) || path === '/metrics');
+
 /** Narrows a read permission to one kind, or widens it to all kinds if `kind` is null. */
 export function permissionForKind(
   need: RequiredPermission,

@@ -20,7 +20,10 @@ interface OwnerTable {
   readonly isReadable: boolean;
 }
 
-type Settings = Pick<Configuration, 'cluster' | 'node' | 'members' | 'tables' | 'database'>;
+type Settings = Pick<
+  Configuration,
+  'cluster' | 'node' | 'members' | 'tables' | 'database' | 'removedClusters'
+>;
 
 /**
  * Looks for the tables of an existing cluster on behalf of `FoundingGuard`, and changes nothing.
@@ -63,7 +66,9 @@ export class ExistingTablesCheck implements OnModuleInit {
       const text = `SELECT cluster, incarnation FROM ${quoteIdentifier(schema)}.schema_owner`;
       // A schema that an administrator has prepared has no owner yet.
       const [owner] = (await session.run<SchemaOwnerEntity>({ text })).rows;
-      if (owner !== undefined && (schema === own || owner.cluster === this.configuration.cluster))
+      if (owner === undefined || this.configuration.removedClusters.includes(owner.incarnation))
+        continue;
+      if (schema === own || owner.cluster === this.configuration.cluster)
         return describeTablesOfAnother(schema, owner.incarnation);
     }
     // Release 0.1 recorded no owner.

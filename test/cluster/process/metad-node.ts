@@ -13,6 +13,18 @@ import { rejectUnknownOptions } from './unknown-options.js';
  */
 export const SPREAD = { METAD_GATHERED_NAMESPACES: 'none' };
 
+/** Several nodes found no cluster without a secret. */
+export const NODE_SECRET = { METAD_NODE_SECRET: 'a secret of this test' };
+
+/**
+ * Returns the settings with which tests use HTTP without a token, and start a node while its database is
+ * down or has other tables. A release, which `buildRelease` keeps in its cache, behaves so by default.
+ */
+export const lenientSettingsOf = (program = ''): Record<string, string> =>
+  program.includes('/metad/releases/')
+    ? {}
+    : { METAD_HTTP_ANONYMOUS: 'on', METAD_FOUNDING_GUARD: 'off' };
+
 export interface MetadNodeOptions {
   readonly name: string;
   readonly members: readonly string[];
@@ -155,6 +167,8 @@ export class MetadNode {
       METAD_DATA_DIR: this.dataDirectory,
       METAD_PARTITIONS: String(partitions),
       ...SPREAD,
+      ...NODE_SECRET,
+      ...lenientSettingsOf(this.options.program),
       METAD_HTTP_PORT: String(httpPort),
       METAD_PROBE_PORT: '0',
       NATS_URL: natsUrl,

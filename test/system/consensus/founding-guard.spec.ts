@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { startOwnBroker } from '../../fixtures/broker/test-broker.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import { DEFAULT_GUARDS } from '../../fixtures/cluster/test-node.js';
 import { HeldLink } from '../../fixtures/held-link.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { testPort } from '../../fixtures/ports.js';
@@ -13,7 +14,6 @@ import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
 import { execute } from '../../fixtures/test-database.js';
 
 const metad = fileURLToPath(new URL('../../../dist/src/main.js', import.meta.url));
-const GUARD = { METAD_FOUNDING_GUARD: 'on' };
 const TABLES = /no new cluster is founded: .*holds the tables of cluster .*`metad restore`.*=off/;
 const UNCHECKED = /no new cluster is founded: .*cannot be checked/;
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
   postgres = await OwnPostgres.start();
   // Service discovery must find only the nodes of this suite.
   const broker = await startOwnBroker();
-  cluster = await TestCluster.open({ nodes: 2, broker, database: postgres, env: GUARD });
+  cluster = await TestCluster.open({ nodes: 2, broker, database: postgres, env: DEFAULT_GUARDS });
 });
 afterAll(() => cluster.close());
 
@@ -55,7 +55,26 @@ describe('a cluster with the founding guard', () => {
     expect(await cluster.metactl(['backup', 'create', backup()])).toMatchObject({ code: 0 });
   });
 
-  it('founds nothing after all disks are lost, even if only one node has the setting', async () => {
+  it('serves only probes and metrics over HTTP without tokens', async () => {
+    const statusOf = async (path: string) => (await fetch(cluster.httpOf('n1') + path)).status;
+    const paths = ['/readyz', '/metrics', '/api/v1/watch/prod', '/'];
+    expect(await Promise.all(paths.map(statusOf))).toEqual([200, 200, 403, 403]);
+  });
+
+  it('starts without a node secret once it exists, but then fails the health check', async () => {
+    await cluster.stop('n1', 'n2');
+    for (const name of cluster.nodes) cluster.launch(name, { env: { METAD_NODE_SECRET: '' } });
+    await cluster.ready('n1', 'n2');
+    await cluster.settled();
+    const { code, out, err } = await metactl('check', 'health');
+    expect(code).not.toBe(0);
+    expect(out + err).toContain('METAD_NODE_SECRET is not set on n1, n2');
+    await lose('n1', 'n2');
+    for (const name of cluster.nodes) cluster.launch(name, { env: { METAD_NODE_SECRET: '' } });
+    await cluster.node('n2').says(/no new cluster is founded: METAD_NODE_SECRET is not set/);
+  });
+
+  it('founds nothing after all disks are lost, even if one node has the guard off', async () => {
     await lose('n1', 'n2');
     const port = await testPort();
     const env = { METAD_FOUNDING_GUARD: 'off', METAD_PROBE_PORT: String(port) };
@@ -108,7 +127,7 @@ describe('a cluster with the founding guard', () => {
 describe('a single node with the founding guard', () => {
   const launch = (env: NodeJS.ProcessEnv) => cluster.launch('n1', { members: ['n1'], env });
 
-  it('names the restore first if it was founded without the setting', async () => {
+  it('names the restore first if it was founded with the guard off', async () => {
     const advice = /`metad restore`.*`metactl schema adopt`/;
     await launch({ METAD_FOUNDING_GUARD: 'off' }).says(advice);
     await cluster.ready('n1');
@@ -143,7 +162,7 @@ describe('a single node with the founding guard', () => {
       `CREATE ROLE limited LOGIN PASSWORD 'limited'; CREATE SCHEMA metad_n1 AUTHORIZATION limited`,
     );
     const url = Object.assign(new URL(postgres.url), { username: 'limited', password: 'limited' });
-    await launch({ DATABASE_URL: url.href }).says(/cannot be checked.*permission denied/);
+    await launch({ DATABASE_URL: url.href }).says(/cannot be used.*permission denied/);
     await cluster.stop('n1');
     const own = { DATABASE_URL: url.href, METAD_TABLES: 'own' };
     await launch(own).ready();

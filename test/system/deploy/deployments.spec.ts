@@ -13,7 +13,7 @@ import { writeServiceCertificate } from '../../deploy/service-certificate.js';
 import { Shell } from '../../fixtures/cli/console-session.js';
 import { GuideFolder } from '../../fixtures/cli/guide-folder.js';
 import { expectGuideOutput } from '../../fixtures/cli/typed-guide.js';
-import { DEFAULT_LAYOUT, TestNode } from '../../fixtures/cluster/test-node.js';
+import { DEFAULT_GUARDS, DEFAULT_LAYOUT, TestNode } from '../../fixtures/cluster/test-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingProgram } from '../../fixtures/needs.js';
 import { installTimeoutMs, repository, runIn, tarballOf } from '../../fixtures/packages.js';
@@ -85,7 +85,7 @@ const tlsSettings = () =>
 
 async function startNodes(environments: object[], overrides = {}): Promise<void> {
   const addresses = { METAD_HTTP_HOST: '127.0.0.1', METAD_HTTP_PORT: '0', METAD_PROBE_PORT: '0' };
-  const defaults = { METAD_PARTITIONS: undefined, ...DEFAULT_LAYOUT };
+  const defaults = { METAD_PARTITIONS: undefined, ...DEFAULT_LAYOUT, ...DEFAULT_GUARDS };
   const nodes = environments.map(
     (env) => new TestNode(folder, { ...defaults, ...env, ...addresses, ...overrides }),
   );

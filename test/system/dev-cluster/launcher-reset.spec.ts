@@ -157,7 +157,9 @@ describeWith(await missingPostgres(), 'the launcher on PostgreSQL', () => {
 
       // The tables now belong to a cluster that was lost, not reset.
       rmSync(at('data/n1'), { recursive: true });
-      await launch(['--reset', '--yes'], env).says(/waiting for n1 .* holds the tables of cluster/);
+      const refused = launch(['--reset', '--yes'], env);
+      expect(await refused.exited()).toBe(1);
+      expect(refused.text).toMatch(/no new cluster is founded: .* holds the tables of cluster/);
       expect(await names(url)).toEqual(['new']);
     } finally {
       for (const run of runs) await run.stop();

@@ -116,7 +116,7 @@ describe('npm start', () => {
     const port = await testPort();
     const DATABASE_URL = `postgres://postgres:sesame@127.0.0.1:${port}/postgres`;
     const run = launch(undefined, { METAD_NODE_PROGRAM: undefined, DATABASE_URL });
-    await run.says(/waiting for n1 to serve list queries: the database is not open.*ECONNREFUSED/);
+    await run.says(/no new cluster is founded: the database of n1 cannot be checked.*ECONNREFUSED/);
     expect(run.text).not.toMatch(/metad ready|sesame/);
     const database = await OwnPglite.start({ port });
     await run.says(/metad ready/).finally(() => database.close());

@@ -8,6 +8,7 @@ import { basename, delimiter, join } from 'node:path';
 import { parseEnv, promisify } from 'node:util';
 import { afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { createUser } from '@nats-io/nkeys';
+import { NODE_SECRET } from '../../cluster/process/metad-node.js';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { ComposeStack } from '../../deploy/compose-stack.js';
 import { manifestsIn } from '../../deploy/kubernetes-shapes.js';
@@ -87,7 +88,8 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
   it('run on Compose, where Prometheus may read the metrics', async () => {
     const stack = await ComposeStack.startBrokers(root);
     cleanups.push(() => stack.close());
-    await stack.startNodes({ DATABASE_URL });
+    // The upgrade steps add this setting to a copy of the file.
+    await stack.startNodes({ DATABASE_URL, METAD_ALLOW_SAMPLE_SECRET: 'on' });
     await expectService({ NATS_URL: stack.url });
     const authorization = `Bearer ${read(root, 'deploy/compose/prometheus-token')}`;
     const response = await fetch(`${stack.nodes[0].http}/metrics`, { headers: { authorization } });
@@ -111,7 +113,8 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
     const nodes = settings.METAD_MEMBERS.split(',').map((node) => {
       const own = parseEnv(variables.replaceAll('%i', node));
       const local = { DATABASE_URL, METAD_DATA_DIR: join(folder, own.METAD_DATA_DIR) };
-      const env = { ...own, ...settings, ...login, ...local, ...ADDRESSES };
+      // The manual tells the operator to replace the sample's secrets.
+      const env = { ...own, ...settings, ...NODE_SECRET, ...login, ...local, ...ADDRESSES };
       return new ProcessUnderTest(currentBuild[basename(program)], args, env);
     });
     await waitUntilReady(nodes);

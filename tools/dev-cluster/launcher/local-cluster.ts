@@ -10,6 +10,7 @@ import type { LaunchOptions } from './launch-options.js';
 import type { LogLine } from '@metad/foundation';
 import { SECRET_FILE_VARIABLES } from '@metad/settings/secrets.js';
 import { NodeProcess, type NodeProcessExitStatus, type NodeLaunchConfig } from './node-process.js';
+import { RemovedClusters } from './reset/removed-clusters.js';
 
 const restartDelayMs = 3_000;
 const restartDelayMsMax = 60_000;
@@ -193,7 +194,9 @@ export class LocalCluster {
       METAD_NODE_SECRET: given.secret,
       METAD_FIELD_KEYS_FILE: this.fieldKeysFile,
       METAD_PARTITIONS: String(this.options.partitions),
+      METAD_REMOVED_CLUSTERS: new RemovedClusters(this.options.dataDir).list().join(','),
       METAD_HTTP_PORT: String(given.port),
+      METAD_HTTP_ANONYMOUS: given.env['METAD_HTTP_ANONYMOUS'] || 'on',
       // Let each node pick any free port for health probes, because fixed ports may be in use by
       // another local cluster.
       METAD_PROBE_PORT: '0',

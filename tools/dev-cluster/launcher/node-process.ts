@@ -50,7 +50,8 @@ export const NODE_PROCESS_ENVIRONMENT = { MALLOC_ARENA_MAX: '1' };
 export class NodeProcess {
   readonly pid: number;
   /**
-   * Resolves with the node's HTTP address when it is ready, or rejects if the process exits first.
+   * Resolves with the node's HTTP address when it is ready, or rejects if the process exits first or
+   * refuses to found a cluster.
    */
   readonly ready: Promise<string>;
   readonly exited: Promise<NodeProcessExitStatus>;
@@ -63,9 +64,12 @@ export class NodeProcess {
     onLine: (line: LogLine) => void,
   ) {
     let onReady: (http: string) => void = () => undefined;
+    let onRefusal: (error: Error) => void = () => undefined;
     this.log = new NodeLogWriter(plan.logFile, (line) => {
       const http = readyAddress(line);
       if (http !== null) onReady(http);
+      const refusal = findRefusalToFound(line);
+      if (refusal !== null) onRefusal(new Error(refusal));
       onLine(line);
     });
     this.child = start(plan);
@@ -75,6 +79,7 @@ export class NodeProcess {
     this.exited = this.untilExit();
     this.ready = new Promise((resolve, reject) => {
       onReady = resolve;
+      onRefusal = reject;
       void this.exited.then(() => reject(new Error(this.earlyExitMessage())));
     });
     // Prevent an unhandled rejection if no caller awaits `ready`.
@@ -125,4 +130,10 @@ function readyAddress(line: LogLine): string | null {
   const { http } = line.fields;
   if (line.message !== 'ready') return null;
   return typeof http === 'string' ? http : '';
+}
+
+/** Returns the reason of the node's `FoundingGuard`, unless the node only waits for its database. */
+function findRefusalToFound({ fields: { reason } }: LogLine): string | null {
+  if (typeof reason !== 'string' || !reason.startsWith('no new cluster is founded')) return null;
+  return /has not answered yet|cannot be checked/.test(reason) ? null : reason;
 }

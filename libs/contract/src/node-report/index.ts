@@ -107,6 +107,8 @@ const figures = z.object({
   handlersLackDatabase: z.boolean(),
   /** The settings that contain a secret from metad's samples. */
   sampleSecrets: names,
+  /** Why the node secret does not protect a cluster of several members. Release 0.10 omits it. */
+  nodeSecretWeakness: why.default(null),
   /** The named readers of the led partitions that stay behind or missing. */
   lateReaders: count,
   /** The read models of the led partitions that have a `problem`. */

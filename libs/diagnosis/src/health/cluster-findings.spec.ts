@@ -3,6 +3,7 @@ import { sampleNodeReport } from '../testing/sample-report.js';
 import { findFailedBackups } from './backup-problems.js';
 import { findDatabaseFailures } from './database-problems.js';
 import { findMissingMembers } from './member-problems.js';
+import { findWeakNodeSecrets } from './node-secret-problems.js';
 
 const reportsOf = (...all) =>
   all.map((facts, at) => ({
@@ -46,6 +47,13 @@ it('names each failure of the database once, except that of a node which has wit
   expect(findDatabaseFailures(reports)).toEqual([
     'n1, n3 cannot use the database: refused',
     'n5 cannot use the database: silent',
+  ]);
+});
+
+it('names the nodes whose secret protects nothing', () => {
+  const missing = { nodeSecretWeakness: 'is not set' };
+  expect(findWeakNodeSecrets(reportsOf(missing, {}, missing))).toEqual([
+    expect.stringMatching(/^METAD_NODE_SECRET is not set on n1, n3, so another user/),
   ]);
 });
 

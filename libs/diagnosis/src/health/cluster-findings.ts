@@ -13,6 +13,7 @@ import { mergeFindings, type AdminRequester, type Findings } from './findings.js
 import { findHandlerWarnings } from './handler-problems.js';
 import { findCutLinks, findDistantLeaders } from './link-problems.js';
 import { findMissingMembers } from './member-problems.js';
+import { findWeakNodeSecrets } from './node-secret-problems.js';
 import { findPauseWarnings } from './pause-status.js';
 import { findReadModelWarnings } from './read-model-problems.js';
 import { findReaderWarnings } from './reader-problems.js';
@@ -28,6 +29,7 @@ export interface ClusterReports {
 export const deriveFindings = ({ reports, partitions }: ClusterReports): Findings => ({
   faults: [
     ...findCutLinks(reports),
+    ...findWeakNodeSecrets(reports),
     ...findTransactionProblems(buildOpenTransactionViews(reports, partitions)),
   ],
   warnings: [

@@ -38,6 +38,7 @@ const figures: NodeReport['facts'] = {
   handlerLosses: [],
   handlersLackDatabase: false,
   sampleSecrets: [],
+  nodeSecretWeakness: null,
   lateReaders: 0,
   readModelProblems: 0,
   history: null,

@@ -39,6 +39,7 @@ const PERMITTED_TEXTS: Readonly<Record<string, PermittedTexts>> = {
       // These two hold the ids of keys and the names of settings.
       'fieldKeysInUse',
       'sampleSecrets',
+      'nodeSecretWeakness',
       // The reason for a withdrawal comes from a probe that reads no table.
       'withdrawal',
     ],

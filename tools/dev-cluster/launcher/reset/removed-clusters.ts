@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DirectoryError, FileDiskIdentity } from '@metad/raft';
+import { removedClustersMax } from '@metad/settings/configuration.js';
 
 /**
  * The incarnation ids of the clusters that were reset in a data folder. A user's own database may
@@ -18,11 +19,16 @@ export class RemovedClusters {
     if (ids.size > 0) appendFileSync(this.file, `${[...ids].join('\n')}\n`);
   }
 
+  /** Returns the latest ids, as many as `METAD_REMOVED_CLUSTERS` accepts. */
+  list(): string[] {
+    if (!existsSync(this.file)) return [];
+    return readFileSync(this.file, 'utf8').split('\n').filter(Boolean).slice(-removedClustersMax);
+  }
+
   /** True if `reason`, which a node gives for having no tables, is that a removed cluster owns them. */
   isCauseOf(reason: string): boolean {
     const [, owner] = /holds the tables of cluster (\S+):/.exec(reason) ?? [];
-    if (owner === undefined || !existsSync(this.file)) return false;
-    return readFileSync(this.file, 'utf8').split('\n').includes(owner);
+    return owner !== undefined && this.list().includes(owner);
   }
 }
 
