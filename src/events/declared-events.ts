@@ -12,6 +12,9 @@ import {
   type RecordChange,
 } from '@metad/eventsourcing';
 
+/** The change behind each event of a declared command. The event's class may hide its `origin`. */
+const declaredChanges = new WeakMap<object, RecordChange>();
+
 /**
  * Class decorator that names an event of a kind by a subclass of `CommittedEvent`. The name of the
  * class is that of a standard event, such as `PlacementChanged`, or the `event` of a declared
@@ -22,10 +25,11 @@ export function KindEvent(kind: string): (target: EventClass) => void {
   return (target) => {
     registerEventClass(kind)(target);
     const hasInstance = target[Symbol.hasInstance];
-    const isDeclared = (value: unknown): boolean =>
-      value instanceof CommittedEvent &&
-      value.kind === kind &&
-      value.origin?.intent?.event === target.name;
+    const isDeclared = (value: unknown): boolean => {
+      if (!(value instanceof CommittedEvent)) return false;
+      const change = declaredChanges.get(value) ?? value;
+      return change.kind === kind && change.origin?.intent?.event === target.name;
+    };
     Object.defineProperty(target, Symbol.hasInstance, {
       configurable: true,
       // A subclass inherits this function, but does not stand for the declared event.
@@ -41,5 +45,6 @@ export function createApplicationEvent(change: RecordChange, entry: AppliedEntry
   const event = createEvent(change, entry);
   const intent = change.origin?.intent;
   if (intent === undefined) return event;
+  declaredChanges.set(event, change);
   return Object.defineProperty(event, 'input', { value: intent.input, enumerable: true });
 }

@@ -141,6 +141,21 @@ describe('an event that is published to the application', () => {
     ]);
   });
 
+  it('keeps the getter origin of its class, and still matches its declared event', async () => {
+    @KindEvent('door')
+    class Slammed extends CommittedEvent {
+      get origin() {
+        return 'the wind';
+      }
+    }
+    const seen = [];
+    const { bus } = await start(
+      handlerOf(Unlocked, (event) => seen.push([event instanceof Slammed, event.origin])),
+    );
+    await bus.publish(eventOf('Slammed', 'door', { intent: { event: 'Unlocked', input: {} } }));
+    expect(seen).toEqual([[true, 'the wind']]);
+  });
+
   it('reaches sagas', async () => {
     const seen: unknown[] = [];
     @Injectable()

@@ -4,7 +4,8 @@ import type { RecordChange, StoredRecord, JsonRecordData } from './record.js';
 
 /**
  * An event produced by a committed log entry, as passed to `@EventsHandler` classes. If a subclass
- * is registered for the event type, the event is an instance of that subclass.
+ * is registered for the event type, an application's handlers receive an instance of that subclass.
+ * Projections never do, because a subclass can hide the properties that they store.
  */
 export class CommittedEvent<Data = JsonRecordData> {
   /** The name of the event, such as `ResourceAssigned`. */
@@ -70,8 +71,9 @@ export class CommittedEvent<Data = JsonRecordData> {
     this.actor = entry.actor;
     this.provedBy = entry.provedBy;
     this.reason = entry.reason;
-    if (change.hasNoHistory) this.hasNoHistory = true;
-    if (change.origin) this.origin = change.origin;
+    // A subclass may have a member of its own with one of these names, such as a getter.
+    if (change.hasNoHistory && !Reflect.has(this, 'hasNoHistory')) this.hasNoHistory = true;
+    if (change.origin && !Reflect.has(this, 'origin')) this.origin = change.origin;
   }
 }
 

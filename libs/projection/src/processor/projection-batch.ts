@@ -1,5 +1,5 @@
 import {
-  createEvent,
+  CommittedEvent,
   type AppliedEntry,
   type RecordChange,
   type StoredRecord,
@@ -137,7 +137,7 @@ export class ProjectionBatch {
       version.definition.handler,
       this.sink.of(version, cursor),
     );
-    this.eventBus.publish(createEvent(change, entry), dispatch);
+    this.eventBus.publish(new CommittedEvent(change, entry), dispatch);
   }
 
   /** Adds the initial rows of a record during a rebuild from a snapshot. */

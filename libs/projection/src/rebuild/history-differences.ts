@@ -1,4 +1,4 @@
-import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
+import { CommittedEvent, type AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import { readTableHorizon } from '../checkpoint/history-horizon.js';
 import { findErasedRows } from '../erasure/erased-rows.js';
@@ -194,7 +194,7 @@ async function regenerateRows(
     for (const entry of entries) {
       for (const change of [...entry.changes, ...entry.prolonged]) {
         if (version.handles(change.type))
-          version.definition.handler.handle(createEvent(change, entry), sink);
+          version.definition.handler.handle(new CommittedEvent(change, entry), sink);
       }
       ({ index } = entry);
       if (slices.isOver) await slices.next();
