@@ -126,6 +126,7 @@ describe('a request with orSnapshot', () => {
   it.each([2, 3])('gets no snapshot from a node that is behind in partition %i', async (id) => {
     const from = formatMultiPartitionPosition('aa', [
       [1, 1],
+      ...(id === 3 ? [[2, 0]] : []),
       [id, 5],
     ]);
     const { request } = await start(logOf(1_500));

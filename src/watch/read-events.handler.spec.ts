@@ -78,6 +78,7 @@ describe('Catchup', () => {
   it.each([
     [{ params: {} }, 'INVALID_ARGUMENT'],
     [{ params: { after: 'yesterday' } }, 'INVALID_ARGUMENT'],
+    [{ params: { after: 'm1.aa.1.4,3.0' } }, 'INVALID_ARGUMENT'],
     [{ params: { after: 'm1.bb.1.1' } }, 'INCARNATION_CHANGED'],
     [{ params: { after: 'm1.aa.1.1' } }, 'POSITION_COMPACTED'],
   ])('rejects %j with %s', async (request, code) => {

@@ -124,15 +124,8 @@ export function parseWatchStart(text: string, incarnation: string): WatchStartPo
 
 /**
  * Returns the log index after which a watch starts in a partition, or null to start at the current
- * end of the log.
- *
- * The client's start position may not list the partition. If it lists several other partitions, it
- * came from an earlier watch. The unlisted partition must then have been added later, and is read
- * from the beginning. If it lists only one partition, it may come from the reply to a single write,
- * so the unlisted partition starts at its current end.
+ * end of the log. See `validateStartPosition`.
  */
 export function watchStartIndex(partition: PartitionId, from: WatchStartPosition): number | null {
-  if (typeof from === 'string') return null;
-  const { indexes } = from;
-  return indexes.get(partition) ?? (indexes.size > 1 ? 0 : null);
+  return typeof from === 'string' ? null : (from.indexes.get(partition) ?? null);
 }

@@ -103,6 +103,24 @@ export function validateLogPosition(
   return indexes;
 }
 
+/**
+ * Throws INVALID_ARGUMENT unless a reader of `partitions` can start from a position. The position of a
+ * single write names one partition, and the others then start at their ends. A position of several may be
+ * that of a transaction or of an earlier reader, so no start is right for a partition that it omits.
+ */
+export function validateStartPosition(
+  { indexes }: { readonly indexes: ReadonlyMap<PartitionId, number> },
+  partitions: readonly PartitionId[],
+  field: string,
+): void {
+  const omitted = partitions.find((partition) => !indexes.has(partition));
+  if (indexes.size === 1 || omitted === undefined) return;
+  throw invalidFieldError(
+    field,
+    `names several partitions, but does not say where to start in partition ${omitted}, as the position of a transaction may not; use a position that a watch or Catchup has reported, or start from now or a snapshot`,
+  );
+}
+
 /** Builds the error that names the current incarnation, and its start in one partition. */
 export function incarnationChangedError(
   message: string,

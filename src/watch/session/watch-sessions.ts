@@ -1,6 +1,6 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
-import { MetadError, type ClusterLogPosition } from '@metad/contract';
+import { MetadError, validateStartPosition, type ClusterLogPosition } from '@metad/contract';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
 import { prefersSnapshot } from './catch-up-choice.js';
 import { CatchUpReader } from './catch-up-reader.js';
@@ -128,7 +128,9 @@ export class WatchSessions {
    */
   open(filter: WatchFilter, from: WatchStartPosition, sink: WatchSink): Watcher {
     const { partitions, concurrencyLimits: shares, clock, limits } = this;
-    if (partitionsForFilter(filter, partitions).length === 0) throw starting();
+    const covered = partitionsForFilter(filter, partitions);
+    if (covered.length === 0) throw starting();
+    if (typeof from !== 'string') validateStartPosition(from, covered, 'from');
     const watcher = new Watcher(filter, sink, () => clock.monotonic(), limits.window);
     shares.watches.take(watcher.namespace);
     this.watchers.add(watcher);

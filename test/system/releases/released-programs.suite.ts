@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import type { MetadClient } from '@metad/client';
+import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
 import { eventually } from '../../fixtures/eventually.js';
 import { currentBuild } from '../../fixtures/releases.js';
 import type { Row } from './cluster.js';
@@ -89,7 +90,15 @@ export function describeReleasedPrograms(upgrade: () => any): void {
         { tenantId: 'acme', cell: 'eu-3' },
         { commandId, meta },
       );
-      const resumed = oldClient.watch({ kind: 'tenant' }, { from: data.position });
+      // The position of a session omits the partitions that the session has not written.
+      const { position: end } = await oldClient.query('Catchup', { after: 'now' });
+      const { incarnation, indexes } = parseLogPosition(data.position);
+      const partitions = [...parseLogPosition(end).indexes.keys()];
+      const from = formatMultiPartitionPosition(
+        incarnation,
+        partitions.map((one) => [one, indexes.get(one) ?? 0]),
+      );
+      const resumed = oldClient.watch({ kind: 'tenant' }, { from });
       expect(await readUntil(resumed, 'change')).toMatchObject([
         { type: 'TenantPlaced', commandId, actor: 'mover', record: { data: { cell: 'eu-3' } } },
       ]);

@@ -192,6 +192,17 @@ describe('the step held', () => {
   });
 });
 
+it("a watch from a transaction's position starts after it, or is refused", async () => {
+  const first = async (filter, from) =>
+    (await machines.watch(filter, { from })[Symbol.asyncIterator]().next()).value;
+  const { position } = await metad.transaction(ids.map((id) => add(id, 1)));
+  await expect(first({}, position)).rejects.toThrow('does not say where to start in partition');
+  for (const id of ids) {
+    await machines.put({ machine: id, cpu: 7 });
+    expect((await first({ id }, position)).record.data.cpu).toBe(7);
+  }
+});
+
 it('the step unchanged stops the placement of a workload that was deleted', async () => {
   const workloads = metad.kind(WorkloadKind);
   await workloads.put({ tenantId: 'acme', name: 'web', cpu: 2 });

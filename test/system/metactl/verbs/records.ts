@@ -12,7 +12,7 @@ export function recordsChapter(operator: () => Operator): void {
 
   describe('metactl watch, history and as-of', () => {
     it('report the same versions of a record', async () => {
-      const [, from = ''] = fresh();
+      const { position: from } = await operator().cluster.client.query('Catchup', { after: 'now' });
       const moves = ['one', 'two', 'three'];
       const positions: string[] = [];
       for (const node of moves) positions.push((await operator().assign('story', node)).position);

@@ -149,7 +149,7 @@ export class MemoryWatchHandler {
       // A consumer learns from `progress` that it has caught up.
       if (filter.kind !== null || isReplay) watch.sendProgress();
     }
-    const hasPosition = from !== 'snapshot' && from !== 'base' && (indexes === null || isReplay);
+    const hasPosition = from !== 'snapshot' && from !== 'base';
     const stopListening = state.onApplied((entry) => watch.sendEntry(entry));
     const isEnded = (): boolean => watch.hasEnded || !this.open.has(watchId);
     const requestReport = (): boolean => {

@@ -1,4 +1,8 @@
-import { formatLogPosition, formatMultiPartitionPosition } from '@metad/contract';
+import {
+  formatLogPosition,
+  formatMultiPartitionPosition,
+  validateStartPosition,
+} from '@metad/contract';
 import {
   commandIdOf,
   formatIsoTime,
@@ -89,13 +93,11 @@ export class MemoryWatch {
     this.send({ event: 'snapshot-end', position: this.position(), messages, horizons });
   }
 
-  /**
-   * Moves the watch's position back to `indexes`. A partition that is missing from `indexes` starts
-   * at its first entry if `indexes` has several partitions, and otherwise stays at its end.
-   */
+  /** Moves the watch's position back to `indexes`. Throws INVALID_ARGUMENT if they omit too much. */
   rewind(indexes: ReadonlyMap<PartitionId, number>): void {
+    validateStartPosition({ indexes }, [...this.previous.keys()], 'from');
     for (const [partition, now] of this.previous)
-      this.previous.set(partition, indexes.get(partition) ?? (indexes.size > 1 ? 0 : now));
+      this.previous.set(partition, indexes.get(partition) ?? now);
   }
 
   /** Sends the entries after the watch's position, or a reset if a trim has removed one of their events. */
