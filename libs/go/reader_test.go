@@ -122,19 +122,19 @@ func TestLimitOnRegistrationsIsReportedOnce(t *testing.T) {
 	mentions(t, c.reports[1], "cannot be read until there is room")
 }
 
-func TestWaitListsFailuresAndCanRequireSuccess(t *testing.T) {
+func TestWaitRequiresSuccessUnlessFailuresAreAllowed(t *testing.T) {
 	b := startBroker(t, routerRole)
 	b.serve("watch.prod.site", func(request Fields) string {
-		if request["requireSuccess"] != nil {
+		if request["requireSuccess"] == true {
 			return `{"done":true}`
 		}
 		return `{"done":true,"failed":[{"reader":"gateway","instance":"pod/1","failure":"a: no"}]}`
 	})
 	client := b.client(WatchKinds())
-	result, err := client.WaitForReaders(testContext(t), "site", WaitConfig{})
+	result, err := client.WaitForReaders(testContext(t), "site", WaitConfig{AllowFailures: true})
 	must(t, err)
 	equal(t, result.Failed, []FailedReader{{"gateway", "pod/1", "a: no"}})
-	result, err = client.WaitForReaders(testContext(t), "site", WaitConfig{RequireSuccess: true})
+	result, err = client.WaitForReaders(testContext(t), "site", WaitConfig{})
 	must(t, err)
 	equal(t, len(result.Failed), 0)
 }

@@ -17,16 +17,20 @@ it.each([
   await open({ reader: 'proxy', onChange, onError() {} });
   const status = { reader: 'proxy', state: 'current', failure: 't2: reload failed' };
   cluster.write(2);
-  expect(await wait()).toMatchObject({ done: true, covered: [{ answered: 1 }], failed: [status] });
+  expect(await wait({ requireSuccess: false })).toMatchObject({
+    done: true,
+    covered: [{ answered: 1 }],
+    failed: [status],
+  });
   cluster.leader = cluster.nodes[2];
   expect(await list()).toMatchObject([status]);
-  await expect(wait({ requireSuccess: true })).rejects.toMatchObject({
+  await expect(wait()).rejects.toMatchObject({
     code: 'DEADLINE_EXCEEDED',
     message: expect.stringContaining('reports a failure (t2: reload failed)'),
     details: { failed: [status] },
   });
   cluster.write(2);
-  const result = await finish(client.waitForReaders('tenant', { requireSuccess: true }));
+  const result = await finish(client.waitForReaders('tenant'));
   expect(result.failed).toEqual([]);
   expect((await list())[0]).not.toHaveProperty('failure');
 });
@@ -34,7 +38,9 @@ it.each([
 it('shortens the text of a failure, and escapes its control characters', async () => {
   const { open, wait } = await start();
   await open({ reader: 'proxy', onChange: () => fail(`\n${'€'.repeat(5_000)}`), onError() {} });
-  expect((await wait()).failed[0].failure).toBe(`t1: \\n${'€'.repeat(64)}`);
+  expect((await wait({ requireSuccess: false })).failed[0].failure).toBe(
+    `t1: \\n${'€'.repeat(64)}`,
+  );
 });
 
 it('keeps every failed reader in a survey, but only a limited number of texts', () => {

@@ -69,10 +69,10 @@ it('shows a failed onChange in the list and the wait', async () => {
   await cluster.client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
   const failure = expect.stringContaining('acme: the reload failed');
   const metactl = (line) => cluster.metactl(`reader ${line} -n prod`.split(' '));
-  expect(await metactl('wait tenant')).toMatchObject({ code: 0, err: failure });
+  expect(await metactl('wait tenant --allow-failures')).toMatchObject({ code: 0, err: failure });
   expect(await metactl('list')).toMatchObject({ code: 0, out: failure });
   const strict = await eventually('a node answers in time', async () => {
-    const run = await metactl('wait tenant --require-success --timeout 1s');
+    const run = await metactl('wait tenant --timeout 1s');
     return run.code !== 5 && run;
   });
   expect(strict).toMatchObject({ code: 7, err: failure });

@@ -6,7 +6,7 @@ import {
   type ReaderWaitReply,
 } from '@metad/contract';
 import { formatDuration } from '@metad/foundation';
-import { CheckFailedError, CliTimeoutError } from '@metad/terminal/errors.js';
+import { CheckFailedError, CliTimeoutError, UsageError } from '@metad/terminal/errors.js';
 import {
   NAMESPACE_FLAG,
   NAMESPACE_OR_ALL_FLAG,
@@ -86,7 +86,10 @@ const WAIT_FLAGS = {
     0,
     86_400_000,
   ),
-  requireSuccess: booleanFlag('keep waiting while a reader reports that its onChange has failed'),
+  requireSuccess: booleanFlag(
+    'keep waiting while a reader reports that its onChange has failed (default)',
+  ),
+  allowFailures: booleanFlag('succeed although a reader reports that its onChange has failed'),
   timeout: timeoutFlag(`how long to wait (default: ${defaultWaitMs})`),
 };
 
@@ -94,14 +97,16 @@ const WAIT_FLAGS = {
 export const waitForReaders = subcommandWithClusterConnection(
   WAIT_FLAGS,
   async (session, flags, kind) => {
-    const { position, expect, assumeBound, requireSuccess, timeout = defaultWaitMs } = flags;
+    const { position, expect, assumeBound, allowFailures, timeout = defaultWaitMs } = flags;
+    if (allowFailures && flags.requireSuccess)
+      throw new UsageError('--allow-failures and --require-success contradict each other');
     const { printer, namespace } = session;
     const client = await session.client();
     const options = {
       position,
       expect,
       assumeBoundMs: assumeBound,
-      requireSuccess,
+      requireSuccess: !allowFailures,
       timeoutMs: timeout,
     };
     const state = await client
@@ -133,8 +138,7 @@ function printWait(printer: Printer, scope: string, state: ReaderWaitReply): voi
   if (pending.length > 0) printReaders(printer, pending);
   for (const { reader, instance, failure } of failed)
     warn(`${reader} ${instance} reports a failure of onChange: ${failure}`);
-  if (done && failed.length > 0)
-    warn(`what these readers derive from ${scope} may be older; see --require-success`);
+  if (done && failed.length > 0) warn(`what these readers derive from ${scope} may be older`);
   else if (done && covered.length > 0)
     printer.text(`No named reader of ${scope} serves older data.`);
   else if (done) warn(`${scope} has no named readers, so the wait covered none; see --expect`);
