@@ -4,11 +4,10 @@ import { addressOf, connection, maxStaleMs } from './settings.mjs';
 
 const metad = await MetadClient.connect({ ...connection, waitForConnection: false });
 const persist = process.env.CACHE_FILE;
-const options = { maxStaleMs, reader: 'router', persist, retryDenied: true };
+const options = { maxStaleMs, reader: 'router', persist };
 const placements = metad.cache('placement', options);
 
 async function route(customer) {
-  if (!placements.standing().ready) return [503, { error: 'the placements are not loaded yet' }];
   const placement = placements.get(customer);
   if (!placement) return [404, { error: 'there is no such customer' }];
   const { cell, epoch, movingTo } = placement.data;

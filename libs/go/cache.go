@@ -188,6 +188,8 @@ type Cache[T any] struct {
 	isUnregistered bool
 	// runErr is nil until Run returns.
 	runErr error
+	// isAbandoned is true if Run has returned although its context had not ended.
+	isAbandoned bool
 	// progressed is closed and replaced whenever await may have a result.
 	progressed chan struct{}
 }
@@ -234,8 +236,9 @@ func NewCache[T any](client *Client, kind string, config CacheConfig[T]) (*Cache
 	return c, nil
 }
 
-// Run loads the records and keeps them up to date until ctx ends. Call it once. Afterwards the
-// records remain readable, within MaxStale if that is set, unless the cache has a Reader name.
+// Run loads the records and keeps them up to date until ctx ends. Call it once. After ctx has
+// ended, the records remain readable, within MaxStale if that is set, unless the cache has a Reader name.
+// If Run returns for another reason, reads fail with ErrStale.
 //
 // Run recovers from lost messages, from nodes that fail, freeze or are cut off, and from the loss of
 // the broker. It reloads all records after a restore, after the kind's defaults have changed, and if
@@ -251,7 +254,7 @@ func (c *Cache[T]) Run(ctx context.Context) error {
 		return errors.New("the cache has already been run")
 	}
 	err := c.client.lifetime.run(ctx, c.run)
-	c.update(func() { c.runErr = err })
+	c.update(func() { c.runErr, c.isAbandoned = err, ctx.Err() == nil })
 	return err
 }
 
@@ -392,6 +395,8 @@ func (c *Cache[T]) checkReadable() error {
 		err = ErrNotLoaded
 	case c.isUnregistered:
 		err = fmt.Errorf("%w: it has a Reader name, and has stopped", ErrStale)
+	case c.isAbandoned:
+		err = fmt.Errorf("%w: it is no longer updated", ErrStale)
 	case bound == 0:
 		return nil
 	case c.confirmedAt == nil:

@@ -97,6 +97,8 @@ func TestCloseEndsCallsAndCachesButNotTheConnection(t *testing.T) {
 	equal(t, client.transport.conn.NumSubscriptions(), 0)
 	equal(t, client.transport.conn.IsConnected(), true)
 	is(t, <-ended, ErrClosed)
+	_, err = cache.Get("a")
+	is(t, err, ErrStale)
 
 	is(t, saved.Run(ctx), ErrClosed)
 	_, err = client.Command(ctx, "PutSite", site{"eu"})

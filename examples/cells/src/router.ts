@@ -4,7 +4,7 @@ import { PlacementKind } from './metad-kinds.js';
 
 const servers = process.env.NATS_URL ?? 'nats://127.0.0.1:4222';
 const metad = await MetadClient.connect({ servers, namespace: 'prod' });
-const placements = metad.kind(PlacementKind).cache({ maxStaleMs: 3_000, retryDenied: true });
+const placements = metad.kind(PlacementKind).cache({ maxStaleMs: 3_000 });
 await placements.ready();
 
 createServer(({ url = '/' }, response) => {

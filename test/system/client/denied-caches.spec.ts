@@ -207,27 +207,25 @@ describeWith(missingNatsServer(), 'a cache that the broker denies', () => {
     expect(warnings).toHaveLength(1);
   });
 
-  it('outlives a denied subject with retryDenied, and ends without it', async () => {
+  it('outlives a denied subject', async () => {
     const { client, warned } = await startRouter();
     const errors: unknown[] = [];
     const onError = (error) => errors.push(error.code);
-    const retrying = client.cache('tenant', { retryDenied: true, onError });
-    const ending = client.cache('tenant', { onError });
-    await Promise.all([retrying.ready(), ending.ready()]);
+    const retrying = client.cache('tenant', { onError });
+    await retrying.ready();
     await configure(WITHOUT_SUBJECT);
     stage.sessions.stop();
-    await ending.ended();
     await warned(/^BROKER_DENIED .* publishing to metad\.v1\.watch\.acme\.tenant,/);
     expect([retrying.standing().live, retrying.size]).toEqual([false, 1]);
     write();
     await configure(ROLE);
     await untilCurrent(retrying);
-    expect(errors).toEqual(['FORBIDDEN']);
+    expect(errors).toEqual([]);
   });
 
   it('names watchKinds if only the subject of the kind is allowed', async () => {
     const { client, warned } = await startRouter({ watchKinds: false });
-    client.cache('tenant', { retryDenied: true });
+    client.cache('tenant');
     await warned(/publishing to metad\.v1\.watch\.acme,.* watchKinds/);
   });
 

@@ -41,7 +41,7 @@ async function startGo(): Promise<void> {
 }
 
 const openPersisted = () =>
-  client.cache('placement', { filter, retryDenied: true, persist: join(folder, 'node.cache') });
+  client.cache('placement', { filter, persist: join(folder, 'node.cache') });
 
 async function readGo() {
   const { records = {}, live } = await go.read('prod/plain');
@@ -108,8 +108,11 @@ describeWith(missingGo() ?? missingNatsServer(), 'a rename of the field of a fil
       `warning: 5 open watches or caches of placement in prod will stop receiving changes: ${REJECTION}`,
     );
 
-    await eventually('the caches are rejected', () => errors.length > 0 && warnings.length > 0);
-    expect([errors, warnings]).toEqual([[REJECTION], ['WATCH_REJECTED']]);
+    await eventually(
+      'the caches are rejected',
+      () => warnings.length > 0 && caches.every((one) => !one.standing().live),
+    );
+    expect([errors, warnings]).toEqual([[], ['WATCH_REJECTED']]);
     for (const cache of caches) expect([cache.size, cache.standing().live]).toEqual([1, false]);
     await go.says(new RegExp(`plain: .*${REJECTION}`));
     expect(await readGo()).toEqual({ ids: ['acme'], live: false });

@@ -27,17 +27,15 @@ import {
 
 export interface RouterOptions extends Pick<
   CacheOptions<RecordBody>,
-  'reader' | 'instance' | 'maxStaleMs'
+  'reader' | 'instance' | 'maxStaleMs' | 'retryDenied'
 > {
   /** Called after a ready router's shard map or routing table was created, changed or removed. */
   readonly onChange?: () => OnChangeResult;
   /**
-   * Receives the errors of `onChange`, and an error that ends the watch of a ready router. Default:
-   * `process.emitWarning`.
+   * Receives the errors of `onChange`, and an error that ends the router unless `ready()` reports it.
+   * Default: `process.emitWarning`.
    */
   readonly onError?: (error: Error) => void;
-  /** If true, the router warns and keeps trying as a watch with this option does. Default false. */
-  readonly retryDenied?: boolean | undefined;
 }
 
 /**
@@ -49,7 +47,7 @@ export interface Router<Input, Result> {
   ready(): Promise<void>;
   /**
    * Returns null if the shard map or routing table does not exist, or if no route matches. Throws
-   * if the router is not ready, and whenever a read of a cache with the same options would throw.
+   * whenever a read of a cache with the same options would throw, as before the router is ready.
    */
   resolve(input: Input): Result | null;
   /** Reports how current the copy is. */
@@ -134,17 +132,11 @@ function createRouter<R extends RecordBody, Input, Result>(
   recordId: string,
   resolveIn: (record: R, input: Input) => Result | null,
 ): Router<Input, Result> {
-  let hasLoaded = false;
   return {
     ready: () => cache.ready(),
     standing: () => cache.standing(),
     close: () => cache.close(),
     resolve(input) {
-      hasLoaded ||= cache.standing().ready;
-      if (!hasLoaded)
-        throw new Error(
-          `the router has not loaded ${recordId} yet: await ready() before resolve()`,
-        );
       const record = cache.get(recordId);
       return record && copyData(resolveIn(record, input));
     },

@@ -19,25 +19,20 @@ it('a cache keeps its records when a rename drops the field of its filter', asyn
   const metad = new MemoryMetad({ kinds: [site({ team: { type: 'text' } })], gathered: 'none' });
   const { connection, ...wire } = metad.wire;
   const [warnings, errors]: string[][] = [[], []];
-  const onWarning = ({ code }) => warnings.push(code);
+  const onWarning = ({ code, message }) => warnings.push(`${code} ${message}`);
   const client = await MetadClient.over(connection, { ...wire, namespace: 'prod', onWarning });
   await client.command('PutSite', { name: 'a', team: 'red' });
-  const caches = [false, true].map((retryDenied) =>
-    client.cache('site' as never, {
-      filter: { team: 'red' },
-      retryDenied,
-      onError: ({ message }) => errors.push(message),
-    }),
-  );
-  for (const cache of caches) await cache.ready();
+  const onError = ({ message }) => errors.push(message);
+  const cache = client.cache('site' as never, { filter: { team: 'red' }, onError });
+  await cache.ready();
   await metad.applyKind(PAIRED);
   await metad.applyKind(site({ crew: { type: 'text' } }, { dropped: ['team'] }));
-  await eventually('both watches are rejected', () => errors.length + warnings.length === 2);
+  await eventually('the watch is rejected', () => warnings.length > 0);
   expect([errors, warnings]).toEqual([
-    [expect.stringContaining('team is not a field of site')],
-    ['WATCH_REJECTED'],
+    [],
+    [expect.stringMatching(/^WATCH_REJECTED .*team is not a field of site/)],
   ]);
-  for (const cache of caches) expect([cache.size, cache.standing().live]).toEqual([1, false]);
+  expect([cache.size, cache.standing().live]).toEqual([1, false]);
   await client.close();
   await metad.close();
 });

@@ -1,4 +1,5 @@
 import type { RecordBody } from '@metad/contract';
+import { deepFreeze } from '@metad/foundation';
 
 /** Returns zero, one or several keys of a record in a secondary index. */
 export type IndexFunction<R> = (record: R) => string | readonly string[] | undefined;
@@ -8,7 +9,7 @@ interface Index<R> {
   readonly byValue: Map<string, Map<string, R>>;
   /**
    * The values under which each record was indexed. Calling `valuesOf` again could give others,
-   * because the application may have modified the record, or the function may not be pure.
+   * because the function may not be pure.
    */
   readonly valuesByKey: Map<string, readonly string[]>;
 }
@@ -28,10 +29,10 @@ export class IndexedRecords<R extends RecordBody> {
     }
   }
 
-  /** Stores a record, and returns the record that it replaces. */
+  /** Freezes and stores a record, and returns the record that it replaces. */
   put(key: string, record: R): R | null {
     const before = this.remove(key);
-    this.byKey.set(key, record);
+    this.byKey.set(key, deepFreeze(record));
     for (const { valuesOf, byValue, valuesByKey } of this.indexes.values()) {
       const values = this.evaluate(valuesOf, record);
       valuesByKey.set(key, values);

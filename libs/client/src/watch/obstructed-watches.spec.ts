@@ -147,17 +147,12 @@ it('fails a cache whose inbox receives nothing, unless it has retryDenied', asyn
 });
 
 describe('a loaded cache whose kind is absent', () => {
-  async function loseKind(options) {
-    const cache = client.cache('placement', options);
+  it('keeps its records, and follows the restored cluster', async () => {
+    const cache = client.cache('placement');
     await sendSnapshot('a');
     refuse = () => NO_KIND;
     await clock.advance(60_000);
     expect([cache.standing().live, cache.get('acme').data.cell]).toEqual([false, 'a']);
-    return cache;
-  }
-
-  it('follows the restored cluster with retryDenied', async () => {
-    const cache = await loseKind({ retryDenied: true });
     refuse = ({ from }) => (from === 'snapshot' ? null : new MetadError('INCARNATION_CHANGED', ''));
     for (let step = 0; step < 100 && !cache.isConnected; step += 1) await clock.advance(100);
     expect([cache.isConnected, cache.standing().live]).toEqual([true, false]);
@@ -165,21 +160,14 @@ describe('a loaded cache whose kind is absent', () => {
     expect([cache.standing().live, cache.get('acme').data.cell]).toEqual([true, 'b']);
     expect(warnings).toEqual([expect.stringMatching(/^WATCH_REJECTED .*placement.*not a kind/)]);
   });
-
-  it('otherwise ends, and warns of a read', async () => {
-    const errors = [];
-    await loseKind({ onError: ({ code }) => errors.push(code) });
-    expect(errors).toEqual(['INVALID_ARGUMENT']);
-    expect(warnings).toEqual([expect.stringMatching(/^CACHE_ENDED .*not a kind/)]);
-  });
 });
 
-it('warns of a read after the client was closed, unless the cache was closed too', async () => {
+it('throws on a read after the client was closed, unless the cache was closed too', async () => {
   const closed = client.cache('placement');
   await sendSnapshot('a');
   const forgotten = client.cache('placement');
   await sendSnapshot('a');
   await Promise.all([closed.close(), client.close(), forgotten.ended()]);
   expect([closed.size, warnings]).toEqual([1, []]);
-  expect([forgotten.size, warnings]).toEqual([1, [expect.stringMatching(/^CACHE_ENDED .*closed/)]]);
+  expect(() => forgotten.size).toThrow('is no longer updated: its client was closed');
 });

@@ -122,7 +122,7 @@ describe('a cache with persist', () => {
   ])('ignores a file that is %s', async (_name, damage) => {
     writeFileSync(persist, damage(readFileSync(persist, 'utf8')));
     const { cache, connect } = await start();
-    expect([cache.size, cache.standing().ready]).toEqual([0, false]);
+    expect(() => cache.size).toThrow('has not loaded');
     connect();
     await cache.ready();
     expect(cellsOf(cache)).toEqual({ acme: 'eu-1', zeta: 'us-1' });
@@ -140,7 +140,7 @@ describe('a cache with persist', () => {
     ],
   ])('ignores a file with another %s', async (name, options, clientOptions) => {
     const { cache } = await start(options, clientOptions);
-    expect(cache.size).toBe(0);
+    expect(() => cache.size).toThrow('has not loaded');
     expect(errors).toEqual([expect.stringContaining(`another ${name}`)]);
   });
 

@@ -17,33 +17,60 @@ afterEach(async () => {
   await metad.close();
 });
 
+const notReached = (text) =>
+  expect.objectContaining({ code: 'POSITION_NOT_REACHED', message: expect.stringMatching(text) });
+
 it.each([
   ['get', (cache) => cache.get('acme'), null],
   ['by', (cache) => cache.by('cell', 'a'), []],
   ['all', (cache) => [...cache.all()], []],
   ['size', (cache) => cache.size, 0],
-])('%s finds nothing before the cache has loaded, and warns once', (_name, read, nothing) => {
+])('%s throws until the cache has loaded', async (_name, read, nothing) => {
   const cache = client.cache('tenant', { indexes: { cell: ({ data }) => data.cell } });
-  expect([read(cache), read(cache)]).toEqual([nothing, nothing]);
-  expect(warnings).toEqual([
-    expect.stringMatching(/^CACHE_NOT_LOADED the cache of tenant in prod was read before/),
-  ]);
+  expect(() => read(cache)).toThrow(notReached(/tenant in prod has not loaded .* await ready/));
+  await cache.ready();
+  expect([read(cache), warnings]).toEqual([nothing, []]);
 });
 
-it('does not warn of a read that throws, or of an absent record', async () => {
-  expect(() => client.cache('tenant', { maxStaleMs: 2_000 }).get('acme')).toThrow('confirmed');
-  expect(() => client.shardRouter('jobs').resolve('a')).toThrow('has not loaded');
+it('get needs a namespace that the cache covers', async () => {
+  await client.command('PlaceTenant', { tenantId: 'acme', cell: 'a' });
+  const [all, own] = [client.in('_all').cache('tenant'), client.cache('tenant')];
+  await Promise.all([all.ready(), own.ready()]);
+  expect(() => all.get('acme')).toThrow('call get(id, namespace)');
+  expect(() => own.get('acme', 'staging')).toThrow('this is the cache of tenant in prod');
+  expect([all.get('acme', 'prod').id, own.get('acme', 'prod').id]).toEqual(['acme', 'acme']);
+  expect(all.get('acme', 'staging')).toBeNull();
+});
+
+it('reports a failure to load to ready(), or else to onError, and names it in reads', async () => {
+  const errors = [];
+  const options = { onError: ({ code }) => errors.push(code) };
+  await client.cache('no-such-kind', options).ended();
+  connection.forbidden.add('metad.v1.watch.prod');
+  const cache = client.cache('tenant', options);
+  await expect(cache.ready()).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  expect(() => cache.size).toThrow(notReached(/will never load .* metad.v1.watch.prod/));
+  expect([errors, warnings]).toEqual([['INVALID_ARGUMENT'], []]);
+});
+
+it('keeps trying a denied first load for which nobody waits', async () => {
+  connection.forbidden.add('metad.v1.watch.prod');
+  const cache = client.cache('tenant');
+  await eventually('the denial is reported', () => warnings.length > 0);
+  connection.forbidden.clear();
+  await eventually('the cache has loaded', () => cache.standing().ready);
+});
+
+it('follows again after a permission was missing during a reconnection', async () => {
   const cache = client.cache('tenant');
   await cache.ready();
-  expect([cache.get('acme'), warnings]).toEqual([null, []]);
-});
-
-it('warns of a failure to load only if nobody waits for it', async () => {
   connection.forbidden.add('metad.v1.watch.prod');
-  await expect(client.cache('tenant').ready()).rejects.toMatchObject({ code: 'FORBIDDEN' });
-  expect(warnings).toEqual([]);
-  await client.cache('tenant').ended();
-  expect(warnings).toEqual([expect.stringMatching(/will never load .* metad.v1.watch.prod$/)]);
+  await metad.restore();
+  await eventually('the denial is reported', () => warnings.length > 0);
+  await client.command('PlaceTenant', { tenantId: 'acme', cell: 'a' });
+  connection.forbidden.clear();
+  await eventually('the cache has the write', () => cache.get('acme'));
+  expect(warnings).toEqual([expect.stringMatching(/^BROKER_DENIED/)]);
 });
 
 it.each([

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { invalidFieldError, MetadError } from '@metad/contract';
+import { SUPERVISED } from './record-cache.js';
 import { MetadClient } from '../metad-client.js';
 import {
   ManualClock,
@@ -602,16 +603,8 @@ describe('a cache', () => {
     expect(cache.size).toBe(2);
   });
 
-  it('keeps its indexes right although a reader has modified a record', async () => {
-    const cache = await filled();
-    Object.assign(cache.get('a').data, { cell: 'us' });
-    node.change(11, 10, { record: null, before: tenant('a', 'eu') });
-    await clock.advance(1);
-    expect([found(cache, 'eu'), found(cache, 'us')]).toEqual([['b'], ['c']]);
-  });
-
-  it('freezes its records on request', async () => {
-    const cache = client.cache('tenant', { freeze: true });
+  it('freezes its records', async () => {
+    const cache = client.cache('tenant');
     await snapshot('m1.aa.1.10', tenant('a', 'eu'));
     node.change(11, 10, { record: tenant('b', 'eu') });
     await clock.advance(1);
@@ -674,9 +667,9 @@ describe('a cache', () => {
     expect(found(cache, 'eu')).toEqual(['b', 'c']);
   });
 
-  it('reports the error that ends its watch', async () => {
+  it('reports the error that ends its watch if it is supervised', async () => {
     const errors: Error[] = [];
-    client.cache('tenant', { onError: (error) => errors.push(error) });
+    client.cache('tenant', { [SUPERVISED]: true, onError: (error) => errors.push(error) });
     await snapshot('m1.aa.1.10');
     node.refuse = new MetadError('FORBIDDEN', 'no');
     node.say({ event: 'reset', reason: 'NODE_STOPPING', available: null });
