@@ -296,6 +296,7 @@ describe('fencing across namespaces', () => {
       });
     }
     await fleet.transaction([lock.held, write]);
+    await lock.release();
 
     await put('acme', 'db');
     await put('globex', 'db');

@@ -43,9 +43,9 @@ const optionChecks: Record<keyof ReconcilerOptions, Check> = {
   resyncMs: optional(integer(1, timerMsMax)),
   timeoutMs: optional(integer(1, timerMsMax)),
   statusFields: optional((value) =>
-    Array.isArray(value) && value.length > 0 && value.every((name) => typeof name === 'string')
+    Array.isArray(value) && value.every((name) => typeof name === 'string')
       ? null
-      : 'must be a non-empty array of names',
+      : 'must be an array of names',
   ),
   observes: booleanCheck,
   freeze: booleanCheck,

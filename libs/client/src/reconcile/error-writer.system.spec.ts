@@ -104,7 +104,7 @@ describe('a reconciler', () => {
     problem = null;
     await start();
     expect(await stored()).toMatchObject({ reconciler: 'dns' });
-    await start({ name: 'dns', observes: false });
+    await start({ name: 'dns', observes: false, statusFields: [] });
     expect(await stored()).toBeUndefined();
   });
 

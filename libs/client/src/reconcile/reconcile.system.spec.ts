@@ -156,7 +156,9 @@ describe('leadership', () => {
   it('begins with linearizable caches', async () => {
     const { sent } = await start({ watches: wakesA });
     const opened = sent.filter(({ watchId }) => watchId);
-    expect(opened.map(({ consistency }) => consistency)).toEqual(['linearizable', 'linearizable']);
+    expect(opened.map(({ filter, consistency }) => [filter.kind, consistency])).toEqual(
+      ['_lock', 'workload', 'machine'].map((kind) => [kind, 'linearizable']),
+    );
   });
 
   it('aborts a call when it is lost, and discards the result', async () => {
@@ -465,6 +467,30 @@ describe('the result of a call', () => {
     expect((await read('a')).status).toEqual({ address: 'x', dns: 'd' });
   });
 
+  it.each([
+    [undefined, undefined],
+    [['dns'], undefined],
+    [undefined, ['address']],
+  ])('of a second client wait if the statusFields are %j and %j', async (first, second) => {
+    await put('a');
+    const dns = await start({
+      name: 'dns',
+      statusFields: first,
+      reconcile: () => ({ status: { dns: 'd' } }),
+    });
+    const late = await start({
+      statusFields: second,
+      reconcile: () => ({ status: { address: 'x' } }),
+    });
+    await expect(late.idle()).rejects.toThrow(
+      'statusFields is required in both provisioner and dns',
+    );
+    expect([late.calls, dns.errors, (await read('a')).status]).toEqual([[], [], { dns: 'd' }]);
+    await dns.reconciler.close();
+    await clock.advance(1_000);
+    expect(late.calls).toEqual(['a']);
+  });
+
   it('and its step `unchanged` miss a record that was created again', async () => {
     const { wait, open } = gate({ status: { address: 'x' } });
     const worker = await start({ reconcile: wait });
@@ -513,7 +539,7 @@ describe('a deletion', () => {
     await clock.advance(1_000);
     expect([cloud.calls, observer.calls]).toEqual([['finalize a', 'finalize a'], []]);
     expect(cloud.writes[1]).toMatchObject({ command: 'FinalizeWorkload', expect: { generation } });
-    await start({ name: 'dns', finalizer: 'dns' });
+    await start({ name: 'dns', finalizer: 'dns', statusFields: [] });
     expect(await read('a')).toBeUndefined();
   });
 
@@ -772,6 +798,21 @@ describe('the start', () => {
     run(user, 'job')();
     run(user.in('test'), 'machine')();
     expect(run(user, 'machine')).toThrow('name is already used by a reconciler of job');
+  });
+
+  it("refuses a second reconciler of a client that could erase the first one's status", () => {
+    const run = (namespace, kind, options) => () =>
+      user.in(namespace).reconcile(kind, options, { reconcile });
+    run('prod', 'workload', { name: 'a', statusFields: ['dns'] })();
+    expect(run('prod', 'workload', { name: 'b' })).toThrow('is required in both b and a');
+    expect(run('fleet', 'workload', { name: 'a', over: '_all' })).toThrow('is required in both');
+    expect(run('prod', 'workload', { name: 'b', statusFields: ['reason', 'dns'] })).toThrow(
+      'names dns, which the reconciler a',
+    );
+    run('prod', 'workload', { name: 'b', statusFields: ['reason'] })();
+    run('test', 'workload', { name: 'b' })();
+    run('test', 'workload', { name: 'c', statusFields: [] })();
+    for (const name of ['d', 'e']) run('prod', 'tenant', { name })();
   });
 
   it('waits for a declaration from the cluster', async () => {

@@ -63,7 +63,7 @@ export class ReconciledKind {
       `is true, but ${kind} is not declared with reconciled: true`,
     );
     requireArgument(
-      statusFields === undefined || status !== undefined,
+      !statusFields?.length || status !== undefined,
       'statusFields',
       `is set, but ${kind} has no field status`,
     );

@@ -21,9 +21,18 @@ import type {
   RunningReconciler,
 } from './reconciler-types.js';
 import { formatRecordName, type RecordName } from './record-keys.js';
+import {
+  checkLeadingWriters,
+  checkStatusWriters,
+  labelOf,
+  statusWriterOf,
+  type StatusWriter,
+} from './status-writers.js';
 
 /** The real time between two checks of `idle()`. */
 const idlePollMs = 2;
+/** Leaves room for the rest of the owner label. */
+const hostNameCharsMax = 128;
 const STANDBY = { isLeader: false, queued: 0, running: 0, oldestWaitMs: 0 };
 
 /** The open reconcilers of each client. */
@@ -42,10 +51,11 @@ interface ReconcilerContext extends CoordinationContext {
  */
 export class ReconcilerInstance implements RunningReconciler {
   /** The owner label, by which `idle()` tells this instance from the others in its process. */
-  private readonly owner = `${hostname()}:${process.pid}:${randomBytes(4).toString('hex')}`;
+  private owner = `${hostname().slice(0, hostNameCharsMax)}:${process.pid}:${randomBytes(4).toString('hex')}`;
   private readonly closing = new AbortController();
   private readonly forget: () => void;
   private election: Election | null = null;
+  private statusWriter: StatusWriter | null = null;
   private loop: ReconcileLoop | null = null;
   /** The error of the latest attempt to start working. */
   private startError: Error | null = null;
@@ -132,9 +142,11 @@ export class ReconcilerInstance implements RunningReconciler {
   }
 
   private compete(declaration: KindDeclaration): void {
-    const { context, options, handler, owner } = this;
+    const { context, options, handler } = this;
     const { name, ttlMs } = options;
     const kind = new ReconciledKind(declaration, options);
+    const writer = statusWriterOf(declaration, context.client.namespace, options);
+    if (writer !== null) this.becomeStatusWriter(writer);
     if (isParsedDeclaration(declaration)) context.core.points.add(declaration);
     const definition = {
       kind,
@@ -149,11 +161,20 @@ export class ReconcilerInstance implements RunningReconciler {
       this.report(error);
     };
     this.startError = null;
+    const { owner } = this;
     this.election = context.client.elect(name, { ttlMs, owner, onError }, async (leadership) => {
+      if (writer !== null) await checkLeadingWriters(context.client, writer, leadership.signal);
       this.startError = null;
       this.loop = new ReconcileLoop(context, definition, leadership);
       await this.loop.run().finally(() => (this.loop = null));
     });
+  }
+
+  private becomeStatusWriter(writer: StatusWriter): void {
+    for (const { statusWriter: other } of instancesByClient.get(this.context.core) ?? [])
+      if (other !== null) checkStatusWriters(writer, other);
+    this.statusWriter = writer;
+    this.owner += labelOf(writer);
   }
 
   private async isReconciled(kind: KindReference): Promise<boolean> {

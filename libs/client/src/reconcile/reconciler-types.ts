@@ -78,7 +78,10 @@ export interface ReconcilerOptions<
   readonly resyncMs?: number | undefined;
   /** Time after which a call's signal aborts and the call counts as failed. Default: no limit. */
   readonly timeoutMs?: number | undefined;
-  /** The members of `status` that this reconciler writes. Default: the whole status. */
+  /**
+   * The members of `status` that this reconciler writes, which may be none. Default: the whole status,
+   * which no other reconciler of the same records may then write.
+   */
   readonly statusFields?: readonly MemberName<DeclaredStatus<Kind, K>>[] | undefined;
   /** False for a secondary reconciler, which does not write `observedGeneration`. Default true. */
   readonly observes?: boolean | undefined;

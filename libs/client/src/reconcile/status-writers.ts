@@ -1,0 +1,87 @@
+/**
+ * Keeps two reconcilers of a kind from erasing each other's status.
+ *
+ * The reconcilers of one client are compared when they start. Those of other clients show in the owner
+ * labels of their elections, which a new leader reads before its first call. It reads only the elections
+ * of its own namespace, so that nobody in another namespace can stop it.
+ */
+import { ALL_NAMESPACES } from '@metad/contract';
+import type { KindDeclaration } from '@metad/kinds';
+import type { LockRecord } from '../kinds/lock.js';
+import type { MetadClient } from '../metad-client.js';
+import { requireArgument } from './check-reconciler.js';
+import type { ReconcilerOptions } from './reconciler-types.js';
+
+/** A reconciler that may write the status of a kind. */
+export interface StatusWriter extends Pick<ReconcilerOptions, 'name' | 'over' | 'statusFields'> {
+  readonly kind: string;
+  /** The namespace of the election. */
+  readonly namespace: string;
+}
+
+/** Returns null for a reconciler that cannot write a status. */
+export function statusWriterOf(
+  { kind, fields }: Pick<KindDeclaration, 'kind'> & Partial<KindDeclaration>,
+  namespace: string,
+  { name, over, statusFields }: ReconcilerOptions,
+): StatusWriter | null {
+  const status = fields?.['status'];
+  if (status === undefined || status.commandsOnly === true || statusFields?.length === 0)
+    return null;
+  return { kind, namespace, name, over, statusFields };
+}
+
+/** Returns the end of the owner label of a writer's election. */
+export const labelOf = ({
+  kind,
+  statusFields,
+}: Pick<StatusWriter, 'kind' | 'statusFields'>): string =>
+  `:${statusFields === undefined ? 'status' : 'statusFields'}=${kind}`;
+
+/** Throws INVALID_ARGUMENT if two reconcilers of one client may write the same member of a status. */
+export function checkStatusWriters(writer: StatusWriter, other: StatusWriter): void {
+  const isSameNamespace = writer.namespace === other.namespace;
+  const overlaps = isSameNamespace || [writer.over, other.over].includes(ALL_NAMESPACES);
+  // Of the instances in one election, only one works.
+  if (writer.kind !== other.kind || !overlaps || (isSameNamespace && writer.name === other.name))
+    return;
+  requireStatusFields(
+    writer.statusFields !== undefined && other.statusFields !== undefined,
+    writer,
+    other.name,
+  );
+  const shared = writer.statusFields?.find((name) => other.statusFields?.includes(name));
+  const problem = `names ${shared}, which the reconciler ${other.name} of ${other.kind} also writes; give each member to one reconciler`;
+  requireArgument(shared === undefined, 'statusFields', problem);
+}
+
+/** Throws INVALID_ARGUMENT if the leader of another election writes the same status. */
+export async function checkLeadingWriters(
+  client: MetadClient,
+  writer: StatusWriter,
+  signal: AbortSignal,
+): Promise<void> {
+  const rivalLabels = [labelOf({ kind: writer.kind })];
+  if (writer.statusFields === undefined)
+    rivalLabels.push(labelOf({ kind: writer.kind, statusFields: [] }));
+  const options = {
+    from: 'snapshot',
+    consistency: 'linearizable',
+    snapshotBatches: true,
+    signal,
+  } as const;
+  for await (const message of client.watch({ kind: '_lock', name: 'lock' }, options)) {
+    if (message.event === 'snapshot-end') return;
+    if (message.event !== 'snapshot') continue;
+    const { data, owner = '' } = message.record as LockRecord;
+    const isRival =
+      data.group !== writer.name && rivalLabels.some((label) => owner.includes(`${label}#`));
+    requireStatusFields(!isRival, writer, data.group);
+  }
+  signal.throwIfAborted();
+}
+
+function requireStatusFields(holds: boolean, { name, kind }: StatusWriter, other: string): void {
+  const problem = `is required in both ${name} and ${other}, which reconcile the same records of ${kind} and would erase each other's status; list the members that each writes, or [] for none`;
+  requireArgument(holds, 'statusFields', problem);
+}
