@@ -66,8 +66,11 @@ async function connectFleet(): Promise<Fleet> {
   };
   const client = await MetadClient.connect({ servers, namespace, timeoutMs: 60_000, onRetry });
   fleetCount += 1;
-  const { signal } = await client.lock(`${name}-${fleetCount}`);
-  signal.addEventListener('abort', () => void (state.isStopped || (counts.lostLocks += 1)));
+  const lock = await client.lock(`${name}-${fleetCount}`);
+  lock.signal.addEventListener('abort', () => {
+    if (state.isStopped) void lock.release();
+    else counts.lostLocks += 1;
+  });
   return Object.assign(state, { client });
 }
 

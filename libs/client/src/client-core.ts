@@ -6,7 +6,7 @@ import {
   type CommandWarning,
   type NatsSubjectBuilders,
 } from '@metad/contract';
-import type { Clock, Random } from '@metad/foundation';
+import type { Random } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import type { BackoffOptions } from './call/backoff.js';
 import { CommandOrder } from './call/command-order.js';
@@ -25,7 +25,7 @@ import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
 import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
 import { defaultInboxPrefix } from './wire/reply-inboxes.js';
-import { systemClock } from './wire/system-clock.js';
+import { systemClock, type ClientClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
 import { SendWindows } from './call/send-windows.js';
 
@@ -45,7 +45,7 @@ export const systemRandom: Random = {
 
 /** The state shared by all clients on one connection, whatever their namespace or session. */
 export class ClientCore {
-  readonly clock: Clock;
+  readonly clock: ClientClock;
   readonly random: Random;
   readonly backoff: BackoffOptions;
   /** The built-in kinds and the kinds in the client's options. */

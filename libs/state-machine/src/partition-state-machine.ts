@@ -406,6 +406,12 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     return records.leases.takeDue(clock.ageAt(now), limit, retryMs);
   }
 
+  /** Returns a time for which `takeDueExpiries` will find nothing, or Infinity if there is no lease. */
+  msUntilNextExpiry(now: number): number {
+    const { clock, records } = this.state;
+    return (records.leases.nextCheckAt ?? Infinity) - clock.ageAt(now);
+  }
+
   /**
    * Returns a hash of all records, or of the records of one kind. Replicas that have applied the
    * same log index return the same hash.

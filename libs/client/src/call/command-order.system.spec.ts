@@ -204,12 +204,18 @@ describe('while the send windows are full', () => {
     await clock.advance(0);
   }
 
+  async function lockUntilClosed() {
+    const lock = await client.lock('l', { ttlMs });
+    lock.signal.addEventListener('abort', () => void lock.release());
+    return lock;
+  }
+
   it('locks, leaderships and shards are renewed', async () => {
     const shards = range(2).map((at) => {
       return { shardId: `s${at}`, start: at * 2 ** 31, end: (at + 1) * 2 ** 31, node: 'none' };
     });
     await client.command('CreateShardMap', { map: 'm', keyspace: 'hash', shards });
-    const signals = { lock: (await client.lock('l', { ttlMs })).signal };
+    const signals = { lock: (await lockUntilClosed()).signal };
     client.elect('e', { ttlMs }, ({ signal }) => void (signals.leadership ??= signal));
     const worker = { map: 'm', service: 'mail', instance: 'a', ttlMs };
     client.shards(worker, ({ shard, signal }) => void (signals[shard.shardId] ??= signal));
@@ -250,7 +256,7 @@ describe('while the send windows are full', () => {
   it('a lock is acquired although its claim waits for longer than its time to live', async () => {
     await fillWindow();
     let isHeld = false;
-    void Promise.allSettled([client.lock('l', { ttlMs }).then(() => (isHeld = true))]);
+    void Promise.allSettled([lockUntilClosed().then(() => (isHeld = true))]);
     await advance(4_500);
     expect(isHeld).toBe(true);
   });
@@ -258,7 +264,7 @@ describe('while the send windows are full', () => {
   it('a waiter keeps its place in the queue of a lock', async () => {
     const lock = await other.lock('l', { ttlMs });
     let isHeld = false;
-    void Promise.allSettled([client.lock('l', { ttlMs }).then(() => (isHeld = true))]);
+    void Promise.allSettled([lockUntilClosed().then(() => (isHeld = true))]);
     await advance(250);
     await fillWindow();
     await advance(1_500);

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
+import { MAX_TTL_MS } from '@metad/kinds';
 import { isDefiniteRejection } from '../call/call.js';
 import type { CoordinationContext } from './context.js';
 import { instantOf, timerMsMax, type Lease } from './lease.js';
@@ -19,6 +20,8 @@ export class LeaseRenewer {
   private cancelTimer: (() => void) | null = null;
   /** Cancels the renewals in flight when the last lease is removed. */
   private inFlight = new AbortController();
+  /** True while the next round is postponed. See `extensionMs`. */
+  private isPostponed = false;
 
   constructor(private readonly context: CoordinationContext) {}
 
@@ -26,7 +29,7 @@ export class LeaseRenewer {
     if (lease.renewalSignal.aborted) return;
     this.leases.add(lease);
     lease.renewalSignal.addEventListener('abort', () => this.remove(lease), { once: true });
-    if (this.cancelTimer !== null) return;
+    if (this.cancelTimer !== null && !this.isPostponed) return;
     const ageMs = this.context.core.clock.monotonic() - lease.sentAt.monotonic;
     this.schedule(lease.ttlMs, ageMs);
   }
@@ -41,8 +44,10 @@ export class LeaseRenewer {
   }
 
   private schedule(ttlMs: number, elapsedMs: number): void {
+    this.cancelTimer?.();
+    this.isPostponed = elapsedMs < 0;
     const delayMs = Math.max(0, Math.floor(ttlMs / renewalsPerTtl - elapsedMs));
-    this.cancelTimer = this.context.core.clock.after(delayMs, () => {
+    this.cancelTimer = this.context.core.clock.after(Math.min(delayMs, timerMsMax), () => {
       this.schedule(ttlMs, 0);
       const live = [...this.leases].filter(({ renewalSignal }) => !renewalSignal.aborted);
       while (live.length > 0) {
@@ -51,11 +56,22 @@ export class LeaseRenewer {
     });
   }
 
+  /**
+   * Returns the time by which a renewal extends the time to live. While `MemoryMetad` advances by days,
+   * one long renewal of a single lease replaces thousands. Ordinary renewals resume before the advance ends.
+   */
+  private extensionMs([lease]: readonly Lease[], ttlMs: number): number {
+    const leftMs = this.context.core.clock.msLeftToAdvance?.() ?? 0;
+    if (leftMs <= ttlMs || this.leases.size > 1 || lease?.signal.aborted !== false) return 0;
+    return Math.floor(Math.min(leftMs, MAX_TTL_MS) - ttlMs);
+  }
+
   private async renew(leases: readonly Lease[], ttlMs: number): Promise<void> {
     const { client, core } = this.context;
+    const extensionMs = this.extensionMs(leases, ttlMs);
     const steps = leases.map(({ key, owner, fence }) => ({
       command: '_AcquireLock',
-      data: { ...key, owner, ttlMs },
+      data: { ...key, owner, ttlMs: ttlMs + extensionMs },
       expect: { fence },
     }));
     const only = steps.length === 1 ? steps[0] : undefined;
@@ -63,11 +79,15 @@ export class LeaseRenewer {
     // Every call in flight listens to the signal, and Node.js warns about more than ten listeners.
     setMaxListeners(0, signal);
     const options = { timeoutMs: Math.min(ttlMs, timerMsMax), signal };
-    const sentAt = instantOf(core.clock);
+    const { monotonic, wall } = instantOf(core.clock);
+    // An extended lease ends like an ordinary one that is renewed that much later.
+    const sentAt = { monotonic: monotonic + extensionMs, wall: wall + extensionMs };
     try {
       if (only === undefined) await client.batch(steps, options);
       else await client.command(only.command, only.data, { ...options, expect: only.expect });
       for (const lease of leases) lease.renewed(sentAt);
+      if (extensionMs > 0 && this.extensionMs(leases, ttlMs) > 0)
+        this.schedule(ttlMs, -extensionMs);
     } catch (error) {
       // After any other failure the claims may still exist, and the next round tries again.
       if (!(error instanceof MetadError) || !isDefiniteRejection(error)) return;

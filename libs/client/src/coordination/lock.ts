@@ -3,6 +3,7 @@ import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, ttlMsDefault } from './check-options.js';
 import { tryClaim, type ClaimOptions } from './claim.js';
 import type { CoordinationContext } from './context.js';
+import { reportError } from './errors.js';
 import type { Lease, LockKey } from './lease.js';
 import { acquire } from './lock-queue.js';
 import { clientClosedError } from './open-handles.js';
@@ -18,11 +19,7 @@ export interface TryLockOptions {
    * each acquisition. Default: the host name and the process id.
    */
   readonly owner?: string | undefined;
-  /**
-   * If true, `client.close()` aborts the lock's signal and then keeps the lock until the holder
-   * calls `release()`, for at most `closeTimeoutMs`. By default, it waits only for the election or
-   * shard handler that took the lock, and releases any other lock at once.
-   */
+  /** Has no effect, because `client.close()` always waits for the release of a lock. */
   readonly waitOnClose?: boolean | undefined;
 }
 
@@ -43,7 +40,8 @@ export interface Lock {
    * Reading `aborted` or calling `throwIfAborted()` checks the clock, and is correct right after the
    * process was paused. Listeners and derived signals learn of the loss when timers run again.
    *
-   * `client.close()` also aborts the signal; see the option `waitOnClose`.
+   * `client.close()` also aborts the signal. It then keeps the lock until the holder calls
+   * `release()`, for at most `closeTimeoutMs`.
    */
   readonly signal: AbortSignal;
   /**
@@ -78,11 +76,11 @@ export async function tryLock(
   return openLock(context, name, options, tryClaim);
 }
 
-/** Obtains a lease with `take`, and makes `client.close()` cancel the attempt or release the lease. */
+/** Obtains a lease with `take`, and makes `client.close()` cancel the attempt or wait for the release. */
 async function openLock(
   context: CoordinationContext,
   name: string,
-  { ttlMs = ttlMsDefault, owner, waitOnClose = false, signal }: LockOptions,
+  { ttlMs = ttlMsDefault, owner, signal }: LockOptions,
   take: (
     context: CoordinationContext,
     key: LockKey,
@@ -94,13 +92,9 @@ async function openLock(
   const cancel = (): void => waiting.abort(signal?.reason);
   let lease: Lease | null = null;
   const { handles } = context.core;
-  const handlerEnded = handles.enclosingHandlerEnded();
   const forget = handles.add(async () => {
     waiting.abort(clientClosedError());
-    if (lease !== null) {
-      lease.drain(clientClosedError(), handles.closeTimeoutMs);
-      await (waitOnClose ? lease.ended : handlerEnded);
-    }
+    if (lease !== null) await waitForRelease(context, name, lease);
     await (await taking)?.release();
   });
   signal?.addEventListener('abort', cancel, { once: true });
@@ -127,4 +121,18 @@ async function openLock(
     signal: held.signal,
     release,
   };
+}
+
+/** Tells the holder to stop. Releasing the lock for it would let a second holder start beside it. */
+async function waitForRelease(
+  { core }: CoordinationContext,
+  name: string,
+  lease: Lease,
+): Promise<void> {
+  const { closeTimeoutMs } = core.handles;
+  lease.drain(clientClosedError(), closeTimeoutMs, () => {
+    const message = `release() was not called within ${closeTimeoutMs} ms of closing the client (closeTimeoutMs); the lock is left to expire`;
+    reportError(`lock ${name}`, new Error(message), undefined);
+  });
+  if (core.clock.isClusterClosing?.() !== true) await lease.ended;
 }

@@ -636,9 +636,10 @@ describe('the observer of an election', () => {
 });
 
 describe('closing the client', () => {
-  it('releases locks, cancels waiters, and lets a handler finish its commands', async () => {
+  it('tells holders to stop, cancels waiters, and lets a handler finish its commands', async () => {
     const { client } = await connect();
     const lock = await client.lock('job');
+    lock.signal.addEventListener('abort', () => void lock.release());
     const waiter = observe(client.lock('job'));
     let lastRead;
     client.elect('leader', {}, async ({ signal }) => {
@@ -655,9 +656,9 @@ describe('closing the client', () => {
     expect(() => client.elect('job', {}, () => {})).toThrow('the client is closed');
   });
 
-  it.each(['lock', 'tryLock'])('waits for the release of a %s with waitOnClose', async (method) => {
+  it.each(['lock', 'tryLock'])('waits for the release of a %s', async (method) => {
     const { client } = await connect();
-    const lock = await client[method]('job', { ttlMs, waitOnClose: true });
+    const lock = await client[method]('job', { ttlMs });
     const closed = observe(client.close());
     await advance(3 * ttlMs, 100);
     expect([lock.signal.aborted, closed.isSettled]).toEqual([true, false]);

@@ -15,7 +15,6 @@ export function checkCloseTimeout(closeTimeoutMs: unknown): void {
 interface HandlerCall {
   /** The objects whose `close()` would wait for the handler to end. */
   readonly owners: readonly object[];
-  readonly ended: Promise<void>;
   isRunning: boolean;
 }
 
@@ -61,15 +60,12 @@ export class OpenHandles {
 
   /** Calls an application's handler, and lets `waitForClose` recognize calls from that handler. */
   async runHandler(owners: readonly object[], handler: () => unknown): Promise<void> {
-    let end = (): void => {};
-    const ended = new Promise<void>((resolve) => (end = resolve));
-    const call = { owners: [this, ...owners], ended, isRunning: true };
+    const call = { owners: [this, ...owners], isRunning: true };
     const outer = (enclosingCalls.getStore() ?? []).filter(({ isRunning }) => isRunning);
     try {
       await enclosingCalls.run([...outer, call], handler);
     } finally {
       call.isRunning = false;
-      end();
     }
   }
 
@@ -85,12 +81,6 @@ export class OpenHandles {
   isInHandlerOf(owner: object): boolean {
     const calls = enclosingCalls.getStore() ?? [];
     return calls.some(({ owners, isRunning }) => isRunning && owners.includes(owner));
-  }
-
-  /** Resolves when the handler that started the current code has ended, or at once if none did. */
-  enclosingHandlerEnded(): Promise<void> {
-    const calls = enclosingCalls.getStore() ?? [];
-    return calls.findLast(({ owners }) => owners.includes(this))?.ended ?? Promise.resolve();
   }
 
   /** Ends all handles and waits for background work, for at most `closeTimeoutMs` in total. */

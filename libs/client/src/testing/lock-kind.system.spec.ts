@@ -1,3 +1,5 @@
+import { jest } from '@jest/globals';
+import { MetadClient } from '../metad-client.js';
 import { MemoryMetad } from './memory-metad.js';
 
 const key = { group: 'nightly', name: 'lock' };
@@ -83,6 +85,40 @@ describe('MemoryMetad.advance', () => {
     await metad.advance(600_000);
     expect(lock.signal.aborted).toBe(false);
     expect(await heldLocks()).toMatchObject([{ fence: lock.fence }]);
+  });
+
+  it('passes a week beside a reconciler with a few renewals, and with its calls on time', async () => {
+    const weekMs = 7 * 86_400_000;
+    const { connection, clock } = metad.wire;
+    const [publish, after] = [jest.spyOn(connection, 'publish'), jest.spyOn(clock, 'after')];
+    const own = await MetadClient.over(connection, { namespace: 'acme', clock });
+    const startedAt = clock.now();
+    const expiries = [];
+    const map = (instance) => (instance ? [] : (expiries.push(clock.now() - startedAt), []));
+    const reconcile = jest.fn();
+    await client.command('PlaceTenant', { tenantId: 'a', cell: 'eu-1' });
+    await client.command('RegisterInstance', {
+      service: 's',
+      instanceId: 'i',
+      address: 'h',
+      port: 1,
+      ttlMs: 86_400_000,
+    });
+    const options = { name: 'nightly', resyncMs: 3_600_000, watches: [{ kind: 'instance', map }] };
+    await own.reconcile('tenant', options, { reconcile }).idle();
+    const leader = await client.leader('nightly');
+
+    await metad.advance(weekMs);
+    expect([await client.leader('nightly'), expiries]).toEqual([leader, [86_400_000]]);
+    expect(reconcile.mock.calls.length).toBeGreaterThanOrEqual(7 * 24);
+    expect(publish.mock.calls.length).toBeLessThan(50);
+    expect(after.mock.calls.length).toBeLessThan(reconcile.mock.calls.length + 100);
+
+    // The lease has its ordinary time to live again.
+    connection.cut();
+    await metad.advance(15_000);
+    expect(await client.leader('nightly')).toBeNull();
+    await Promise.all([own.close(), metad.advance(10_000)]);
   });
 
   it('makes a holder notice that its lock is gone', async () => {

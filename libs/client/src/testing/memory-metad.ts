@@ -104,6 +104,9 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
   private readonly backups = new WeakMap<MemoryBackup, SavedLogs | Promise<SavedLogs>>();
+  private isClosing = false;
+  /** The time at which the latest call of `advance` ends. */
+  private advancesUntil = 0;
 
   constructor(options: MemoryMetadOptions<K> = {}) {
     rejectUnknownOptions('MemoryMetad', options, OPTION_NAMES);
@@ -149,7 +152,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
    * `MetadataClientModule.forRoot`.
    */
   get wire(): { connection: WireConnection; clock: Clock; kinds: readonly K[] } {
-    const clock = new MemoryClientClock(() => this.partitions.time);
+    const clock = new MemoryClientClock(
+      () => this.partitions.time,
+      () => this.isClosing,
+      () => this.advancesUntil - this.partitions.time,
+    );
     this.clocks.push(clock);
     const connection = Object.assign(this.broker.connect(), { [ON_MEMORY_METAD]: true });
     return { connection, clock, kinds: copyData(this.kinds) };
@@ -180,10 +187,13 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   async advance(ms: number): Promise<void> {
     const clocksWithLeases = () => this.clocks.filter(({ hasLeases }) => hasLeases);
     if (clocksWithLeases().length > 0) await runPendingPromises();
+    this.advancesUntil = this.partitions.time + ms;
     let leftMs = ms;
     do {
       const clocks = clocksWithLeases();
-      const stepMs = Math.min(leftMs, ...clocks.map((clock) => clock.msUntilNextTimer()));
+      // A handler that reacts to an expiry must find the time of that expiry.
+      const expiryMs = clocks.length > 0 ? this.partitions.msUntilNextExpiry() : Infinity;
+      const stepMs = Math.min(leftMs, expiryMs, ...clocks.map((clock) => clock.msUntilNextTimer()));
       await this.partitions.afterOpenParts(() => {
         this.partitions.advance(stepMs);
         for (const clock of clocks) clock.advance(stepMs);
@@ -232,8 +242,9 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     await this.partitions.whileNoPartIsOpen(() => this.partitions.restore(saved));
   }
 
-  /** Closes the clients created by `client()` and stops answering requests. */
+  /** Closes the clients created by `client()`, without waiting for their locks, and stops answering requests. */
   async close(): Promise<void> {
+    this.isClosing = true;
     await Promise.all(this.clients.map((client) => client.close()));
     const { partitions } = this;
     for (const partition of partitions.partitions())

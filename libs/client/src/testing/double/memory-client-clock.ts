@@ -17,7 +17,11 @@ export class MemoryClientClock implements ClientClock {
   private simulatedMs = 0;
   private readonly timers = new Set<Timer>();
 
-  constructor(readonly now: () => number) {}
+  constructor(
+    readonly now: () => number,
+    readonly isClusterClosing = (): boolean => false,
+    readonly msLeftToAdvance = (): number => 0,
+  ) {}
 
   // The members of `Clock` are properties, so that a test can copy the clock with a spread.
   readonly onLeaseUse = (): void => {
@@ -40,6 +44,8 @@ export class MemoryClientClock implements ClientClock {
     this.timers.add(timer);
     return cancel;
   };
+
+  readonly forWatches = systemClock;
 
   readonly forCacheAge: Clock = {
     now: this.monotonic,

@@ -224,6 +224,14 @@ export class MemoryPartitions {
     }
   }
 
+  /** Returns a positive time within which no lease or record expires, or Infinity if none will. */
+  msUntilNextExpiry(): number {
+    let ms = Infinity;
+    for (const { machine } of this.states.values())
+      ms = Math.min(ms, machine.msUntilNextExpiry(this.time));
+    return Math.max(1, ms);
+  }
+
   private stateOf(partition: PartitionId): MemoryPartition {
     return this.states.get(partition) as MemoryPartition;
   }
