@@ -76,7 +76,7 @@ describe('the control plane', () => {
 
   it('has the types that its kinds generate', () => {
     const types = readFileSync(join(repository, EXAMPLE, 'src/metad-kinds.ts'), 'utf8');
-    expect(metactl('kind', 'types', '--omit-computed', '-f', kinds)).toBe(types);
+    expect(metactl('kind', 'types', '-f', kinds)).toBe(types);
   });
 
   it('places, moves and removes workloads', async () => {

@@ -52,7 +52,8 @@ let billVersions = [1];
 
 const sql = async (text: string) => (await pool.query(text)).rows;
 const metactl = (line: string) => expectMetactl(cluster, line);
-const generate = (flag: string) => metactl(`kind types ${flag} -f ${app.folder}/kinds`);
+const generate = (...flags: string[]) =>
+  metactl(['kind types', ...flags, `-f ${app.folder}/kinds`].join(' '));
 const send = (namespace: string, command: string, data: object, options = {}) =>
   cluster.client.in(namespace).command<string>(command, data, options);
 /** A restored cluster never accepts a command that was begun before the restore, so this one gives up early. */
@@ -269,10 +270,10 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
   });
 
   it.each([
-    ['src/metad-kinds.ts', '--omit-computed'],
-    ['src/metad-cqrs.ts', '--cqrs'],
-  ])('has the %s that its kinds generate', async (file, flag) => {
-    expect(readFileSync(join(app.folder, file), 'utf8')).toBe(await generate(flag));
+    ['src/metad-kinds.ts', []],
+    ['src/metad-cqrs.ts', ['--cqrs']],
+  ])('has the %s that its kinds generate', async (file, flags) => {
+    expect(readFileSync(join(app.folder, file), 'utf8')).toBe(await generate(...flags));
   });
 
   it('passes its unit test', async () => {
@@ -383,7 +384,7 @@ describeWith(await missingPostgres(), 'the example of read models', () => {
     await metactl(`kind apply -f ${app.folder}/kinds`);
     sizeField = 'capacityGb';
 
-    writeFileSync(join(app.folder, 'src/metad-kinds.ts'), await generate('--omit-computed'));
+    writeFileSync(join(app.folder, 'src/metad-kinds.ts'), await generate());
     for (const file of ['billing', 'inventory', 'provisioner'])
       app.edit(`src/${file}.ts`, /sizeGb/g, sizeField);
     await app.buildRelease();

@@ -6,6 +6,7 @@ import { PartitionStateMachine, SystemStateMachine } from '@metad/state-machine'
 import { EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
 import { restoreBackup } from './golden-backup.js';
 import { LEVEL_10_SCENARIOS } from './level-10-scenarios.js';
+import { LEVEL_11_SCENARIOS } from './level-11-scenarios.js';
 import { LEVEL_5_SCENARIOS } from './level-5-scenarios.js';
 import { RecordingCluster } from './recording-cluster.js';
 import { readGoldenJson } from './released-files.js';
@@ -99,30 +100,31 @@ beforeAll(loadKeyHashFunction);
 const atLevel = (level, scenarios) =>
   Object.entries(scenarios).map(([name, scenario]) => [name, level, scenario]);
 
-describe.each([...atLevel(5, LEVEL_5_SCENARIOS), ...atLevel(10, LEVEL_10_SCENARIOS)])(
-  '%s at feature level %i',
-  (name, level, scenario) => {
-    let golden: Awaited<ReturnType<typeof record>>;
-    beforeAll(async () => {
-      golden = await readGoldenJson(name, level, () => record(level, scenario));
-    });
+describe.each([
+  ...atLevel(5, LEVEL_5_SCENARIOS),
+  ...atLevel(10, LEVEL_10_SCENARIOS),
+  ...atLevel(11, LEVEL_11_SCENARIOS),
+])('%s at feature level %i', (name, level, scenario) => {
+  let golden: Awaited<ReturnType<typeof record>>;
+  beforeAll(async () => {
+    golden = await readGoldenJson(name, level, () => record(level, scenario));
+  });
 
-    it('replays the logs', async () => {
-      for (const [partition, { entries, effects }] of golden.logs.entries())
-        expect(parse(await replay(partition, entries))).toEqual(parse(effects));
-    });
+  it('replays the logs', async () => {
+    for (const [partition, { entries, effects }] of golden.logs.entries())
+      expect(parse(await replay(partition, entries))).toEqual(parse(effects));
+  });
 
-    it('continues from the snapshots', async () => {
-      for (const [partition, { entries, effects, snapshot }] of golden.logs.entries())
-        expect(parse(await replay(partition, entries, snapshot))).toEqual(
-          parse(effects.slice(snapshot.index)),
-        );
-    });
+  it('continues from the snapshots', async () => {
+    for (const [partition, { entries, effects, snapshot }] of golden.logs.entries())
+      expect(parse(await replay(partition, entries, snapshot))).toEqual(
+        parse(effects.slice(snapshot.index)),
+      );
+  });
 
-    it('restores the backups', async () => {
-      expect.hasAssertions();
-      for (const { files, restored } of golden.backups)
-        expect(await restoredState(files)).toEqual(restored);
-    });
-  },
-);
+  it('restores the backups', async () => {
+    expect.hasAssertions();
+    for (const { files, restored } of golden.backups)
+      expect(await restoredState(files)).toEqual(restored);
+  });
+});

@@ -59,6 +59,13 @@ const GOLDEN_FILE_OF = {
   changeOrigins: 'change-origins',
   raisesDuringPause: 'raise-during-pause',
   evaluationCauses: 'evaluation-causes',
+  commandEvents: 'write-rules',
+  lastingMoves: 'write-rules',
+  boundSecrets: 'write-rules',
+  boundTypeScriptRules: 'typescript-rules',
+  keptExpiries: 'write-rules',
+  enforcedComputations: 'enforced-computations',
+  wholeCascades: 'whole-cascades',
 };
 
 const featuresUpTo = (last: number) =>

@@ -1,10 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import {
-  BUILT_IN_KINDS,
-  describeUnboundSecrets,
-  loosenedRules,
-  parseKindDeclaration,
-} from '@metad/kinds/rules';
+import { BUILT_IN_KINDS, loosenedRules, parseKindDeclaration } from '@metad/kinds/rules';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { readGoldenJson } from './released-files.js';
 
@@ -35,9 +30,9 @@ describe('a check with oldSelf', () => {
       { commandId: '6d657461-6401-8000-8000-000000000000' },
     ],
   };
-  const rejectionsOf = (written, state = 'closed') =>
+  const rejectionsOf = (written, state = 'closed', level = 8) =>
     Object.entries(WRITES).flatMap(([write, [command, data, envelope]]) => {
-      const log = partition(written);
+      const log = partition(written, level);
       log.send('PutLogin', { name: 'ann', state, password: sealed('a') });
       const { outcome } = log.send(command, { name: 'ann', state, ...data }, envelope);
       return outcome.accepted ? [] : [{ write, ...outcome.rejection }];
@@ -49,7 +44,7 @@ describe('a check with oldSelf', () => {
     expect(found).toEqual(await readGoldenJson('secret-checks', 8, () => found));
   });
 
-  it('binds no such change unless it opts in itself', () => {
+  it('binds no such change at level 8 unless it opts in itself', () => {
     expect(rejectionsOf(withCheck({}))).toEqual([]);
     expect(rejectionsOf(withCheck({ bindsSecrets: false }))).toEqual([]);
     const moves = { rule: 'self.state != oldSelf.state' };
@@ -57,13 +52,22 @@ describe('a check with oldSelf', () => {
     expect(rejectionsOf({ ...LOGIN, checks }, 'open')).toEqual([]);
   });
 
-  it('is reported if it makes no choice, or stops binding', () => {
+  it('binds them from level 11 unless it opts out', () => {
+    const writesOf = (options, level) =>
+      rejectionsOf(withCheck(options), 'closed', level).map(({ write }) => write);
+    expect(writesOf({}, 10)).toEqual([]);
+    expect(writesOf({}, 11)).toEqual(['change', 'removal', 'omission']);
+    expect(writesOf({ bindsSecrets: false }, 11)).toEqual([]);
+  });
+
+  it('is reported if it stops binding', () => {
     const kinds = [{}, { bindsSecrets: true }, { bindsSecrets: false }].map(withCheck).map(parse);
-    expect(kinds.map((kind) => describeUnboundSecrets(kind).length)).toEqual([1, 0, 0]);
-    expect(loosenedRules(kinds[0], kinds[1])).toEqual([]);
-    expect(loosenedRules(kinds[1], kinds[0])).toMatchObject([
-      { field: 'checks.open.bindsSecrets' },
-    ]);
+    expect(loosenedRules(kinds[1], kinds[0])).toEqual([]);
+    expect(loosenedRules(kinds[2], kinds[0])).toEqual([]);
+    for (const binding of kinds.slice(0, 2))
+      expect(loosenedRules(binding, kinds[2])).toMatchObject([
+        { field: 'checks.open.bindsSecrets' },
+      ]);
   });
 
   it('may have bindsSecrets only on a kind, and only from level 8', () => {

@@ -86,7 +86,7 @@ const COMPUTED_FIELD_RULES: readonly Rule[] = [
   [
     'computed-field',
     'RULE_VIOLATED',
-    'The expression of `field` fails, the two fields of a pair disagree, or a put is ambiguous. The message says which.',
+    'The expression of `field` fails, the write gives `field` a value of its own, the two fields of a pair disagree, or a put is ambiguous. The message says which.',
   ],
   ['dropped-field', 'RULE_VIOLATED', 'The command gives a value to the dropped field `field`.'],
   [

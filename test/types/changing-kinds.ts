@@ -18,6 +18,7 @@ const DatabaseKind = {
   events: { DatabaseChanged: 'put' },
   indexes: [['sizeGb', 'endpoint']],
   keepUnknownFields: true,
+  computedFields: ['endpoint'],
   replacedFields: { sizeGb: 'sizeMb', zone: 'zones' },
 } as const;
 
@@ -33,6 +34,9 @@ export async function expandedKind(metad: MetadClient, name: string): Promise<[n
   // @ts-expect-error The older field is hidden.
   await databases.list({ sizeGb: 1 });
   const { data } = await databases.get(name);
+  await databases.put({ ...data, sizeMb: 2 });
+  // @ts-expect-error A put gives no computed field.
+  await databases.put({ name, sizeMb: 1, endpoint: 'proxy' });
   // @ts-expect-error The older field is hidden.
   void data.sizeGb;
   return [data.sizeMb, data.endpoint];

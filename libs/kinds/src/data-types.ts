@@ -127,9 +127,14 @@ type PutFieldsOf<K extends KindDeclaration> = K extends {
   ? FieldsOf<K> & { readonly status: { readonly optional: true } }
   : FieldsOf<K>;
 
+/** A generated declaration names the computed fields outside pairs, to which a writer gives no value. */
+type WithoutComputed<K, Fields> = K extends { readonly computedFields: readonly (infer Name)[] }
+  ? Omit<Fields, Name & string>
+  : Fields;
+
 /** Type of the data of a `put` command, which replaces a whole record. */
 export type PutCommandDataOf<K extends KindDeclaration> = Flat<
-  RecordKeyFieldsOf<K> & MembersOf<PutFieldsOf<K>, 'put'> & TtlOf<K>
+  RecordKeyFieldsOf<K> & MembersOf<WithoutComputed<K, PutFieldsOf<K>>, 'put'> & TtlOf<K>
 >;
 
 /**

@@ -41,7 +41,7 @@ export interface CheckDeclaration {
   readonly rule: string;
   /** The text of the rejection. */
   readonly message?: string | undefined;
-  /** True if a kind's check with `oldSelf` also applies to a write that changes only secret fields. */
+  /** False exempts a write that changes only secret fields from a kind's check with `oldSelf`. */
   readonly bindsSecrets?: boolean | undefined;
 }
 

@@ -172,7 +172,7 @@ export class CommandRunner {
     }
     const refusal = this.applyDecision(address, before, decision, execution, command.command);
     if (refusal !== null) return this.refusedAt(refusal, before, execution);
-    const changed = decision.events.length > 0 || decision.renews !== null;
+    const changed = decision.events.length > 0 || renewalOf(decision, execution) !== null;
     const after = changed ? this.store.get(kind.kind, command.namespace, key) : before;
     const { version } = after ?? execution;
     const updates = decision.events.length > 0 ? this.updateTargets(before, after, execution) : [];
@@ -372,9 +372,8 @@ export class CommandRunner {
     execution: EntryExecution,
     command: string,
   ): Rejection | null {
-    if (decision.renews !== null && before !== null) {
-      this.renew(address, decision.renews, before, execution);
-    }
+    const renewal = renewalOf(decision, execution);
+    if (renewal !== null && before !== null) this.renew(address, renewal, before, execution);
     if (decision.events.length === 0) return null;
     return this.applyEvents(address, before, decision, execution, command);
   }
@@ -510,6 +509,11 @@ export class CommandRunner {
     return refused(cause, this.shown(record, execution), execution);
   }
 }
+
+const renewalOf = (
+  { renews }: Decision & { accepted: true },
+  { keepsExpiries }: EntryExecution,
+): LeaseRenewalTarget | null => (keepsExpiries ? null : renews);
 
 const acceptsMissingRecord = ({ ifExists }: RunnableCommand, level: number): boolean =>
   ifExists === true && level >= LEVEL_OF.deleteIfExists;

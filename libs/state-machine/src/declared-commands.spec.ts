@@ -51,10 +51,10 @@ const placement = (commands = {}, options = {}) => ({
 
 function start(commands = {}, options = {}) {
   const log = new StateMachineHarness(BUILT_IN_KINDS);
-  [log.level, log.isGathered] = [10, true];
+  [log.level, log.isGathered] = [11, true];
   const apply = (written) => {
-    log.kinds({ type: 'ApplyKind', written }, 10);
-    log.settleKinds(10);
+    log.kinds({ type: 'ApplyKind', written });
+    log.settleKinds();
   };
   apply(cell);
   apply(placement(commands, options));
@@ -140,12 +140,33 @@ describe('a declared command', () => {
     expect(read().limits).toEqual({ cpu: 1 });
   });
 
-  it('has no event if it changes nothing', () => {
-    const { send, changes, read } = run({ state: 'on-hold' });
-    send('Run');
-    expect(read().state).toBe('on-hold');
-    expect(send('Run')).toMatchObject({ accepted: true, changed: false, events: [] });
+  const note = { input: { note: { type: 'text' } } };
+
+  it.each([
+    [{ state: 'on-hold' }, {}, {}],
+    [{ limits: "{'cpu': 1}" }, {}, {}],
+    [{ state: 'on-hold', ticket: 'input.note' }, note, { note: 'x' }],
+  ])('is a noop if the record already says all of %j', (set, more, data) => {
+    const { send, changes } = run(set, more);
+    expect(send('Run', data).changed).toBe(true);
+    expect(send('Run', data)).toMatchObject({ accepted: true, changed: false, events: [] });
     expect(changes()).toEqual([]);
+  });
+
+  it.each([
+    [{ movedAt: 'now' }, {}, {}],
+    [{ count: 'self.count' }, {}, {}],
+    [{ state: 'on-hold' }, note, { note: 'x' }],
+    [{ ticket: "input.note + '!'" }, note, { note: 'x' }],
+    [{}, note, { note: 'x' }],
+    [{}, {}, {}],
+  ])('has its event, but no generation, if %j changes no field', (set, more, input) => {
+    const commands = { Run: { set, event: 'Ran', ...more } };
+    const { send, changes, read } = start(commands, { reconciled: true });
+    const [{ version }, before] = [send('Run', input), read()];
+    expect(send('Run', input)).toMatchObject({ changed: true, version: version + 1 });
+    expect(changes()).toMatchObject([{ origin: { intent: { event: 'Ran', input } } }]);
+    expect(read()).toEqual(before);
   });
 
   it('gives each caller the result of its own input', () => {
@@ -230,7 +251,9 @@ describe('a declared command', () => {
     expect(changes()).toMatchObject([
       { type: 'PlacementChanged', origin: { intent: { event: 'TenantLeft' } } },
     ]);
-    expect(send('Leave').changed).toBe(false);
+    const begun = changes()[0].data;
+    expect(send('Leave').changed).toBe(true);
+    expect(changes()).toMatchObject([{ data: begun, origin: { intent: { event: 'TenantLeft' } } }]);
     send('FinalizePlacement', { finalizer: 'dns' });
     expect(changes()[0].type).toBe('PlacementDeleted');
     expect(changes()[0].origin?.intent).toBeUndefined();
@@ -317,6 +340,13 @@ describe('a change of the kind', () => {
     const log = new StateMachineHarness(BUILT_IN_KINDS);
     expect(() => log.kinds({ type: 'ApplyKind', written: cell }, 9)).toThrow(
       'commands of kind cell requires feature level 10',
+    );
+  });
+
+  it('needs feature level 11 for an update without set', () => {
+    const written = { ...cell, commands: { PingCell: { event: 'CellPinged' } } };
+    expect(() => start().log.kinds({ type: 'ApplyKind', written }, 10)).toThrow(
+      'commands.PingCell without set of kind cell requires feature level 11',
     );
   });
 

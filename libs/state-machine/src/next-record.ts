@@ -23,6 +23,8 @@ export interface RecordAddress {
 export interface AppliedEntryTime {
   readonly context: Pick<DecideContext, 'now' | 'index'>;
   readonly age: CumulativeLeaderTimeMs;
+  /** See `EntryExecution.keepsExpiries`. */
+  readonly keepsExpiries?: boolean;
 }
 
 /** Returns a lease of `ttlMs` that starts now, or null if there is no TTL. */
@@ -57,7 +59,9 @@ export function recordAfterEvent(
   const value = valueAfter(kind, before, event);
   if (value === null) return null;
   const { now, index } = moment.context;
-  const isStated = kind.declaration.events[event.type] === 'put' || before === null;
+  const startsLease =
+    before === null ||
+    (kind.declaration.events[event.type] === 'put' && moment.keepsExpiries !== true);
   return {
     kind: kind.kind,
     namespace,
@@ -65,7 +69,7 @@ export function recordAfterEvent(
     version,
     value,
     ownership: ownershipAfter(kind, before, event, version, moment),
-    lease: isStated ? leaseFrom(moment, ttlOf(kind, value)) : before.lease,
+    lease: startsLease ? leaseFrom(moment, ttlOf(kind, value)) : before.lease,
     createdAt: before === null ? now : before.createdAt,
     updatedAt: now,
     index,

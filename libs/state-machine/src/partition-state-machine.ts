@@ -29,6 +29,7 @@ import {
 import { applyCarriedEntry, loadCarriedSnapshot } from './carried/apply-carried.js';
 import type { CarriedSnapshot } from './carried/carried-entry.js';
 import { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
+import { CascadeCorrelations } from './cascade/cascade-correlations.js';
 import { CommandRunner } from './command-runner.js';
 import { FEATURE_LEVELS, UnreadableEntry, type FeatureLevels } from './feature-level.js';
 import { reportedNameOf } from './kind-change/rewrite-command.js';
@@ -60,6 +61,7 @@ import {
   type UserPartitionState,
 } from './state/machine-state.js';
 import type { KindChoice } from './records/kind-namespace-pairs.js';
+import type { CascadeParent } from './records/cascade-index.js';
 import { RecordStore } from './records/record-store.js';
 import { unparsedRecordToJson } from './record-text.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
@@ -218,6 +220,12 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   /** The registrations of named readers. Callers must not modify them. */
   get readers(): ReaderTable {
     return this.state.readers;
+  }
+
+  /** Returns the `correlationId` of the request that has begun the cascade of a record, if it had one. */
+  correlationIdOfCascade(parent: CascadeParent): string | undefined {
+    const { cascadeCorrelations, records, kinds } = this.state;
+    return cascadeCorrelations.find(parent, records, kinds.registry);
   }
 
   /** True while the partition's writes are paused. See `pause-rules.ts`. */
@@ -721,6 +729,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     const { index, term, clock, kinds, transcript } = this.state;
     const { commandId, command, actor, provedBy, reason, changes, prolonged, rejected } = done;
     const { partition } = this.options;
+    if (this.state.level >= LEVEL_OF.wholeCascades)
+      this.state.cascadeCorrelations.follow(changes, kinds.registry);
     // Copy the fields one by one, because object spread makes applying a log entry 10% slower.
     const entry = {
       partition,
@@ -757,6 +767,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       retention: null,
       transactions: new TransactionTable(),
       readers: new ReaderTable(),
+      cascadeCorrelations: new CascadeCorrelations(),
       isPaused: false,
       transcript: null,
     };

@@ -34,7 +34,7 @@ import {
 import type { ReferenceReader } from './references/reference-reader.js';
 import { EntryExecution } from './state/entry-execution.js';
 import { hasIdsPerNamespace, type UserPartitionState } from './state/machine-state.js';
-import { originOfMeta } from './state/origins.js';
+import { isRewriteMeta, originOfMeta } from './state/origins.js';
 import {
   applyClaimChanges,
   claimChangesOf,
@@ -231,7 +231,10 @@ export class RequestExecutor {
             applyClaimChanges(this.state, namespace, claims, execution),
           );
     const verdict =
-      taken ?? (references ? this.referenceReader.check(namespace, references) : null);
+      taken ??
+      (references
+        ? this.referenceReader.check(namespace, references, execution.context.level)
+        : null);
     if (verdict === null) return outcome;
     if (verdict === 'uncounted') return verdict;
     this.commandRunner.undo(execution);
@@ -273,6 +276,9 @@ export class RequestExecutor {
       );
       return accepted(execution, false, [], null);
     }
+    const reseals = isResealing(request);
+    execution.keepsExpiries =
+      (reseals || isRewriteMeta(request.meta)) && execution.context.level >= LEVEL_OF.keptExpiries;
     if (command === REWRITE_COMMAND_NAME && execution.context.level >= LEVEL_OF.sharedRewrites)
       return this.runRewrite(namespace, request, execution);
     const expect = (request.expect as JsonRecordData | undefined) ?? null;
@@ -284,7 +290,7 @@ export class RequestExecutor {
       expect,
       knownFields,
       ifExists,
-      isResealing: isResealing(request),
+      isResealing: reseals,
     };
     return this.commandRunner.run(runnable, execution);
   }

@@ -208,14 +208,8 @@ it('keeps no value of a replaced clear field in a backup after a trim', async ()
 });
 
 it('rotates a secret that a check protects', async () => {
-  const declare = (option) =>
-    apply({
-      ...LOGIN,
-      dropped: ['clear'],
-      checks: { fixed: { rule: "oldSelf.name == ''", ...option } },
-    });
-  expect((await declare({})).warnings).toEqual([expect.stringContaining('bindsSecrets')]);
-  expect(await declare({ bindsSecrets: true })).not.toHaveProperty('warnings');
+  const checks = { fixed: { rule: "oldSelf.name == ''" } };
+  expect(await apply({ ...LOGIN, dropped: ['clear'], checks })).not.toHaveProperty('warnings');
   const { error } = await command('PatchLogin', { name: 'a', password: 'new' });
   expect(error.details).toMatchObject({ check: 'fixed' });
   const third = generateFieldKey();

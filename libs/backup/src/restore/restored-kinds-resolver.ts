@@ -7,6 +7,7 @@ import {
   constraintName,
   convertsRecords,
   createFieldDefaultsApplier,
+  findRecomputedFields,
   findSharedNames,
   immutablePropertyErrors,
   isInFinalRewrite,
@@ -106,6 +107,7 @@ interface Holder {
   readonly partition: PartitionId;
   readonly kinds: ActiveKinds;
   readonly declared: AppliedKind;
+  readonly level: number;
 }
 
 /**
@@ -143,14 +145,14 @@ export class RestoredKindsResolver {
   }
 
   /** Records the kinds of a restored user partition. */
-  add(partition: PartitionId, { kinds, records }: PartitionStateMachine): void {
+  add(partition: PartitionId, { kinds, records, level }: PartitionStateMachine): void {
     if (kinds.generation > this.newest.generation) this.newest = kinds;
     this.partitions.set(partition, kinds);
     for (const declared of kinds.applied) {
       const [record] = records.records(declared.kind);
       if (record === undefined) continue;
       const holders = this.holders.get(declared.kind) ?? [];
-      holders.push({ partition, kinds, declared });
+      holders.push({ partition, kinds, declared, level });
       this.holders.set(declared.kind, holders);
     }
   }
@@ -161,14 +163,28 @@ export class RestoredKindsResolver {
     if (kinds !== this.newest && !this.hasValidReferences(kinds))
       throw new KindsConflict(this.newest.generation);
     const outdated = await this.findKindsToRewrite(kinds);
+    for (const one of kinds.applied)
+      if (!isJsonEqual(this.findFieldsToRecompute(kinds, one), one.recomputing))
+        outdated.add(one.kind);
     if (outdated.size === 0) return kinds;
     const generation = kinds.generation + 1;
     const applied = kinds.applied.map((one) => {
       // The last step of a rejected change would rewrite nothing.
       const { refused: _refused, ...accepted } = one;
-      return outdated.has(one.kind) ? { ...accepted, generation, next: one.written } : one;
+      if (!outdated.has(one.kind)) return one;
+      const recomputing = this.findFieldsToRecompute(kinds, one);
+      return { ...accepted, generation, next: one.written, ...(recomputing && { recomputing }) };
     });
     return this.kindSetOf(generation, applied);
+  }
+
+  /** Returns the computed fields that some restored records have from another expression, if any. */
+  private findFieldsToRecompute(kinds: AppliedKindSet, chosen: AppliedKind): string[] | undefined {
+    const names = (this.holders.get(chosen.kind) ?? []).flatMap(
+      (holder) => outdatedComputationsOf(holder, this.parse(kinds, chosen.kind)) ?? [],
+    );
+    const all = [...new Set([...(chosen.recomputing ?? []), ...names])];
+    return all.length === 0 ? undefined : all;
   }
 
   private async withRestoredConstraints(chosen: AppliedKindSet): Promise<AppliedKindSet> {
@@ -357,17 +373,20 @@ export class RestoredKindsResolver {
   }
 
   /** Returns true if a partition's records of a kind are valid under the candidate declaration. */
-  private async fits(
-    candidate: AppliedKind,
-    { partition, kinds, declared }: Holder,
-  ): Promise<boolean> {
+  private async fits(candidate: AppliedKind, holder: Holder): Promise<boolean> {
+    const { partition, kinds, declared } = holder;
     if (candidate.generation === declared.generation) return true;
     if (candidate.since !== declared.since) return false;
     const { kind, written, since } = declared;
     const generation = kinds.generation + 1;
     const pending = { kind, written, since, generation, next: candidate.written, claiming: [] };
-    const applied = kinds.applied.map((one) => (one === declared ? pending : one));
-    const registry = compile(kinds, { generation, applied });
+    const compileWith = (change: AppliedKind): KindRegistry | null => {
+      const applied = kinds.applied.map((one) => (one === declared ? change : one));
+      return compile(kinds, { generation, applied });
+    };
+    const wanted = compileWith(pending)?.kind(kind)?.next?.declaration;
+    const recomputing = wanted && outdatedComputationsOf(holder, wanted);
+    const registry = compileWith({ ...pending, ...(recomputing && { recomputing }) });
     const definition = registry?.kind(kind);
     if (!registry || !definition?.next) return false;
     const [before, after] = [definition.declaration, definition.next.declaration];
@@ -428,6 +447,18 @@ export class RestoredKindsResolver {
       return parent.ttl === undefined && unknownRemainderErrors(child, declarations).length === 0;
     });
   }
+}
+
+/** Returns the fields that a partition's records must compute again to fit `wanted`, if any. */
+function outdatedComputationsOf(
+  { kinds, declared, level }: Holder,
+  wanted: KindDeclaration,
+): string[] | undefined {
+  const { declaration } = kinds.registry.kind(declared.kind) as KindDefinition;
+  const unfinished = isInFinalRewrite(declared) ? (declared.recomputing ?? []) : [];
+  const changed = findRecomputedFields(declaration, wanted, level) ?? [];
+  const names = [...new Set([...unfinished, ...changed])];
+  return names.length === 0 ? undefined : names;
 }
 
 function hasOtherConstraint(kind: AppliedKind, other: AppliedKind): boolean {

@@ -198,7 +198,7 @@ function decideBy(
 
   const { fields } = declaration;
   const isManaged = hasManagedFields(declaration);
-  const writer = rules.enforceMoves === true ? 'rulesWithMoves' : 'rules';
+  const formerWriter = rules.enforceMoves === true ? 'rulesWithMoves' : 'rules';
   const commandFields = new Map(
     [...plain.commands, ...ownCommands].map((command) => [command.name, command.fields ?? {}]),
   );
@@ -255,16 +255,19 @@ function decideBy(
     decision: Decision,
     { value, hasParent }: RecordState,
     command: JsonRecordData,
-    { level, now }: DecideContext,
+    context: DecideContext,
   ): Decision => {
     if (!decision.accepted) return decision;
+    const { level, now } = context;
+    const writer = level >= LEVEL_OF.boundTypeScriptRules ? 'standard' : formerWriter;
     let before = value;
     for (const event of decision.events) {
       if (declaration.events[event.type] === 'delete') before = null;
       if (!stated(event.type)) continue;
       const misfit = misfitOf(event, command, level) ?? checkRecord(before, event.data, now);
       if (misfit !== null) return { accepted: false, rejection: misfit };
-      const forbidden = checkWrite(writer, declaration, { value: before, hasParent }, event.data);
+      const state = { value: before, hasParent };
+      const forbidden = checkWrite(writer, declaration, state, event.data, context);
       if (forbidden !== null) return forbidden;
       before = event.data;
     }

@@ -92,7 +92,10 @@ export interface KindRules<
   readonly version: number;
   readonly commands?: C;
   readonly events?: readonly E[];
-  /** If true, the records that `decide` writes must obey the `initial` and `moves` of enum fields. */
+  /**
+   * Applies `initial` and `moves` to log entries below feature level 11 too. Rules that have this option
+   * must keep it, because it is part of their fingerprint. New rules do not need it.
+   */
   readonly enforceMoves?: boolean;
   /**
    * Accepts or rejects a command. Return null to use the standard handling of put, patch, delete

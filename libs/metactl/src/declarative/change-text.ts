@@ -5,8 +5,7 @@ import { normalizeFieldValues } from '@metad/kinds/rules';
 import { structuredPatch } from 'diff';
 import { formatYaml } from '@metad/settings/files/yaml-text.js';
 import { formatTableCell } from '../output/table.js';
-import { convertedData, convertedDesiredState, pinnedFieldsOf } from './computed-data.js';
-import { pinnedValueWarning } from './pinned-values.js';
+import { convertedData, convertedDesiredState } from './computed-data.js';
 import type { RecordData } from './record-document.js';
 import type { RecordChange } from './record-writer.js';
 import { describeRemovedSecrets } from './secret-values.js';
@@ -55,9 +54,6 @@ export function changeWarnings(change: RecordChange): string[] {
     );
   }
   const stored = convertedData(kind, before.data);
-  for (const field of pinnedFieldsOf(kind, data, stored)) {
-    warnings.push(pinnedValueWarning(desired, field));
-  }
   const removal = describeRemovedSecrets({ ...before, data: stored }, change.after);
   if (removal !== null) warnings.push(`warning: the file ${removal}; omit a secret to keep it`);
   return [...warnings, ...deletionWarnings(change)];

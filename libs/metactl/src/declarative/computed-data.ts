@@ -1,5 +1,5 @@
 // Prepares the data of records whose kind has computed or dropped fields. The server decides a put by
-// what it changes, whereas a file states a result, which must not depend on how often it is applied.
+// what it changes, whereas a file states a result.
 import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf, type KindDeclaration } from '@metad/kinds';
@@ -32,14 +32,6 @@ function staleFieldsOf(kind: KindDeclaration, data: RecordData, base: RecordData
   const isSame = (name: string): boolean => isJsonEqual(given[name], base[name]);
   return all.filter(({ name, inputs }) => name in data && isSame(name) && !inputs.every(isSame));
 }
-
-/** Returns the computed fields outside pairs that keep their value in `data`, although an input changes. */
-export const pinnedFieldsOf = (
-  kind: KindDeclaration,
-  data: RecordData,
-  base: RecordData,
-): string[] =>
-  staleFieldsOf(kind, data, base).flatMap(({ name, partner }) => (partner === null ? [name] : []));
 
 /**
  * Returns the fields that the server may have computed although `given` gives them a value. The write
@@ -104,22 +96,24 @@ export function withoutStaleFields(
   return Object.fromEntries(Object.entries(data).filter(([name]) => !stale.includes(name)));
 }
 
-/** Returns the data of the puts that give a record every value in `desired`. */
-export function putsToReach(
+/**
+ * Returns the data of the put that writes `desired`. A computed value that equals the stored one is
+ * left to the server, which computes the field again if an input changes.
+ */
+export function putToReach(
   kind: KindDeclaration,
   stored: RecordData | null,
   desired: RecordData,
-): RecordData[] {
-  if (stored === null) return [desired];
+): RecordData {
+  if (stored === null) return desired;
   const base = convertedData(kind, stored);
-  const stale = staleFieldsOf(kind, desired, base);
   const data = { ...desired };
-  // The server could take the omitted partner of an unchanged field for a removal.
-  for (const { partner } of stale) {
-    if (partner !== null && !(partner.name in desired)) data[partner.name] = base[partner.name];
+  for (const { name, partner } of staleFieldsOf(kind, desired, base)) {
+    if (partner === null) delete data[name];
+    // The server could take the omitted partner of an unchanged field for a removal.
+    else if (!(partner.name in desired)) data[partner.name] = base[partner.name];
   }
-  // A put that changes an input computes the field again, so a second put must restore its value.
-  return stale.some(({ partner }) => partner === null) ? [data, data] : [data];
+  return data;
 }
 
 /** Throws `DocumentError` if the result of a write lacks a value that the document gives. */

@@ -11,7 +11,7 @@ import {
   KindRegistry,
   sealRequest,
 } from '@metad/kinds/rules';
-import { putsToReach } from './computed-data.js';
+import { putToReach } from './computed-data.js';
 import type { DesiredRecord } from './desired-record.js';
 import { replacementData } from './desired-state.js';
 import type { RecordData } from './record-document.js';
@@ -67,17 +67,14 @@ export function predictChange(
   if (faults.length > 0) throw invalidArgumentError(faults);
   // The decision on a put depends on the feature level, but not on the time or the log position.
   const context = { level } as DecideContext;
-  let value = before?.data ?? null;
-  for (const put of putsToReach(kind, value, data)) {
-    const state = { ...ABSENT_RECORD_STATE, value, hasParent: true };
-    const decision = definition.decide(state, { name: 'Put', data: put, expect: null }, context);
-    if (!decision.accepted) {
-      const { code, message, details } = decision.rejection;
-      throw new MetadError(code, message, details);
-    }
-    value = decision.events.at(-1)?.data ?? value;
+  const value = before?.data ?? null;
+  const put = { name: 'Put', data: putToReach(kind, value, data), expect: null };
+  const decision = definition.decide({ ...ABSENT_RECORD_STATE, value }, put, context);
+  if (!decision.accepted) {
+    const { code, message, details } = decision.rejection;
+    throw new MetadError(code, message, details);
   }
-  const after = value ?? data;
+  const after = decision.events.at(-1)?.data ?? value ?? data;
   if (convertsRecords(kind)) {
     const computed = collectFieldErrors(
       definition.form.schema(),

@@ -13,7 +13,7 @@ import {
 } from '@metad/kinds';
 import { UsageError } from '@metad/terminal/errors.js';
 import type { RecordCommand } from '../import/record-commands.js';
-import { putsToReach } from './computed-data.js';
+import { putToReach } from './computed-data.js';
 import type { RecordData } from './record-document.js';
 
 export const findCommand = ({ commands }: KindDeclaration, verb: CommandVerb): string | undefined =>
@@ -31,8 +31,7 @@ export function commandsToReplaceRecord(
   if (kind.kind === 'shard-map') return shardMapCommands(stored, desired);
   if (kind.kind === 'routing-table') return routingTableCommands(stored, desired);
   const put = findCommand(kind, 'put');
-  if (put !== undefined)
-    return putsToReach(kind, stored, desired).map((data) => ({ command: put, data }));
+  if (put !== undefined) return [{ command: put, data: putToReach(kind, stored, desired) }];
   const merge =
     findCommand(kind, 'merge') ?? (stored === null ? undefined : findCommand(kind, 'patch'));
   if (merge === undefined) {

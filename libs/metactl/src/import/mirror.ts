@@ -11,7 +11,6 @@ import {
   OutcomeUnknown,
   UsageError,
 } from '@metad/terminal/errors.js';
-import { PinnedValueReport } from '../declarative/pinned-values.js';
 import { createWarningPrinter } from '../output/file-warnings.js';
 import { ConsulSource } from '../mirror/consul-source.js';
 import { EtcdSource } from '../mirror/etcd-source.js';
@@ -99,19 +98,13 @@ async function follow(
   isOnce: boolean,
 ): Promise<void> {
   const progress = new ProgressBar(source.name, 'records');
-  const pinnedValues = new PinnedValueReport((text) => {
-    progress.erase();
-    printer.note(text);
-  });
   let hasCompared = false;
   let lastSummary: string | null = null;
   let noted = new Set<string>();
   const mirror: Mirror = new Mirror({
     ...options,
     onProgress: (done, total) => progress.update(done, total),
-    onPinnedValue: (warning) => pinnedValues.add(warning),
     onBatch: async (standing, changes) => {
-      pinnedValues.end();
       const { keys, refused, leftOut, held } = mirror.counts;
       const summary = `${keys} keys, ${refused} rejected, ${leftOut} unmapped`;
       const problems = new Set(problemsOf(mirror));

@@ -17,12 +17,14 @@ import {
   consumedAncestors,
   createFieldDefaultsApplier,
   describeMissingTarget,
+  findRecomputedFields,
   hasChecks,
   hasConditions,
   KindRegistry,
   needsFinalRewrite,
   targetsOf,
   withoutRemovedDefaults,
+  withRecomputedFields,
   type KindDefinition,
   type RawKindDeclaration,
   type RecordBlockingKindChange,
@@ -119,11 +121,14 @@ export async function checkRecords(
     locallyChecked(change.before, needsParent),
     locallyChecked(change.after, needsParent),
   ];
+  const recomputing = findRecomputedFields(was, is, change.level);
   const kinds = ActiveKinds.only(
     new KindRegistry(change.ancestors.map(passiveDefinitionOf)),
   ).following({
     generation: 1,
-    applied: [{ kind, since: 1, generation: 1, written, next }],
+    applied: [
+      { kind, since: 1, generation: 1, written, next, ...(recomputing && { recomputing }) },
+    ],
   });
   const relatives = distinct([...change.used, ...change.intermediates, ...change.consumers]).filter(
     (one) => kinds.registry.kind(one.kind) === null,
@@ -160,11 +165,12 @@ export async function checkRecords(
       if (blocking.length < listedRecordsMax) blocking.push(found);
     }
   }
+  const recomputed = withRecomputedFields(is, recomputing);
   return {
-    ...countRewrites(records, was, is),
+    ...countRewrites(records, was, recomputed),
     blockingCount: names.size,
     blocking,
-    ...findUnpatchableRecords(records, is),
+    ...findUnpatchableRecords(records, recomputed),
   };
 }
 
@@ -249,6 +255,7 @@ function locallyChecked(
 /** A related kind only holds records. Its commands may need code that only the server has. */
 const passiveDefinitionOf = ({
   references: _references,
+  declaredCommands: _declaredCommands,
   ...kind
 }: KindDeclaration): KindDefinition => buildKindDefinition({ ...kind, commands: {}, events: {} });
 

@@ -18,7 +18,7 @@ const FLAGS = {
   },
   recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
   language: enumFlag('<name>', 'output language: typescript (default) or json-schema', LANGUAGES),
-  omitComputed: booleanFlag('make puts leave out computed values, so that they are safe to repeat'),
+  omitComputed: booleanFlag('has no effect, because puts always leave out computed values'),
   checkNames: booleanFlag('make the compiler reject command names that no generated kind has'),
   cqrs: booleanFlag('generate the classes for @nestjs/cqrs, which import the generated types'),
   typesModule: stringFlag(
@@ -75,7 +75,7 @@ function checkCqrsFlags(flags: FlagValues<typeof FLAGS>): void {
 
 async function printTypes(
   printer: Printer,
-  { language, omitComputed, checkNames, cqrs, typesModule }: FlagValues<typeof FLAGS>,
+  { language, checkNames, cqrs, typesModule }: FlagValues<typeof FLAGS>,
   kinds: readonly KindDeclaration[],
 ): Promise<void> {
   if (language === 'json-schema') {
@@ -85,10 +85,9 @@ async function printTypes(
     printer.text(generateCqrsClasses(kinds, typesModule).trimEnd());
     describeHiddenGlobals(kinds.flatMap(classNamesOf)).forEach((text) => printer.note(text));
   } else {
-    const { describeComputedFields, generateTypeScript } = await import('./typescript.js');
-    printer.text(generateTypeScript(kinds, { omitComputed, checkNames }).trimEnd());
+    const { generateTypeScript } = await import('./typescript.js');
+    printer.text(generateTypeScript(kinds, { checkNames }).trimEnd());
     describeHiddenGlobals(kinds.map(typeNameOf)).forEach((text) => printer.note(text));
-    if (omitComputed !== true) describeComputedFields(kinds).forEach((text) => printer.note(text));
   }
 }
 

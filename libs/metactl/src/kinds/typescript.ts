@@ -17,8 +17,6 @@ const HEAD = `// Declarations of custom kinds. Pass one to \`metad.kind()\` for 
 const HELPERS = ['CommandsOf', 'Get', 'List', 'RecordDataOf', 'RecordOf'];
 
 export interface TypeOptions {
-  /** Makes a put leave out its computed values. It then cannot override them, so this is opt-in. */
-  readonly omitComputed?: boolean | undefined;
   /** Makes an unknown command name a compiler error. A program may send commands without types, so this is opt-in. */
   readonly checkNames?: boolean | undefined;
 }
@@ -44,7 +42,7 @@ export function generateTypeScript(
     .join(', ');
   return `${HEAD}
 import type { ${imports.join(', ')} } from '@metad/client/kinds';
-${joined((kind, of) => declared(kind, `${local('RecordDataOf')}<${of}>`, options))}
+${joined((kind, of) => declared(kind, `${local('RecordDataOf')}<${of}>`))}
 export const kinds = [${kinds.map(constantOf).join(', ')}] as const;
 
 declare module '@metad/client/kinds' {
@@ -69,10 +67,7 @@ const checkedCommands = (kinds: readonly KindDeclaration[]): string => {
 const property = (name: string): string => (name.includes('-') ? `'${name}'` : name);
 
 /** Returns the declaration as the generated module exports it. */
-export function withClientOptions(
-  kind: KindDeclaration,
-  { omitComputed = false }: TypeOptions = {},
-): KindDeclaration & AnyKindDeclaration {
+export function withClientOptions(kind: KindDeclaration): KindDeclaration & AnyKindDeclaration {
   const pairs = computedFieldsOf(kind).pairs.map(
     ({ older, newer }) => [older.name, newer.name] as const,
   );
@@ -80,16 +75,16 @@ export function withClientOptions(
   return {
     ...kind,
     keepUnknownFields: true,
-    ...(omitComputed && computedFields.length > 0 && { computedFields }),
+    ...(computedFields.length > 0 && { computedFields }),
     ...(pairs.length > 0 && { replacedFields: Object.fromEntries(pairs) }),
   };
 }
 
-const declared = (kind: KindDeclaration, type: string, options: TypeOptions): string => `
+const declared = (kind: KindDeclaration, type: string): string => `
 ${docComment(kind.about)}
 export type ${typeNameOf(kind)} = ${type};
 export const ${constantOf(kind)} = {
-${Object.entries(withClientOptions(kind, options))
+${Object.entries(withClientOptions(kind))
   .map(
     ([name, value]) =>
       `  ${name}: ${LISTED.has(name) ? linesOf(value as object) : asValue(value)},`,
@@ -123,14 +118,3 @@ function memberOf(member: unknown, indent: string): string {
   });
   return `{${options.join(',')}}`;
 }
-
-/** Returns a warning for each kind whose puts can store an outdated computed value. */
-export const describeComputedFields = (kinds: readonly KindDeclaration[]): string[] =>
-  kinds.flatMap((kind) => {
-    const names = computedFieldsOf(kind).unpaired.map(({ name }) => name);
-    if (names.length === 0) return [];
-    return [
-      `warning: a put of a ${kind.kind} that was read earlier can store an outdated ${names.join(' and ')}; ` +
-        'pass --omit-computed, so that metad computes it',
-    ];
-  });

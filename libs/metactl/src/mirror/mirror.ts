@@ -58,8 +58,6 @@ export interface MirrorOptions {
   readonly store: RecordStore;
   readonly allowMassDelete?: boolean;
   readonly now?: () => number;
-  /** Receives a warning for each computed value that the source keeps, although its inputs change. */
-  readonly onPinnedValue?: (warning: string) => void;
   onProgress?(done: number, total: number): void;
   /** Called after each batch, with the number of records that the source store changed. */
   onBatch?(standing: string, changes: number): Promise<void> | void;
@@ -262,8 +260,7 @@ export class Mirror {
       try {
         const unsent = wasSent ? undefined : data;
         const correction = isComparable ? (await store.compare(expected))?.correction : unsent;
-        if (correction !== undefined)
-          await store.write(expected, correction, this.options.onPinnedValue);
+        if (correction !== undefined) await store.write(expected, correction);
         state.set(after);
       } catch (error) {
         this.reject(id, revisions, error);

@@ -7,19 +7,12 @@ import {
   isSealedText,
   isSecretField,
   queryNames,
-  recordKeyOf,
   secretFieldNames,
   type KindDeclaration,
 } from '@metad/kinds';
 import { computedFieldsOf, normalizeFieldValues } from '@metad/kinds/rules';
 import { isTransientError } from '@metad/terminal/errors.js';
-import {
-  convertedData,
-  findDisagreement,
-  putsToReach,
-  recomputedFieldsOf,
-} from '../declarative/computed-data.js';
-import { pinnedValueWarning } from '../declarative/pinned-values.js';
+import { convertedData, findDisagreement, putToReach } from '../declarative/computed-data.js';
 import { mayNameSecret } from '../declarative/secret-values.js';
 import { sendCommand } from '../sending/send.js';
 import type { MappingRule } from './key-mapping.js';
@@ -85,25 +78,12 @@ export class RecordStore {
   }
 
   /** Sends the put command, and checks that the record then equals `expected`. */
-  async write(
-    expected: ExpectedRecord,
-    correction: Data,
-    onPinnedValue?: (warning: string) => void,
-  ): Promise<void> {
+  async write(expected: ExpectedRecord, correction: Data): Promise<void> {
     const { put } = expected;
     const kind = this.mapper.kinds.get(put);
     const disagreement = kind && findDisagreement(kind, expected.data);
     if (disagreement) throw toRejection(disagreement);
-    let { record } = await this.send(put, correction);
-    const recomputed = kind ? recomputedFieldsOf(kind, expected.data, record?.data) : [];
-    if (kind && recomputed.length > 0) {
-      const repeated = await this.send(put, correction);
-      record = repeated.record;
-      const { namespace } = this.client;
-      const address = { kind, namespace, id: recordKeyOf(kind, expected.data) };
-      for (const field of repeated.outcome === 'applied' ? recomputed : [])
-        onPinnedValue?.(pinnedValueWarning(address, field, 'source'));
-    }
+    const { record } = await this.send(put, correction);
     if (!this.canCompare(put)) return;
     if (record !== null && this.mismatch(expected, record.data) === null) return;
     const left = await this.compare(expected);
@@ -179,7 +159,7 @@ export class RecordStore {
       (name) => name in data && data[name] !== stored[name],
     );
     if (given.length === 0) return null;
-    const correction = putsToReach(kind, stored, data)[0] ?? data;
+    const correction = putToReach(kind, stored, data);
     const { record } = await this.send(put, correction, true);
     const differences = given
       .filter((name) => record?.data[name] !== stored[name])
@@ -213,7 +193,7 @@ export class RecordStore {
     const owned = Object.entries(stored).filter(([field]) => fields.includes(field));
     const correction = this.isMerge(put)
       ? { ...data, ...createMergePatch(Object.fromEntries(owned), data) }
-      : ((kind && putsToReach(kind, stored, data)[0]) ?? data);
+      : ((kind && putToReach(kind, stored, data)) ?? data);
     return { type: 'different', detail: differences.join('; '), correction };
   }
 

@@ -88,7 +88,7 @@ function* spareValuesOf(
   data: RecordData,
   states: KnownStates,
 ): Generator<unknown> {
-  if (isOptionalField(field) && !('default' in field)) yield undefined;
+  if (isOptionalField(field) && !('default' in field) && !('moves' in field)) yield undefined;
   const schema = fieldSchema(field, 'schema');
   const valueIn = (state: RecordData): unknown => valueAtPath(state, path);
   const used = new Set(states.used.map(valueIn));

@@ -57,8 +57,8 @@ interface Task {
 
 /**
  * Runs the cascades of one partition at its leader. It sends only commands that a client could send,
- * so every rule applies to them, and an entry deletes one record. All progress is in the records,
- * from which a new leader or a restored cluster continues.
+ * so every rule applies to them, and an entry deletes one record. All progress is in the partition's
+ * state, from which a new leader or a restored cluster continues.
  *
  * If a child cannot be deleted, the pass deletes the referrers among that child's descendants. Kinds
  * form no cycle of references and parents, so references inside a tree cannot block it for ever.
@@ -194,7 +194,11 @@ export class CascadeSweeper {
       stepOf(this.declarationOf(record) as KindDeclaration, pass.verb, record.key),
     ];
     const reason = `the deletion of a record of the kind ${kind} cascades`;
-    const meta = internalMeta('cascade', reason);
+    const correlationId = this.machine.correlationIdOfCascade(pass.parent);
+    const meta = {
+      ...internalMeta('cascade', reason),
+      ...(correlationId !== undefined && { correlationId }),
+    };
     const request = { commandId: newCommandId(), data: { commands }, meta };
     const driven = { partition: this.partition, namespace, command: BATCH_COMMAND_NAME, request };
     try {

@@ -1,5 +1,5 @@
 import type { StoredRecord } from '@metad/eventsourcing';
-import type { ReferenceDeclaration } from '@metad/kinds';
+import type { KindDeclaration, ReferenceDeclaration } from '@metad/kinds';
 import { referenceName, referencesOnlyIn, targetIdOf, type KindRegistry } from '@metad/kinds/rules';
 import { NamespacedMap } from './namespaced-map.js';
 
@@ -20,6 +20,8 @@ export class CountedReference {
   /** True during the check of the change that adds the reference. */
   isPending = true;
   private readonly counts = new NamespacedMap<number>();
+  /** The part of `counts` whose referrers are descendants of their target. */
+  private readonly descendantCounts = new NamespacedMap<number>();
   /** The records in the rows below this number have not been counted yet. */
   private uncountedRows: number;
 
@@ -28,6 +30,8 @@ export class CountedReference {
     readonly name: string,
     readonly referringKind: string,
     readonly declaration: ReferenceDeclaration,
+    /** Leads from a referrer to its ancestor of the target's kind, or is null if it has no such ancestor. */
+    readonly toAncestor: ReferenceDeclaration | null,
     private readonly rows: Rows,
   ) {
     this.uncountedRows = rows.end(referringKind);
@@ -42,6 +46,11 @@ export class CountedReference {
     return this.counts.get(namespace, id) ?? 0;
   }
 
+  /** Counts the referrers that are descendants of the target. All of them are in its partition. */
+  descendantCountOf(namespace: string, id: string): number {
+    return this.descendantCounts.get(namespace, id) ?? 0;
+  }
+
   targetOf(record: StoredRecord | null): string | null {
     return record && targetIdOf(this.declaration, record.value);
   }
@@ -50,9 +59,9 @@ export class CountedReference {
     if (row < this.uncountedRows) return;
     const [lost, gained] = [this.targetOf(before), this.targetOf(after)];
     if (lost === gained) return;
-    const { namespace } = (before ?? after) as StoredRecord;
-    if (lost !== null) this.add(namespace, lost, -1);
-    if (gained !== null) this.add(namespace, gained, 1);
+    const record = (before ?? after) as StoredRecord;
+    if (lost !== null) this.add(record, lost, -1);
+    if (gained !== null) this.add(record, gained, 1);
   }
 
   countExisting(recordsMax: number): void {
@@ -65,11 +74,30 @@ export class CountedReference {
     }
   }
 
-  private add(namespace: string, id: string, step: number): void {
-    const count = (this.counts.get(namespace, id) ?? 0) + step;
-    if (count === 0) this.counts.delete(namespace, id);
-    else this.counts.set(namespace, id, count);
+  private add({ namespace, value }: StoredRecord, id: string, step: number): void {
+    addTo(this.counts, namespace, id, step);
+    if (this.toAncestor !== null && targetIdOf(this.toAncestor, value) === id)
+      addTo(this.descendantCounts, namespace, id, step);
   }
+}
+
+function addTo(counts: NamespacedMap<number>, namespace: string, id: string, step: number): void {
+  const count = (counts.get(namespace, id) ?? 0) + step;
+  if (count === 0) counts.delete(namespace, id);
+  else counts.set(namespace, id, count);
+}
+
+/** Returns the key fields that name a record's ancestor of the kind `ancestor`, or null if it has none. */
+function pathToAncestor(
+  { parent }: KindDeclaration,
+  ancestor: string,
+  registry: KindRegistry,
+): ReferenceDeclaration | null {
+  if (parent?.kind === ancestor) return { kind: ancestor, by: parent.by };
+  const above = parent && registry.kind(parent.kind)?.declaration;
+  const path = above && pathToAncestor(above, ancestor, registry);
+  if (!path) return null;
+  return { ...path, by: path.by.map((field) => parent.by[above.key.indexOf(field)] as string) };
 }
 
 const NONE: readonly CountedReference[] = [];
@@ -108,9 +136,10 @@ export class ReferenceCounts {
       const pending = next ? referencesOnlyIn(next.declaration, declaration) : [];
       for (const reference of [...(declaration.references ?? []), ...pending]) {
         const name = `${kind}:${referenceName(reference)}`;
+        const toAncestor = pathToAncestor(declaration, reference.kind, registry);
         const counted =
           earlier.get(kind)?.find((one) => one.name === name) ??
-          new CountedReference(name, kind, reference, this.rows);
+          new CountedReference(name, kind, reference, toAncestor, this.rows);
         counted.isPending = pending.includes(reference);
         if (!counted.isPending) counted.countExisting(Infinity);
         this.byReferringKind.set(kind, [...this.from(kind), counted]);

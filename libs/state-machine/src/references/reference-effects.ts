@@ -5,6 +5,10 @@
  *
  * A gain needs no probe if it has a *witness*: a record of the same partition that had the reference
  * before the entry, and is not losing it in an open part.
+ *
+ * The deletion that begins a cascade counts the references of the target's own descendants as lost,
+ * because the cascade deletes those records. They are no witnesses afterwards. A descendant that the
+ * cascade does not reach, because a record in between is missing, keeps the target from being removed.
  */
 
 /** A target in the namespace of the request. */

@@ -1,5 +1,6 @@
+import { LEVEL_OF } from '@metad/contract';
 import type { JsonRecordData, RecordChange, Rejection } from '@metad/eventsourcing';
-import { isBeingDeleted } from '@metad/kinds';
+import { awaitsChildren, isBeingDeleted } from '@metad/kinds';
 import type { CountedReference } from '../records/reference-counts.js';
 import type { EntryExecution } from '../state/entry-execution.js';
 import type { UserPartitionState } from '../state/machine-state.js';
@@ -27,6 +28,8 @@ interface Tally {
   readonly id: string;
   gained: number;
   lost: number;
+  /** The referrers that remain for now, but that the cascade of their target will delete. */
+  cascading: number;
   /** The position of a step that gains the reference. */
   at: number | undefined;
 }
@@ -45,13 +48,14 @@ export class ReferenceReader {
     const writes = netWritesOf(execution);
     const changes: ReferenceChange[] = [];
     const required: RequiredTarget[] = [];
-    for (const tally of this.talliesOf(writes)) {
-      const { counted, id, gained, lost, at } = tally;
-      changes.push({ reference: counted.name, id, gained, lost });
+    const { level } = execution.context;
+    for (const tally of this.talliesOf(namespace, writes, level)) {
+      const { counted, id, gained, lost, cascading, at } = tally;
+      changes.push({ reference: counted.name, id, gained, lost: lost + cascading });
       if (gained === 0) continue;
       const { kind, by } = counted.declaration;
       required.push(
-        withPosition({ kind, id, by, hasWitness: this.hasWitness(namespace, tally) }, at),
+        withPosition({ kind, id, by, hasWitness: this.hasWitness(namespace, tally, level) }, at),
       );
     }
     const [created, deleted]: [TargetName[], StepTarget[]] = [[], []];
@@ -59,7 +63,12 @@ export class ReferenceReader {
       if (records.references.to(kind).length === 0) continue;
       const [was, is] = [this.isLive(kind, before?.value), this.isLive(kind, after?.value)];
       if (is && !was) created.push({ kind, id });
-      if (was && !is) deleted.push(withPosition({ kind, id }, at));
+      const leavesReferrers =
+        level >= LEVEL_OF.wholeCascades &&
+        before !== null &&
+        after === null &&
+        this.hasReferringDescendants(kind, namespace, id);
+      if ((was && !is) || leavesReferrers) deleted.push(withPosition({ kind, id }, at));
     }
     if (changes.length + created.length + deleted.length === 0) return undefined;
     return { generation: kinds.generation, changes, required, created, deleted };
@@ -93,6 +102,7 @@ export class ReferenceReader {
   check(
     namespace: string,
     { required, deleted }: ReferenceEffects,
+    level: number,
   ): Rejection | 'uncounted' | null {
     const { records } = this.state;
     const missing = required.find(
@@ -106,7 +116,10 @@ export class ReferenceReader {
       const referrers: ReferrerCount[] = [];
       for (const counted of records.references.to(target.kind)) {
         isUncounted ||= counted.isPending;
-        const count = counted.isPending ? 0 : counted.countOf(namespace, target.id);
+        const count = counted.isPending
+          ? 0
+          : counted.countOf(namespace, target.id) -
+            this.countCascading(counted, namespace, target.id, level);
         if (count > 0)
           referrers.push({ target: targetName(target), kind: counted.referringKind, count });
       }
@@ -118,15 +131,31 @@ export class ReferenceReader {
   private readonly isInvolved = ({ kind }: RecordChange): boolean =>
     this.state.records.references.involves(kind);
 
-  private talliesOf(writes: readonly NetWrite[]): Iterable<Tally> {
+  private talliesOf(
+    namespace: string,
+    writes: readonly NetWrite[],
+    level: number,
+  ): Iterable<Tally> {
     const tallies = new Map<string, Tally>();
     const tallyOf = (counted: CountedReference, id: string): Tally => {
       const name = `${counted.name}/${id}`;
-      const tally = tallies.get(name) ?? { counted, id, gained: 0, lost: 0, at: undefined };
+      const tally = tallies.get(name) ?? {
+        counted,
+        id,
+        gained: 0,
+        lost: 0,
+        cascading: 0,
+        at: undefined,
+      };
       tallies.set(name, tally);
       return tally;
     };
-    for (const { kind, before, after, at } of writes) {
+    for (const { kind, key, before, after, at } of writes) {
+      for (const counted of this.state.records.references.to(kind)) {
+        if (counted.toAncestor === null || !this.isLive(kind, before?.value)) continue;
+        const cascading = this.countCascading(counted, namespace, key, level);
+        if (cascading > 0) tallyOf(counted, key).cascading = cascading;
+      }
       for (const counted of this.state.records.references.from(kind)) {
         const [lost, gained] = [counted.targetOf(before), counted.targetOf(after)];
         if (lost === gained) continue;
@@ -140,8 +169,46 @@ export class ReferenceReader {
     return tallies.values();
   }
 
-  private hasWitness(namespace: string, { counted, id, gained, lost }: Tally): boolean {
+  /** Returns the number of a target's referrers that its running cascade will delete. */
+  private countCascading(
+    counted: CountedReference,
+    namespace: string,
+    id: string,
+    level: number,
+  ): number {
+    if (level < LEVEL_OF.wholeCascades || counted.isPending) return 0;
+    const count = counted.descendantCountOf(namespace, id);
+    if (count === 0) return 0;
+    const { kind } = counted.declaration;
+    const target = this.state.records.get(kind, namespace, id);
+    const declaration = this.state.kinds.registry.kind(kind)?.declaration;
+    return target && declaration && awaitsChildren(declaration, target.value) ? count : 0;
+  }
+
+  private hasReferringDescendants(kind: string, namespace: string, id: string): boolean {
+    return this.state.records.references
+      .to(kind)
+      .some((counted) => !counted.isPending && counted.descendantCountOf(namespace, id) > 0);
+  }
+
+  /** Returns true if this partition holds a reference's target, and its deletion has begun. */
+  private isTargetBeingDeleted(
+    { declaration }: CountedReference,
+    namespace: string,
+    id: string,
+  ): boolean {
+    const target = this.state.records.get(declaration.kind, namespace, id);
+    return target !== null && !this.isLive(declaration.kind, target.value);
+  }
+
+  private hasWitness(
+    namespace: string,
+    { counted, id, gained, lost }: Tally,
+    level: number,
+  ): boolean {
     if (counted.isPending) return false;
+    const mayCascade = level >= LEVEL_OF.wholeCascades && counted.toAncestor !== null;
+    if (mayCascade && this.isTargetBeingDeleted(counted, namespace, id)) return false;
     const countBefore = counted.countOf(namespace, id) - gained + lost;
     return countBefore > this.state.transactions.references.of(namespace, counted.name, id).lost;
   }

@@ -3,6 +3,10 @@ import { invariant, parseJson, type LogIndex, type Term } from '@metad/foundatio
 import { hashContent } from '@metad/eventsourcing';
 import type { AppliedKindSet } from '@metad/kinds/rules';
 import type { SnapshotMeta, StateSnapshot } from '@metad/raft';
+import {
+  CascadeCorrelations,
+  type CascadeCorrelationsSnapshot,
+} from '../cascade/cascade-correlations.js';
 import { assertFeatureLevelSupported, type FeatureLevels } from '../feature-level.js';
 import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
@@ -91,6 +95,8 @@ interface Header {
   readonly readers?: ReaderTableSnapshot;
   /** Never present below feature level 8. */
   readonly isPaused?: true;
+  /** Never present below feature level 11. */
+  readonly cascadeCorrelations?: CascadeCorrelationsSnapshot;
   /** Present only inside a transcript, and so never below feature level 8. */
   readonly transcript?: { readonly kindsWithoutHistory: readonly string[] };
 }
@@ -111,6 +117,7 @@ const headerOf = ({
   transactions,
   partialKindsDiff,
   readers,
+  cascadeCorrelations,
   isPaused,
   transcript,
   ...state
@@ -131,6 +138,7 @@ const headerOf = ({
   ...(partialKindsDiff !== null && { partialKindsDiff }),
   ...(!readers.isUnused && { readers: readers.capture() }),
   ...(isPaused && { isPaused }),
+  ...(!cascadeCorrelations.isEmpty && { cascadeCorrelations: cascadeCorrelations.capture() }),
   ...(transcript && { transcript: { kindsWithoutHistory: [...transcript.kindsWithoutHistory] } }),
 });
 
@@ -317,6 +325,7 @@ function readHeader(state: UserPartitionState, header: Header): void {
   state.retention = header.retention ?? null;
   if (header.transactions !== undefined) state.transactions.restoreHeader(header.transactions);
   if (header.readers !== undefined) state.readers.restore(header.readers);
+  state.cascadeCorrelations = new CascadeCorrelations(header.cascadeCorrelations);
   state.isPaused = header.isPaused ?? false;
   if (header.transcript !== undefined) openTranscript(state, header.transcript.kindsWithoutHistory);
   state.remembered.forgotten.restore(header.forgotten);

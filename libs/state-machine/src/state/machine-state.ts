@@ -1,6 +1,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import type { LogIndex, Term } from '@metad/foundation';
 import { isInFinalRewrite, type ActiveKinds } from '@metad/kinds/rules';
+import type { CascadeCorrelations } from '../cascade/cascade-correlations.js';
 import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
@@ -37,6 +38,7 @@ export interface UserPartitionState {
   retention: PartitionRetention | null;
   transactions: TransactionTable;
   readers: ReaderTable;
+  cascadeCorrelations: CascadeCorrelations;
   /** See `pause-rules.ts`. */
   isPaused: boolean;
   /**

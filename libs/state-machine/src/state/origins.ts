@@ -18,6 +18,8 @@ export const internalMeta = (cause: InternalCause, reason: string): LoggedMeta =
   cause,
 });
 
+export const isRewriteMeta = (meta: LoggedMeta | undefined): boolean => meta?.cause === 'rewrite';
+
 export const REMAINDER_ORIGIN: ChangeOrigin = { cause: 'remainder' };
 export const EXPIRY_ORIGIN: ChangeOrigin = { cause: 'expiry' };
 export const SET_ORIGIN: ChangeOrigin = { cause: 'set' };

@@ -30,6 +30,7 @@ import {
   parseKindDeclaration,
   parseNewKindDeclaration,
   changesReferences,
+  findRecomputedFields,
   findReferringKind,
   referenceName,
   referencesOnlyIn,
@@ -157,7 +158,13 @@ function applyKind(
     changesUniqueInNamespace(before, after) &&
     canSyncClaims(before, after);
   const claiming = constraintsOnlyIn(after, before);
-  return becomes(state, { ...current, next: written, ...(syncsClaims && { claiming }) });
+  const recomputing = findRecomputedFields(before, after, featureLevel);
+  return becomes(state, {
+    ...current,
+    next: written,
+    ...(syncsClaims && { claiming }),
+    ...(recomputing && { recomputing }),
+  });
 }
 
 /** Returns a kind in a new generation, without the state of its pending or rejected change. */
@@ -366,13 +373,15 @@ function afterStep(
   next: RawKindDeclaration,
   featureLevel: number,
 ): AppliedKind {
-  const { claiming, refused } = known;
+  const { claiming, recomputing, refused } = known;
   const generation = state.generation + 1;
   const current = { ...withoutChange(known, generation), ...(refused && { refused }) };
   const definition = state.registry.kind(known.kind);
   if (!definition?.next) return { ...current, written: next };
   const [before, after] = [definition.declaration, definition.next.declaration];
   let settled = withDeclaration(current, next, [before, after], featureLevel);
+  if (recomputing !== undefined && !isInFinalRewrite(known))
+    settled = { ...settled, next, recomputing };
   // Even a last step without work brings this generation to every partition, as a restore requires.
   if (changesReferences(before, after)) {
     const referencesSince = { ...known.referencesSince };

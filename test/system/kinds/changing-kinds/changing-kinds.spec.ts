@@ -175,9 +175,7 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
       writeFileSync(file, JSON.stringify(first));
       await metactl('kind', 'apply', '-f', file);
       oldHandle = oldClient.kind(parseKindDeclaration(first, []));
-      newHandle = cluster.client.kind(
-        withClientOptions(parseKindDeclaration(expanded, []), { omitComputed: true }),
-      );
+      newHandle = cluster.client.kind(withClientOptions(parseKindDeclaration(expanded, [])));
       const unwritten = records.values();
       const fill = async () => {
         for (const record of unwritten) await oldHandle.put(olderData(record), { brief: true });

@@ -1,5 +1,6 @@
 // Evaluates checks: a value's own before those of its parts, in the order of the declaration. The
 // first rejection is stored as a command's outcome, so that order must not change.
+import { LEVEL_OF } from '@metad/contract';
 import { isJsonEqual, rejection, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import { isBeingDeleted, secretFieldNames, type KindDeclaration } from '../../index.js';
@@ -36,7 +37,7 @@ export function checkInvariants(
 
 /**
  * Runs the checks with `oldSelf` on the values that a write changes. A rewrite changes none. If only
- * secret fields change, only the checks with `bindsSecrets` run.
+ * secret fields change, only the checks of the kind that bind secrets run.
  */
 export function checkTransitions(
   kind: KindDeclaration,
@@ -51,7 +52,8 @@ export function checkTransitions(
   const names = Object.keys(recordAsField(kind).fields);
   const isChanged = (name: string): boolean => !isJsonEqual(old[name], after[name]);
   if (names.some(isChanged)) return run(transitions, after, old, context);
-  const checks = transitions.checks.filter(({ bindsSecrets }) => bindsSecrets);
+  const bindsByDefault = (context?.level ?? Infinity) >= LEVEL_OF.boundSecrets;
+  const checks = transitions.checks.filter(({ bindsSecrets }) => bindsSecrets ?? bindsByDefault);
   if (checks.length === 0 || !secretFieldNames(kind).some(isChanged)) return null;
   return run({ ...transitions, checks }, after, old, context);
 }

@@ -2,6 +2,7 @@
 //
 // A renamed field is stored under both names, each computed from the other. Filters, watches, SQL
 // and released clients thus work with either name, and nothing is converted on read.
+import { LEVEL_OF } from '@metad/contract';
 import { isJsonEqual, rejection, type JsonRecordData } from '@metad/eventsourcing';
 import { desiredStateOf, type KindDeclaration } from '../../index.js';
 import type { WorkBudget } from '../expressions/work-budget.js';
@@ -71,10 +72,23 @@ function requireCarriedAlong(
   throw new ComputationRejected(rejection('RULE_VIOLATED', 'dropped-field', message, { field }));
 }
 
+/**
+ * A write may carry the stored value, as a client does that reads a record and puts it back. The stored
+ * value stays until an input changes, because an earlier level or `SetRecord` may have overridden it.
+ */
 function resolveUnpaired(field: ComputedField, data: MutableData, write: ComputedWrite): void {
-  if (sets(write, field)) return;
   const { name, inputs } = field;
-  const { before, isPatch, budget } = write;
+  const { stored, before, given, isPatch, budget, level } = write;
+  if (sets(write, field)) {
+    if (level < LEVEL_OF.enforcedComputations) return;
+    if (!isJsonEqual(given[name], stored[name])) {
+      if (isJsonEqual(given[name], field.compute(data, budget))) return;
+      throw rejectField(
+        name,
+        `${name} is computed, and the given value is neither the stored nor the computed one; leave the field out`,
+      );
+    }
+  }
   const isKept =
     name in before &&
     (!isPatch || name in data) &&

@@ -12,12 +12,14 @@ import {
   type ComputedField,
   type ComputedPair,
 } from './computed-field.js';
+import { recomputedFieldsOf } from './recomputed-fields.js';
 
 export type MutableData = Record<string, unknown>;
 
-const optionsOf = memoizeByObject(({ fields, dropped = [] }: KindDeclaration) => ({
-  computed: Object.keys(fields).filter((name) => fields[name]?.from !== undefined),
-  dropped,
+const optionsOf = memoizeByObject((kind: KindDeclaration) => ({
+  computed: Object.keys(kind.fields).filter((name) => kind.fields[name]?.from !== undefined),
+  recomputed: recomputedFieldsOf(kind),
+  dropped: kind.dropped ?? [],
 }));
 
 /** Returns true if a kind has computed or dropped fields. */
@@ -25,9 +27,9 @@ export const convertsRecords = (kind: KindDeclaration): boolean =>
   kind.dropped !== undefined || optionsOf(kind).computed.length > 0;
 
 /**
- * Converts the data of a record that may predate its kind's declaration: computes the missing fields,
- * and removes the dropped ones. Returns `data` itself if neither changes it. Without a feature
- * level, the newest rules apply.
+ * Converts the data of a record that may predate its kind's declaration: computes the missing fields
+ * and those whose computation a pending change alters, and removes the dropped ones. Returns `data`
+ * itself if nothing changes. Without a feature level, the newest rules apply.
  */
 export function convertRecord(
   kind: KindDeclaration,
@@ -35,9 +37,9 @@ export function convertRecord(
   budget?: WorkBudget,
   level = Infinity,
 ): JsonRecordData | ComputationRejected {
-  const { computed, dropped } = optionsOf(kind);
+  const { computed, recomputed, dropped } = optionsOf(kind);
   const hasDropped = dropped.some((name) => name in data);
-  if (!hasDropped && computed.every((name) => name in data)) return data;
+  if (!hasDropped && recomputed.length === 0 && computed.every((name) => name in data)) return data;
   return catchRejection(() => {
     const converted: MutableData = { ...withDefaults(kind.fields, data) };
     for (const name of dropped) delete converted[name];
@@ -45,8 +47,10 @@ export function convertRecord(
     const work = budget ?? WorkBudget.atLevel(level);
     for (const pair of pairs) completePair(pair, converted, work, level);
     for (const field of unpaired) {
-      if (!(field.name in converted))
-        setField(converted, field.name, field.compute(converted, work));
+      const { name } = field;
+      if (name in converted && !recomputed.includes(name)) continue;
+      const value = field.compute(converted, work);
+      if (!isJsonEqual(value, converted[name])) setField(converted, name, value);
     }
     return hasDropped || computed.some((name) => converted[name] !== data[name]) ? converted : data;
   });

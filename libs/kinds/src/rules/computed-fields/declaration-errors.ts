@@ -57,18 +57,20 @@ function dependencyError(
   return null;
 }
 
-/** Returns the top-level fields whose values other records can make invalid. */
-export const constrainedFieldNames = (kind: KindDeclaration): string[] => [
+/** Returns the paths of the fields whose values other records can make invalid. */
+export const constrainedPaths = (kind: KindDeclaration): string[] => [
   ...[
     ...(kind.unique ?? []),
     ...(kind.uniqueInNamespace ?? []),
     ...(kind.references ?? []).map(({ by }) => by),
-  ]
-    .flat()
-    .map((path) => path.replace(/\..*/, '')),
+  ].flat(),
   ...capacityUsesOf(kind).flatMap(({ field }) => field ?? []),
   ...remainderFields(kind).map(({ capacity }) => capacity),
 ];
+
+/** Returns the top-level fields in which the `constrainedPaths` begin. */
+export const constrainedFieldNames = (kind: KindDeclaration): string[] =>
+  constrainedPaths(kind).map((path) => path.replace(/\..*/, ''));
 
 /** Returns an error for each computed field that `after` may not add to `before` in this way. */
 export function computedFieldChangeErrors(

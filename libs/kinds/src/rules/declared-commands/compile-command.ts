@@ -61,6 +61,11 @@ export interface CompiledCommand {
   /** The type of `input`, or null if no expression reads that variable. */
   readonly inputType: ValueType | null;
   readonly readsNow: boolean;
+  /**
+   * True if the command has a `set`, which consists of constants and copies of inputs, and copies every
+   * input. If such a command changes no field, its event would add nothing to what the record says.
+   */
+  readonly isStatedByRecord: boolean;
 }
 
 /** Returns the top-level fields in which a path of `set` may begin, including the time to live. */
@@ -116,6 +121,7 @@ export class CommandCompiler {
       selfType: withOnlyMembers(this.selfType, members),
       inputType: variables.includes('input') ? this.inputType : null,
       readsNow: variables.includes('now'),
+      isStatedByRecord: isStatedByRecord(command, assignments),
     };
   }
 
@@ -159,6 +165,21 @@ export class CommandCompiler {
 /** A literal is validated with the declaration, and `now` is valid wherever its type fits. A part may leave its object incomplete. */
 const isVariable = ({ names, source }: Assignment): boolean =>
   names.length > 1 || (source.type !== 'literal' && source.type !== 'now');
+
+function isStatedByRecord({ input }: DeclaredCommand, assignments: readonly Assignment[]): boolean {
+  const sources = assignments.map(({ source }) => source);
+  const copied = sources.flatMap((source) => (source.type === 'input' ? source.name : []));
+  return (
+    sources.length > 0 &&
+    sources.every((source) => source.type === 'input' || isConstant(source)) &&
+    Object.keys(input).every((name) => copied.includes(name))
+  );
+}
+
+const isConstant = (source: ValueSource): boolean =>
+  source.type === 'expression'
+    ? source.inputs.length + source.variables.length === 0
+    : source.type === 'literal';
 
 const readsOf = ({ inputs, usedVariables, patternSize }: ExpressionChecker): Reads => ({
   inputs: [...inputs],

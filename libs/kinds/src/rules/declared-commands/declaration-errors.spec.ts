@@ -63,7 +63,6 @@ describe('a declaration with commands', () => {
     ],
     [{ set: { limits: null, 'limits.cpu': 1 } }, 'set.limits.cpu: is a part of limits'],
     [{ set: { labels: { tier: 'gold' } } }, 'put a list or a map in quotes'],
-    [{ set: {} }, 'set: must set a field'],
     [{ set: { cell: null } }, 'set.cell: gives an invalid value: cell is required'],
     [{ set: { note: 5 } }, 'set.note: gives an invalid value: note must be'],
     [{ set: { state: "'paused'" } }, 'set.state: gives an invalid value: state must be'],

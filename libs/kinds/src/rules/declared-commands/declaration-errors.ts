@@ -133,8 +133,7 @@ class CommandValidator {
     const names = Object.keys(set).map(topLevelNameOf);
     if (effect === 'delete')
       return names.length === 0 ? null : 'is not allowed in a command that deletes the record';
-    if (effect === 'update')
-      return names.length > 0 ? null : 'must set a field, because only a change has an event';
+    if (effect === 'update') return null;
     const missing = Object.entries(assignableFieldsOf(this.kind)).flatMap(([name, field]) =>
       names.includes(name) || isOptionalField(field) || field.managed || field.from ? [] : [name],
     );

@@ -9,6 +9,7 @@ import {
   convertsRecords,
 } from '../computed-fields/convert-record.js';
 import { constrainedFieldNames } from '../computed-fields/declaration-errors.js';
+import { whyRecomputationIsRefused } from '../computed-fields/recomputed-fields.js';
 import { issuePath } from '../field-rules.js';
 import type { KindDefinition } from '../kind.js';
 import { withoutRemovedDefaults } from '../removed-fields.js';
@@ -32,14 +33,14 @@ export function withRecordValidation(
   next?: KindDefinition | null,
   ignoresRemovedDefaults = false,
 ): KindDefinition {
-  const own = afterConversion(kind, convertRecord);
+  const own = afterConversion(kind, kind, convertRecord);
   if (next === undefined) return Object.assign(kind, { misfitOf: own });
   const following: RecordCheck =
     next === null
       ? refuseNew
       : kind.claiming === undefined && changesUniqueInNamespace(kind.declaration, next.declaration)
         ? refuseUnclaimed
-        : afterConversion(next, convertForeignRecord);
+        : afterConversion(kind, next, convertForeignRecord);
   const asChanged = (record: StoredRecord): StoredRecord => {
     if (next === null) return record;
     // Managed fields never block a change, because its last step adds, drops or computes them.
@@ -65,6 +66,7 @@ type RecordCheck = (
 
 /** Returns a function that checks a record as the last step of a change would rewrite it. */
 function afterConversion(
+  current: KindDefinition,
   definition: KindDefinition,
   convert: typeof convertForeignRecord,
 ): RecordCheck {
@@ -80,6 +82,11 @@ function afterConversion(
     if (value instanceof ComputationRejected) {
       return { ...value.rejection, message: `${kind} ${key}: ${value.message}` };
     }
+    const refusal =
+      value === record.value
+        ? null
+        : whyRecomputationIsRefused([current.declaration, declaration], record.value, value);
+    if (refusal !== null) return misfit(kind, key, refusal);
     // Nothing would check that such a value is free, and the last step must not be rejected.
     const filled = constrained.find((name) => name in value && !(name in record.value));
     if (filled === undefined) return check({ ...record, value }, isNew, context, isDeleting);

@@ -9,6 +9,7 @@ import {
   type DefaultHistory,
 } from '../computed-fields/default-history.js';
 import { withFieldHistory, type FieldHistory } from '../computed-fields/field-history.js';
+import { withRecomputedFields } from '../computed-fields/recomputed-fields.js';
 import { buildKindDefinition } from '../build-kind-definition.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from './kind-registry.js';
@@ -50,6 +51,8 @@ export interface AppliedKind {
   readonly claiming?: readonly UniqueConstraint[];
   /** In a last step, the removed or rejected constraints. Their claims are released but not taken. */
   readonly releasing?: readonly UniqueConstraint[];
+  /** In both steps of a pending change, the fields that it computes again. Never empty. */
+  readonly recomputing?: readonly string[];
   /** The generation in which each constraint that was added through `claiming` took effect, by name. */
   readonly constraintsSince?: Readonly<Record<string, number>>;
   /** The generation in which each reference that a change added took effect, by `referenceName`. */
@@ -284,25 +287,27 @@ const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
  * parent kind, `before` must contain the parent's definition.
  */
 function definitionOf(
-  { written, next, claiming, releasing, fieldHistory, defaultHistory, droppedSecrets }: AppliedKind,
+  applied: AppliedKind,
   before: readonly KindDefinition[],
   taken: TakenNames,
 ): KindDefinition {
+  const { written, next, claiming, releasing, recomputing } = applied;
+  const { fieldHistory, defaultHistory, droppedSecrets } = applied;
   const others = before.map(({ declaration }) => declaration);
-  const made = (one: RawKindDeclaration): KindDefinition =>
-    Object.assign(
+  const made = (one: RawKindDeclaration, recomputed?: readonly string[]): KindDefinition => {
+    const parsed = withRecomputedFields(parseKindDeclaration(one, others, taken), recomputed);
+    return Object.assign(
       buildKindDefinition(
-        withDefaultHistory(
-          withFieldHistory(parseKindDeclaration(one, others, taken), fieldHistory),
-          defaultHistory,
-        ),
+        withDefaultHistory(withFieldHistory(parsed, fieldHistory), defaultHistory),
       ),
       droppedSecrets && { droppedSecrets },
     );
+  };
   if (!next) return withRecordValidation(made(written), next);
   const isRich = [written, next].some(
     (one) => declarationLevel(one).level >= LEVEL_OF.richDeclarations,
   );
-  const current = Object.assign(made(written), { claiming, releasing });
-  return withRecordValidation(current, made(next), isRich);
+  const current = made(written, isInFinalRewrite(applied) ? recomputing : undefined);
+  Object.assign(current, { claiming, releasing });
+  return withRecordValidation(current, made(next, recomputing), isRich);
 }

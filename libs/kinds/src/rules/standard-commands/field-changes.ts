@@ -1,4 +1,5 @@
 // Checks how a command changes the fields of a record: `immutable`, `initial` and `moves`.
+import { LEVEL_OF } from '@metad/contract';
 import { isJsonEqual, reject, type Decision, type JsonRecordData } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
 import {
@@ -44,13 +45,14 @@ export function checkImmutableFields(
 }
 
 /**
- * Returns a rejection if an enum field would get a value that its `initial` or `moves` forbid.
- * Returns null otherwise.
+ * Returns a rejection if an enum field would get a value that its `initial` or `moves` forbid, or if a
+ * field with `moves` would be removed, after which it could begin again. Returns null otherwise.
  */
 export function checkEnumTransitions(
   kind: KindDeclaration,
   before: JsonRecordData | null,
   after: JsonRecordData,
+  level = Infinity,
 ): Decision<never> | null {
   const enums = restrictedEnums(kind);
   if (enums.length === 0) return null;
@@ -58,13 +60,15 @@ export function checkEnumTransitions(
   for (const [path, { initial, moves }] of enums) {
     const to = valueAtPath(after, path) as string | undefined;
     const from = valueAtPath(shown, path) as string | undefined;
-    if (to === undefined || to === from) continue;
+    if (to === from) continue;
+    if (to === undefined && (moves === undefined || level < LEVEL_OF.lastingMoves)) continue;
     // Use `Object.hasOwn`, because an enum value may be named `constructor`.
     const next = moves && from !== undefined && Object.hasOwn(moves, from) ? moves[from] : [];
     const allowed = from === undefined ? initial : moves && next;
-    if (allowed === undefined || allowed.includes(to)) continue;
+    if (allowed === undefined || (to !== undefined && allowed.includes(to))) continue;
     const verb = from === undefined ? 'begins as' : `goes from ${from} to`;
-    const message = `${path} ${verb} ${allowed.join(' or ') || 'nothing else'}, not ${to}`;
+    const refused = to === undefined ? 'and cannot be removed' : `not ${to}`;
+    const message = `${path} ${verb} ${allowed.join(' or ') || 'nothing else'}, ${refused}`;
     return reject('RULE_VIOLATED', 'moves', message, { field: path, allowed });
   }
   return null;

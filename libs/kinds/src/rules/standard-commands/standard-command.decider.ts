@@ -29,8 +29,11 @@ import {
   convertForeignRecord,
   convertRecord,
   convertsRecords,
+  setField,
 } from '../computed-fields/convert-record.js';
+import { recomputedFieldsOf } from '../computed-fields/recomputed-fields.js';
 import { checkCommandsOnly, withOmittedCommandsOnly } from '../declared-commands/commands-only.js';
+import { compiledCommandOf } from '../declared-commands/compile-command.js';
 import { evaluateCommand } from '../declared-commands/evaluate-command.js';
 import { WorkBudget } from '../expressions/work-budget.js';
 import {
@@ -205,7 +208,16 @@ export class StandardCommandDecider {
         ? this.remove(state, command, context)
         : this.write(state, { command, current, data, isPatch: exists, isDeclared: true }, context);
     if (!decision.accepted) return decision;
-    return { accepted: true, events: decision.events, renews: decision.renews, intent };
+    const { events, renews } = decision;
+    if (
+      events.length > 0 ||
+      context.level < LEVEL_OF.commandEvents ||
+      compiledCommandOf(kind, declared).isStatedByRecord
+    )
+      return { accepted: true, events, renews, intent };
+    // The record keeps its data and its generation, and gets a version that carries the event.
+    const event = this.event('put', state.value as JsonRecordData);
+    return { accepted: true, events: [event], renews: null, intent };
   }
 
   /** Replaces a record's data, unless the declaration forbids the change. */
@@ -286,7 +298,7 @@ export class StandardCommandDecider {
     patch?: JsonRecordData,
   ): Decision {
     const record = this.hasManagedFields
-      ? withManagedValues(this.kind, converted, data, patch)
+      ? withManagedValues(this.kind, this.beforeRecomputation(value, converted), data, patch)
       : data;
     for (const name of this.labels) {
       const count = countLabels(record[name] ?? {});
@@ -294,6 +306,17 @@ export class StandardCommandDecider {
     }
     if (value === null || !isJsonEqual(value, record)) return accept(this.event('put', record));
     return record['ttlMs'] === undefined ? accept() : acceptAndRenewLease('record');
+  }
+
+  /** Unlike the rest of a conversion, a value that is computed again starts a generation if it differs. */
+  private beforeRecomputation(
+    stored: JsonRecordData | null,
+    converted: ManagedRecordState,
+  ): ManagedRecordState {
+    if (stored === null || stored === converted.value) return converted;
+    const value = { ...converted.value };
+    for (const name of recomputedFieldsOf(this.kind)) setField(value, name, stored[name]);
+    return { ...converted, value };
   }
 
   /** Deletes an existing record, or begins its deletion if it owes finalizers. */

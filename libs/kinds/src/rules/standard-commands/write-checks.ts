@@ -13,7 +13,8 @@ import { checkChangeDuringDeletion } from './lifecycle.js';
 /**
  * What produces a record's new data: a put, merge or patch; one of those that expects the record's
  * `deletingAt`; a patch that only reseals secrets; the administrative `SetRecord`; or the rules of a
- * TypeScript kind, with or without `enforceMoves`.
+ * TypeScript kind below feature level 11, with or without `enforceMoves`. From that level on, such
+ * rules are a standard writer.
  */
 export type Writer =
   | 'standard'
@@ -83,7 +84,8 @@ const WRITE_CHECKS: readonly WriteCheck[] = [
     },
   },
   {
-    check: checkEnumTransitions,
+    check: (kind, before, after, _hasParent, context) =>
+      checkEnumTransitions(kind, before, after, context?.level),
     binds: {
       standard: true,
       resealing: true,

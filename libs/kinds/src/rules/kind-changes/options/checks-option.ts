@@ -16,7 +16,11 @@ const checksOnlyIn = (one: Checked, other: Checked) =>
 const unboundChecks = (was: Checked, is: Checked) =>
   Object.entries(was.checks ?? {}).filter(([, { rule, bindsSecrets }]) => {
     const kept = Object.values(is.checks ?? {}).filter((check) => check.rule === rule);
-    return bindsSecrets && kept.length > 0 && !kept.some((check) => check.bindsSecrets);
+    return (
+      bindsSecrets !== false &&
+      kept.length > 0 &&
+      kept.every((check) => check.bindsSecrets === false)
+    );
   });
 
 /** The option `checks`, which both a kind and a field may have. */
