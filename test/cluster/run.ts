@@ -5,6 +5,7 @@ import { loadKeyHashFunction, PartitionMap } from '@metad/contract';
 import { checkLeases } from './check/leases.js';
 import { judge, type Findings } from './check/verdict.js';
 import { DATABASE_FAULT_KINDS, FAULT_KINDS } from './nemesis/fault.js';
+import { LevelRaise } from './nemesis/level-raise.js';
 import { MemberChanges } from './nemesis/member-changes.js';
 import { Nemesis, unsupportedFaults } from './nemesis/nemesis.js';
 import { planFaults } from './nemesis/plan.js';
@@ -64,7 +65,7 @@ export async function runCluster(
         ? join(packageRoot(), 'test/fixtures/unbundled-node.mjs')
         : undefined,
     environment: {
-      METAD_PLANT: options.plant,
+      METAD_PLANT: options.plant === 'none' ? 'previous-level' : options.plant,
       METAD_SNAPSHOT_ENTRIES: '300',
       METAD_GATHERED_NAMESPACES: options.gather ? '*' : 'none',
     },
@@ -111,6 +112,12 @@ async function exercise(
   workload.start();
   const leases = new LeaseWorkload(brokerUrls);
   leases.start();
+  const transfers = bank.transfers.acknowledged;
+  const countTransfers = (): number => transfers.inOnePartition + transfers.acrossPartitions;
+  const raise =
+    options.plant === 'none' ? new LevelRaise(cluster, administration, countTransfers, say) : null;
+  await raise?.checkFoundingLevel();
+  raise?.startAfter(options.minutes * 20_000);
   const nemesis = new Nemesis(cluster, administration, say);
   const members = new MemberChanges(cluster, administration, seededRandom(seed + 1), say);
   if (options.changeMembers) members.start();
@@ -126,13 +133,13 @@ async function exercise(
   await Promise.all([faults, sleep(options.minutes * 60_000)]);
   const violations = await members.stop();
   if (options.changeMembers) say(`members removed and added again ${members.completed}`);
+  await raise?.finish();
   if (options.silences.length > 0) {
     await cluster.heal();
     violations.push(
       ...(await injectSilences(cluster, options.silences, seededRandom(seed + 4), say)),
     );
   }
-  const transfers = bank.transfers.acknowledged;
   const measure = (): Progress => ({
     counts: Object.fromEntries(workload.history.tally()),
     coverage: {
@@ -143,6 +150,7 @@ async function exercise(
           }),
       'transfers by declared commands': { count: bank.transfers.declaredTransfers, min: 1 },
       'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
+      ...(raise && { 'transfers after the raise': { count: raise.writesSince, min: 1 } }),
       ...(movesReplicas && { 'replica moves': { count: moves.completed, min: 1 } }),
     },
   });

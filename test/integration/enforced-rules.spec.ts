@@ -150,12 +150,12 @@ describe.each([
     const shelf = { kind: 'shelf', about, key: ['at'], fields: { at: { type: 'integer' } } };
     const free = { type: 'integer', remainderOf: 'count' };
     it.each([
-      ['must be 1 or less', { max: 1 }],
-      ['it is immutable', { immutable: true }],
-      ['it is unique', {}, { uniqueInNamespace: ['count'] }],
-      ['gives a reference', {}, { references: [{ kind: 'shelf', by: ['count'] }] }],
+      ['must be 0 to 1', { max: 1 }, {}, {}],
+      ['it is immutable', { immutable: true }, {}, {}],
+      ['it is unique', {}, { uniqueInNamespace: ['count'] }, {}],
+      ['gives a reference', {}, { references: [{ kind: 'shelf', by: ['count'] }] }, {}],
       ['counts for capacity', {}, {}, { free }],
-    ])('refuses an expression whose new value %s', async (reason, count, options, more) => {
+    ])('refuses a changed expression: %s', async (reason, count, options, more) => {
       const { cluster, send, change } = start([shelf, cart(count, options, more)]);
       await send('PutShelf', { at: 1 });
       await send('PutCart', { name, items: ['x'] });
@@ -186,8 +186,8 @@ describe.each([
       { kind: 'org', about, key: ['org'], cascade: true },
       {
         kind: 'team',
-        key: ['owner', 'team'],
-        parent: { kind: 'org', by: ['owner'] },
+        key: ['firm', 'team'],
+        parent: { kind: 'org', by: ['firm'] },
         cascade: true,
         ...referrer,
       },
@@ -202,7 +202,7 @@ describe.each([
     async function startTree(level = 11) {
       const started = start(kinds, level);
       for (const org of ['a', 'b']) await started.send('PutOrg', { org });
-      await started.send('PutTeam', { owner: 'a', team: 't', payer: 'a' });
+      await started.send('PutTeam', { firm: 'a', team: 't', payer: 'a' });
       await started.send('PutSeat', { o: 'a', t: 't', seat: 's', payer: 'a' });
       return started;
     }
@@ -233,13 +233,13 @@ describe.each([
 
     it('waits for the referrers outside its tree, and accepts no new one', async () => {
       const { send } = await startTree();
-      await send('PutTeam', { owner: 'b', team: 't', payer: 'a' });
+      await send('PutTeam', { firm: 'b', team: 't', payer: 'a' });
       expect(await send('DeleteOrg', { org: 'a' })).toBe('in-use');
-      await send('PutTeam', { owner: 'b', team: 't' });
+      await send('PutTeam', { firm: 'b', team: 't' });
       expect(await send('DeleteOrg', { org: 'a' })).toBe('applied');
       for (const name of 'abcdefgh')
         expect(await send('PutBill', { name, payer: 'a' })).toBe('reference-exists');
-      expect(await send('PutTeam', { owner: 'b', team: 't', payer: 'a' })).toBe('reference-exists');
+      expect(await send('PutTeam', { firm: 'b', team: 't', payer: 'a' })).toBe('reference-exists');
     });
 
     it('leaves no dangling reference in a descendant that it cannot reach', async () => {

@@ -210,7 +210,7 @@ describe('a kind that changes', () => {
     expect(send('Put', { name: '7', a: 1, b: 10 })).toBe('accepted');
   });
 
-  it('computes an unpaired field until a write gives it, and again when its input changes', () => {
+  it('lets a write override an unpaired field below level 11, until its input changes', () => {
     const { send, read } = start({ a: integer, b: b.field });
     const writes = [
       ['Put', { a: 1 }],

@@ -29,7 +29,7 @@ describe('the simulation of transactions', () => {
       const expected = [
         ...['committed part', 'aborted part', 'unknown part', 'locked command', 'prepared command'],
         ...['duplicate', 'expiry', 'settled ApplyKind', 'snapshot with parts'],
-        ...['commit by a restore', 'abort by a restore'],
+        ...['commit by a restore', 'abort by a restore', 'raise with parts'],
       ];
       if (hasReferences) {
         expected.push(

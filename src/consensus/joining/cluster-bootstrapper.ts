@@ -79,13 +79,14 @@ export class ClusterBootstrapper implements BackgroundTask {
       const incarnation = randomBytes(6).toString('hex');
       const began = { disks, ...layout, ...(await this.placementSettings()) };
       const about = { clusterId, incarnation, began };
+      const foundingLevel = FEATURE_LEVELS.length;
       const command: SystemCommand = {
         type: 'InitCluster',
         ...about,
-        featureLevel: FEATURE_LEVELS.length,
+        featureLevel: foundingLevel,
         rules: this.machines.program.fingerprint,
       };
-      const stamp = createLogEntryHeaderFields(this.clock, FEATURE_LEVELS.length);
+      const stamp = createLogEntryHeaderFields(this.clock, foundingLevel);
       await this.consensus.proposeSystem(stamp, command);
     } catch (error) {
       this.logger.debug({ err: error }, 'failed to initialize partition 0; retrying');

@@ -18,7 +18,8 @@ export type PlantName =
   | 'unclaimed-values'
   | 'executed-backlog'
   | 'two-groups'
-  | 'next-level';
+  | 'next-level'
+  | 'previous-level';
 
 const machine = 'libs/state-machine/src/partition-state-machine.js';
 const executor = 'libs/state-machine/src/request-executor.js';
@@ -31,6 +32,14 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
       module: BUNDLE,
       find: 'FEATURE_LEVELS=[',
       replace: `FEATURE_LEVELS=['what comes next',`,
+    },
+  ],
+  /** Founds a new cluster at the previous feature level, so that it can be raised. This mutation is not a bug. */
+  'previous-level': [
+    {
+      module: BUNDLE,
+      find: 'foundingLevel=FEATURE_LEVELS.length',
+      replace: 'foundingLevel=FEATURE_LEVELS.length-1',
     },
   ],
   /** Disables deduplication by command id, so that a retried command is applied twice. */

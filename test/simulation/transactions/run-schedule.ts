@@ -1,4 +1,4 @@
-import { TRANSACTION_LIMITS } from '@metad/state-machine';
+import { FEATURE_LEVELS, TRANSACTION_LIMITS } from '@metad/state-machine';
 import { describeRecord, nameOf, NAMESPACE } from './model.js';
 import { Oracle } from './oracle.js';
 import { ReferenceWorkload } from './reference-workload.js';
@@ -82,6 +82,10 @@ export async function runSchedule(seed: number, features: ScheduleFeatures) {
   for (let round = 0; world.runningTasks + unfinished().length > 0; round += 1) {
     check(round < roundsMax, 'liveness: the cluster does not come to rest', unfinished());
     world.isActive = round < activeRounds;
+    if (round === seed % (activeRounds / 2)) {
+      if (unfinished().length > 0) world.count('raise with parts');
+      world.raiseLevel();
+    }
     cluster.sweep();
     await world.advance(TRANSACTION_LIMITS.sweepIntervalMs);
   }
@@ -97,6 +101,8 @@ export async function runSchedule(seed: number, features: ScheduleFeatures) {
   for (const partition of partitions) {
     await checkNoForeignValues(partition);
     await checkReplicas(world, partition);
+    const { id, committed } = partition;
+    check(committed.level === FEATURE_LEVELS.length, 'levels: a partition was not raised', id);
   }
   for (let count = 0; count < (tables && !world.declaresCommands ? 0 : restores); count += 1)
     await new SimulatedRestore(world, partitions).run();

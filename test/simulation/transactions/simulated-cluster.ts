@@ -144,7 +144,7 @@ export class SimulatedCluster {
   }
 
   private decide(command: KindDeclarationCommand) {
-    this.kinds = this.kinds.following(decideKindCommand(this.kinds, command));
+    this.kinds = this.kinds.following(decideKindCommand(this.kinds, command, this.world.level));
   }
 
   private async propagateKinds(partition: SimulatedPartition) {

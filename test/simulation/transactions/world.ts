@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { LOWEST_SERVED_LEVEL, MetadError } from '@metad/contract';
 import { asLogTime, delay, seededRandom } from '@metad/foundation';
 import { FEATURE_LEVELS, type KindChangePorts } from '@metad/state-machine';
 import { ManualClock } from '../../../libs/client/src/testing/manual-clock.js';
@@ -25,12 +25,17 @@ export interface ScheduleFeatures {
   readonly hasTables?: boolean;
 }
 
+const staleStampsMax = 30;
+
 /** The time, randomness and concurrent tasks of one schedule. */
 export class World {
   readonly clock = new ManualClock();
   /** False once the schedule starts no more requests and injects no more faults. */
   isActive = true;
   runningTasks = 0;
+  /** The cluster's feature level, which the schedule raises. */
+  level = LOWEST_SERVED_LEVEL;
+  private staleStamps = 0;
   /** Counts what happened, so that a test can tell that the schedules are not trivial. */
   readonly counts = new Map<string, number>();
   private readonly errors: unknown[] = [];
@@ -66,8 +71,13 @@ export class World {
   stamp = () => ({
     time: asLogTime(this.clock.now()),
     monotonic: this.clock.monotonic(),
-    level: FEATURE_LEVELS.length,
+    // After a raise, some leaders do not know of it yet.
+    level: this.staleStamps > 0 && this.staleStamps-- % 3 === 0 ? LOWEST_SERVED_LEVEL : this.level,
   });
+
+  raiseLevel() {
+    [this.level, this.staleStamps] = [FEATURE_LEVELS.length, staleStampsMax];
+  }
 
   spawn(task: Promise<unknown>) {
     this.runningTasks += 1;
