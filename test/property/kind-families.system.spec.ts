@@ -11,8 +11,14 @@ import { DrivenPartitions } from '../fixtures/driven-partitions.js';
 import { testSeed } from '../fixtures/share.js';
 
 /** The key of each kind. `org`, `team` and `seat` are three generations, and `plan` is their target. */
-const KEYS = { plan: ['plan'], org: ['org'], team: ['org', 'team'], seat: ['org', 'team', 'seat'] };
-const PARENTS = { team: 'org', seat: 'team' };
+const KEYS = {
+  shop: ['shop'],
+  plan: ['shop', 'plan'],
+  org: ['org'],
+  team: ['org', 'team'],
+  seat: ['org', 'team', 'seat'],
+};
+const PARENTS = { plan: 'shop', team: 'org', seat: 'team' };
 const KINDS = Object.keys(KEYS);
 
 /** The options that a kind may gain and lose at any time, given that its records satisfy them. */
@@ -43,11 +49,14 @@ const OPTIONS = {
         load: { type: 'integer', min: 0, consumes: kind === 'seat' ? 'org.free' : 'free' },
       },
     },
-  reference: (kind) => kind !== 'plan' && { references: [{ kind: 'plan', by: ['uses'] }] },
+  reference: (kind) =>
+    KEYS[kind][0] === 'org' && { references: [{ kind: 'plan', by: ['seller', 'uses'] }] },
   condition: (kind, isGathered) =>
-    kind !== 'plan' &&
+    KEYS[kind][0] === 'org' &&
     isGathered && {
-      references: [{ kind: 'plan', by: ['uses'], whenSet: { open: { rule: 'target.size > 0' } } }],
+      references: [
+        { kind: 'plan', by: ['seller', 'uses'], whenSet: { open: { rule: 'target.size > 0' } } },
+      ],
       consumes: 'plan.free',
     },
 };
@@ -65,6 +74,7 @@ function declarationOf(kind, options, isGathered) {
     twice: { type: 'integer', from: 'self.size * 2' },
     label: { type: 'text' },
     tier: { type: 'text' },
+    seller: { type: 'id' },
     uses: { type: 'id' },
     zone: { type: 'text', optional: true },
   };
@@ -127,7 +137,16 @@ async function putRecords(cluster) {
   for (const kind of KINDS) {
     for (const name of ['a', 'b']) {
       const key = Object.fromEntries(KEYS[kind].map((field) => [field, name]));
-      const data = { ...key, size: 1, load: 1, slots: 9, label: name, tier: 'gold', uses: name };
+      const data = {
+        ...key,
+        size: 1,
+        load: 1,
+        slots: 9,
+        label: name,
+        tier: 'gold',
+        seller: name,
+        uses: name,
+      };
       const { rejection } = await cluster.send(`Put${toPascalCase(kind)}`, data);
       expect(rejection).toBeUndefined();
     }

@@ -60,7 +60,7 @@ export type KindPutData<K extends AnyKindDeclaration> = WriteData<K, 'put'>;
 export type KindPatchData<K extends AnyKindDeclaration> = WriteData<K, 'patch'>;
 /** The compiler does not report unknown properties in a function's result, so this type does. */
 type KindUpdateData<K extends AnyKindDeclaration, Data> = Data & {
-  readonly [Name in Exclude<keyof Data, keyof KindPutData<K>>]: never;
+  readonly [Name in Exclude<keyof Data, keyof KindPutData<K> | keyof KindRecord<K>['data']>]: never;
 };
 
 /** The names of the managed fields that a patch must not give. */

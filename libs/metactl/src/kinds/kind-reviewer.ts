@@ -5,7 +5,6 @@ import {
   changesCapacity,
   capacityUsesOf,
   usesThroughReferences,
-  intermediateKindNames,
   loosenedRules,
   referencesOnlyIn,
   type RawKindDeclaration,
@@ -173,9 +172,11 @@ export class KindReviewer {
     const [was, is] = [before.declaration, after.declaration];
     const find = async (name?: string): Promise<KindDeclaration | null> =>
       name === undefined ? null : (this.assumed.get(name) ?? session.kinds.find(name));
-    const ancestors: KindDeclaration[] = [];
-    for (let one = await find(is.parent?.kind); one !== null; one = await find(one.parent?.kind))
-      ancestors.unshift(one);
+    const findAncestors = async (kind: KindDeclaration): Promise<KindDeclaration[]> => {
+      const parent = await find(kind.parent?.kind);
+      return parent === null ? [] : [...(await findAncestors(parent)), parent];
+    };
+    const ancestors = await findAncestors(is);
     const findAll = async (names: readonly string[]): Promise<KindDeclaration[]> =>
       (await Promise.all([...new Set(names)].map(find))).filter((one) => one !== null);
     const listed = changesCapacity(was, is) ? await session.kinds.list() : [];
@@ -184,20 +185,20 @@ export class KindReviewer {
       (one) =>
         one.kind !== is.kind && capacityUsesOf(one).some(({ kind }) => affected.includes(kind)),
     );
-    const intermediates = await findAll(consumers.flatMap(intermediateKindNames));
     // The cluster checks only added references. A report covers all, because a restore can break any.
     const references =
       this.options.records === undefined ? referencesOnlyIn(is, was) : (is.references ?? []);
     const targets = await findAll(references.map(({ kind }) => kind));
     const uses = changesCapacity(was, is) ? [was, is].flatMap(usesThroughReferences) : [];
     const used = await findAll(uses.map(({ kind }) => kind));
+    const otherAncestors = (await Promise.all([...consumers, ...used].map(findAncestors))).flat();
     const { level, layout } = await fetchClusterRules(session);
     return {
       before,
       after,
       ancestors,
       consumers,
-      intermediates,
+      otherAncestors,
       references,
       targets,
       used,

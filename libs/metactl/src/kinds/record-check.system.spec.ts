@@ -21,7 +21,7 @@ async function reasonsOf(readings, { after = {}, isGathered = true } = {}) {
     after: versionOf(after),
     ancestors: [],
     consumers: [],
-    intermediates: [],
+    otherAncestors: [],
     references,
     targets: [cell],
     used: [cell],

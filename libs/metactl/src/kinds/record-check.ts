@@ -69,11 +69,8 @@ export interface KindChange {
   readonly ancestors: readonly KindDeclaration[];
   /** The other kinds that consume a remainder which the change affects. */
   readonly consumers: readonly KindDeclaration[];
-  /**
-   * The kinds in the hierarchy between each kind in `consumers` and the ancestor whose remainder it
-   * consumes. The check needs their declarations, but not their records.
-   */
-  readonly intermediates: readonly KindDeclaration[];
+  /** The ancestors of `consumers` and `used`. The check needs their declarations, but not their records. */
+  readonly otherAncestors: readonly KindDeclaration[];
   /** The references to check, and the kinds of their targets. */
   readonly references: readonly ReferenceDeclaration[];
   readonly targets: readonly KindDeclaration[];
@@ -130,9 +127,11 @@ export async function checkRecords(
       { kind, since: 1, generation: 1, written, next, ...(recomputing && { recomputing }) },
     ],
   });
-  const relatives = distinct([...change.used, ...change.intermediates, ...change.consumers]).filter(
-    (one) => kinds.registry.kind(one.kind) === null,
-  );
+  const relatives = distinct([
+    ...change.used,
+    ...change.otherAncestors,
+    ...change.consumers,
+  ]).filter((one) => kinds.registry.kind(one.kind) === null);
   const registry = new KindRegistry([
     ...kinds.registry.kinds,
     ...relatives.map(passiveDefinitionOf),
