@@ -53,6 +53,7 @@ const FLAGS = {
   as: stringFlag('<name>', 'actor to record in the history (default: user@host)'),
   reason: stringFlag('<text>', 'reason to record in the history (default: the selection)'),
   apply: booleanFlag('revert the records, using ordinary commands'),
+  bypass: booleanFlag('also revert a record that then breaks a condition on a reference'),
   yes: booleanFlag('with --apply: do not ask for confirmation'),
 };
 
@@ -75,7 +76,7 @@ function show({ printer }: MetactlSession, rows: readonly UndoReportRow[]): void
 /** Reverts recent changes to records: `metactl undo -n prod --since 2h --actor ann --apply`. */
 export const undoChanges = subcommandWithRequestTimeout(
   FLAGS,
-  async (session, { apply, yes, as: actor = currentUserAtHost(), reason, ...which }) => {
+  async (session, { apply, bypass, yes, as: actor = currentUserAtHost(), reason, ...which }) => {
     requireValidMeta({ actor, ...(reason !== undefined && { reason }) }, '--as');
     if (apply === true) session.beginAdministration();
     const { printer } = session;
@@ -98,7 +99,8 @@ export const undoChanges = subcommandWithRequestTimeout(
     const by = which.actor === undefined ? '' : ` by ${which.actor}`;
     const meta = { actor, reason: reason ?? `undo of changes${by} since ${since}` };
     const checks = createUndoChecks(session, meta, !apply, readLaterChanges);
-    const plan = await planUndo(selection, batches, checks);
+    const readTarget = bypass ? undefined : checks.readTarget;
+    const plan = await planUndo(selection, batches, { ...checks, readTarget });
     const planned = plan.reverts.length;
     const isTable = printer.format === 'table';
     if (isTable) show(session, buildUndoReport(plan));
@@ -107,7 +109,7 @@ export const undoChanges = subcommandWithRequestTimeout(
         `warning: ${plan.separateCount} records that changed together are reverted one at a time, because they exceed the limits of a transaction`,
       );
     }
-    for (const warning of await describeBypassedConditions(plan, checks.readTarget))
+    for (const warning of bypass ? await describeBypassedConditions(plan, checks.readTarget) : [])
       printer.note(formatTableCell(warning));
     const expected = findPartialBatches(batches, { since, records, plan, refused: [] });
     warnAboutPartialBatches(session, expected);

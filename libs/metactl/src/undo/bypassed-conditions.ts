@@ -1,13 +1,34 @@
+// `SetRecord` is exempt from the conditions on references, so `undo` checks them itself.
 import { describeCondition, reviewConditions, type TargetReader } from '../planner/conditions.js';
 import { writesOf } from '../planner/write-planner.js';
 import { formatChangedRecord, type RevertWrite } from './changed-record.js';
-import type { UndoPlan } from './plan.js';
+import type { RevertRequest } from './execute-plan.js';
+import type { UndoConflict } from './select-reverts.js';
 
 const listedConditionsMax = 10;
 
+/** Returns the records whose revert a condition would reject as an ordinary command, or might reject. */
+export async function findConditionConflicts(
+  writes: readonly RevertWrite[],
+  readTarget: TargetReader,
+): Promise<UndoConflict[]> {
+  const { unmet, unchecked } = await reviewConditions(writes, readTarget);
+  const hint = '--bypass reverts the record anyway';
+  return [
+    ...unmet.map(({ write, error }) => ({
+      record: write.record,
+      reason: `it would break ${describeCondition(error)}; ${hint}`,
+    })),
+    ...unchecked.map(({ write, due: { condition, kind, id } }) => ({
+      record: write.record,
+      reason: `the condition ${condition.name} can be checked only after ${kind} ${id} is reverted, so repeat the undo; ${hint}`,
+    })),
+  ];
+}
+
 /** Returns warnings about the conditions on references that would reject a plan's writes as ordinary commands. */
 export async function describeBypassedConditions(
-  { rounds }: UndoPlan,
+  { rounds }: { readonly rounds: readonly (readonly RevertRequest[])[] },
   readTarget: TargetReader,
 ): Promise<string[]> {
   const { unmet, unchecked } = await reviewConditions(rounds.flat().flatMap(writesOf), readTarget);

@@ -47,7 +47,10 @@ export const createRevertSender =
 const isQuotaError = (error: unknown): boolean =>
   error instanceof MetadError && error.code === 'QUOTA_EXCEEDED';
 
-/** A preview needs only the history, so it skips the checks that fail, with a warning. */
+/**
+ * A preview needs only the history, so it skips the checks that fail, with a warning. A real undo skips
+ * a check that is not permitted, but only if the cluster repeats the check when the record is written.
+ */
 export function createUndoChecks(
   session: MetactlSession,
   meta: CommandMeta,
@@ -75,6 +78,8 @@ export function createUndoChecks(
       }
     };
   }
+  const required: typeof optional = (name, fallback, check) =>
+    isPreview ? optional(name, fallback, check) : check;
   const readTarget = createTargetReader(session);
   const readRemainder: UndoChecks['readRemainder'] = async (demand) => {
     const stored = await readTarget(demand);
@@ -111,9 +116,9 @@ export function createUndoChecks(
   };
   return {
     readDetours: optional('reading the history of a record', [], readDetours),
-    listChildren: optional('listing the children', [], listChildren),
+    listChildren: required('listing the children', [], listChildren),
     readRemainder: optional('reading a capacity', Infinity, readRemainder),
-    readTarget: optional('reading the target of a condition', null, readTarget),
+    readTarget: required('reading the target of a condition', null, readTarget),
     dryRun: optional('a dry run', null, createRevertSender(session, meta, { dryRun: true })),
   };
 }

@@ -2,6 +2,7 @@
 // or generation that it saw. `SetRecord` checks a record's invariants but not its transitions, and
 // ownership is never undone. An undo of several commands is not atomic, but it can be repeated.
 import type { MetadError } from '@metad/contract';
+import type { TargetReader } from '../planner/conditions.js';
 import { demandsOf, type RemainderReader } from '../planner/demands.js';
 import {
   causeOf,
@@ -10,6 +11,7 @@ import {
   writesOf,
   type RejectedWrites,
 } from '../planner/write-planner.js';
+import { findConditionConflicts } from './bypassed-conditions.js';
 import {
   formatChangedRecord,
   type ChangedRecord,
@@ -38,6 +40,8 @@ export interface UndoPlan extends Omit<UndoSelection, 'writes'> {
 export interface UndoChecks {
   readonly readRemainder: RemainderReader;
   readonly dryRun: RevertSender;
+  /** Reads the targets of the conditions on references. Without it, the plan bypasses the conditions. */
+  readonly readTarget?: TargetReader | undefined;
   readonly readDetours: DetourReader;
   /** Returns the names of a record's children, except those that are being deleted. */
   readonly listChildren: (parent: RevertWrite) => Promise<readonly string[]>;
@@ -52,7 +56,7 @@ export interface UndoChecks {
 export async function planUndo(
   { writes, ...selection }: UndoSelection,
   batches: readonly PastBatch[],
-  { readRemainder, dryRun, listChildren, readDetours }: UndoChecks,
+  { readRemainder, dryRun, listChildren, readDetours, readTarget }: UndoChecks,
 ): Promise<UndoPlan> {
   const groups = groupByBatch(
     [...writes, ...selection.conflicts].map(({ record }) => record),
@@ -76,12 +80,17 @@ export async function planUndo(
     steps.map(({ write, interim }) => formatStep(write, interim)).join('\n'),
   );
   const listOnce = memoize(listChildren, ({ record }) => formatChangedRecord(record));
+  const readTargetOnce =
+    readTarget && memoize(readTarget, ({ kind, namespace, id }) => `${kind} ${namespace}/${id}`);
   const interims = new InterimSearch(tryOnce, readDetours);
   for (;;) {
     const left = writes.filter(({ record }) => !conflicts.has(record));
-    const parents = await findParentsOfKeptChildren(left, listOnce);
-    if (parents.length > 0) {
-      exclude(parents);
+    const blocked = [
+      ...(await findParentsOfKeptChildren(left, listOnce)),
+      ...(readTargetOnce ? await findConditionConflicts(left, readTargetOnce) : []),
+    ];
+    if (blocked.length > 0) {
+      exclude(blocked);
       continue;
     }
     const { rounds, rejected } = await planWrites(left, readOnce, groupOf, interims);
