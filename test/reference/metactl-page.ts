@@ -244,7 +244,8 @@ If no node answers, the command writes a report that says so, and exits with cod
 before their targets. It needs an administrator's login and an explicit \`-n\`, and refuses \`_all\`. It also deletes owned records and releases locks.
 Quotas, buckets and the history stay; [erase the namespace](../operations/retention.md#erase-a-record-or-a-namespace) to remove the history.
 
-The command waits for cleanups until \`--timeout\` has passed without progress, so their reconcilers must keep running. \`--force\` skips the cleanups.
+A cleanup may read any record, so the records with cleanups go first, after the children and referrers that block them. The other records stay until
+all cleanups have finished. The command waits for cleanups until \`--timeout\` has passed without progress, so their reconcilers must keep running. \`--force\` skips the cleanups.
 The deletions are not atomic, and repeating the command continues them. It never deletes a record that was created after the count.
 
 ${table(['`outcome` in JSON', 'Meaning', 'Exit code'], DELETE_ALL_OUTCOMES)}

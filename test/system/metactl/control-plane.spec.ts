@@ -276,10 +276,12 @@ describe('delete', () => {
       children: { 'voyage-leg': 1 },
     });
     expect((await apply(await get('voyage v'))).out).toContain('voyage v skipped');
-    expect((await apply(voyage({ days: 1 }))).err).toContain('voyage v is being deleted');
-    expect((await succeed(`diff -f ${input(voyage({ days: 1 }))}`)).err).toContain(
-      'is being deleted',
-    );
+    for (const subcommand of ['apply', 'diff']) {
+      expect(await metactl(`${subcommand} -f ${input(voyage({ days: 1 }))}`)).toMatchObject({
+        code: 4,
+        err: expect.stringContaining('voyage v is being deleted'),
+      });
+    }
     await succeed('delete voyage-leg v/one');
     expect((await succeed('delete voyage v --force')).out).toBe(
       'voyage v deleted without the cleanups crew, port\n',

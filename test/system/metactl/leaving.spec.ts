@@ -164,7 +164,7 @@ describe('metactl delete --all', () => {
     expect(await metactl('delete --all -n slow --yes --timeout 2s')).toMatchObject({
       code: 7,
       err: expect.stringMatching(
-        /timed out.*\n {2}server web waits for the cleanup stop\n {2}plan gold waits for the deletion of server web\n/,
+        /timed out.*\n {2}server web waits for the cleanup stop\n {2}plan gold stays until the cleanups have finished\n/,
       ),
     });
     expect(await json('delete --all -n slow --yes --no-wait')).toMatchObject({
@@ -172,6 +172,37 @@ describe('metactl delete --all', () => {
       kinds: [{ kind: 'plan' }, { kind: 'server', deleting: 1 }],
     });
     expect(await json('delete --all -n slow --yes --force')).toMatchObject({ outcome: 'empty' });
+  });
+
+  it.each(['all', 'file'])('keeps the records that a cleanup may read: %s', async (form) => {
+    const name = `reading-${form}`;
+    await addServer(name);
+    await send(name, 'PutProject', { project: 'account', slots: 1 });
+    const file = join(cluster.folder, `${name}.yaml`);
+    writeFileSync(
+      file,
+      '[{ kind: server, id: web, data: {} }, { kind: project, id: account, data: {} }]',
+    );
+    const line = `delete -n ${name} ${form === 'all' ? '--all --yes' : `-f ${file}`}`;
+    const account = () => cluster.client.in(name).find('GetProject', { project: 'account' });
+    expect((await metactl(`${line} --timeout 1s`)).err).toContain('the cleanup stop');
+    expect(await account()).not.toBeNull();
+    await send(name, 'FinalizeServer', { server: 'web', finalizer: 'stop' });
+    expect(await metactl(`${line} --ignore-not-found`)).toMatchObject({ code: 0 });
+    expect(await account()).toBeNull();
+  });
+
+  it('makes apply, diff and import fail for a record that is being deleted', async () => {
+    await addServer('going');
+    await send('going', 'DeleteServer', { server: 'web' });
+    const file = join(cluster.folder, 'going.json');
+    writeFileSync(file, JSON.stringify({ kind: 'server', data: { server: 'web', plan: 'gold' } }));
+    for (const words of ['apply -f', 'diff -f', 'import']) {
+      expect(await metactl(`${words} ${file} -n going`)).toMatchObject({
+        code: 4,
+        err: expect.stringMatching(/is being deleted.* again when it is gone/),
+      });
+    }
   });
 
   it('waits for a cleanup, and names a record that has appeared meanwhile', async () => {

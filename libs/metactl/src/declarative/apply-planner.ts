@@ -30,7 +30,12 @@ import { DocumentError, type RecordDocument } from './record-document.js';
 import { fitManifestToKind } from './manifest-fields.js';
 import { ManifestKinds } from './manifest-kinds.js';
 import { predictChange } from './predict-change.js';
-import { StaleVersionError, type PlannedChange, type RecordWriter } from './record-writer.js';
+import {
+  StaleVersionError,
+  type PlannedChange,
+  type RecordChange,
+  type RecordWriter,
+} from './record-writer.js';
 import {
   formatRecordName,
   readPastVersion,
@@ -90,7 +95,9 @@ export class ApplyPlanner {
     const records: PlannedChange[] = [];
     for (let start = 0; start < desired.length; start += planConcurrency) {
       const group = desired.slice(start, start + planConcurrency);
-      const results = await Promise.allSettled(group.map((record) => this.planRecord(record)));
+      const results = await Promise.allSettled(
+        group.map((record) => this.planRecord(record).then(requireNoDeletion)),
+      );
       results.forEach((result, index) => {
         const record = group[index] as DesiredRecord;
         if (result.status === 'fulfilled') records.push(result.value);
@@ -327,6 +334,17 @@ export class ApplyPlanner {
       '\nHint: --ignore-versions overwrites the stored records; add --dry-run to see the differences';
     throw new CliRejectedError(this.hasStaleVersion ? message + hint : message);
   }
+}
+
+/** Throws if the stored record is being deleted, because it will not stay as its document describes it. */
+export function requireNoDeletion<Change extends RecordChange>(change: Change): Change {
+  const { desired, before } = change;
+  if (before === null || !isBeingDeleted(desired.kind, before.data)) return change;
+  const { kind, namespace, id } = desired;
+  throw new DocumentError(
+    '',
+    `${formatRecordName(desired)} is being deleted; apply it again when it is gone, which metactl wait ${kind.kind} ${id} -n ${namespace} --for delete reports`,
+  );
 }
 
 function toWrite(change: PlannedChange): DocumentWrite {

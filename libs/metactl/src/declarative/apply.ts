@@ -9,9 +9,9 @@ import type { Printer } from '../output/printer.js';
 import { formatTableCell } from '../output/table.js';
 import { HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
-import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
+import { ApplyPlanner, requireNoDeletion, type ApplyPlan } from './apply-planner.js';
 import { writeAtomically } from './atomic-write.js';
-import { changeToOutput, changeWarnings, deletionWarnings, formatChange } from './change-text.js';
+import { changeToOutput, changeWarnings, formatChange } from './change-text.js';
 import { describeDocumentError, type DesiredRecord } from './desired-record.js';
 import { formatProblems, readDocuments, type Documents } from './documents.js';
 import { RecordWriter, type PlannedChange, type RecordChange } from './record-writer.js';
@@ -87,10 +87,7 @@ export const diffDocuments = subcommandWithRequestTimeout(
     const report = new ApplyReport(session.printer, true);
     for (const record of plan.skipped) report.addSkipped(record);
     for (const { planned } of kinds) report.addKind(planned);
-    for (const change of plan.records) {
-      if (change.outcome !== 'unchanged') report.addRecord(change);
-      else for (const warning of deletionWarnings(change)) session.printer.note(warning);
-    }
+    for (const change of records) report.addRecord(change);
     report.end();
     if (kinds.length + records.length > 0) process.exitCode = EXIT_CODES.degraded;
   },
@@ -144,10 +141,13 @@ async function execute(
 
 function writeRecord(writer: RecordWriter, planned: PlannedChange): Promise<RecordChange> {
   const { desired } = planned;
-  return writer.write(desired, planned).catch((error: unknown) => {
-    const problems = describeDocumentError(error, desired.document, desired);
-    throw new CliRejectedError(formatProblems('a record was rejected', problems));
-  });
+  return writer
+    .write(desired, planned)
+    .then(requireNoDeletion)
+    .catch((error: unknown) => {
+      const problems = describeDocumentError(error, desired.document, desired);
+      throw new CliRejectedError(formatProblems('a record was rejected', problems));
+    });
 }
 
 /** Prints each outcome at once as text, or all outcomes at the end as one JSON or YAML list. */

@@ -56,13 +56,10 @@ export function changeWarnings(change: RecordChange): string[] {
   const stored = convertedData(kind, before.data);
   const removal = describeRemovedSecrets({ ...before, data: stored }, change.after);
   if (removal !== null) warnings.push(`warning: the file ${removal}; omit a secret to keep it`);
-  return [...warnings, ...deletionWarnings(change)];
+  // `apply` rejects such a record, but `edit` may correct a field that its cleanup needs.
+  if (isBeingDeleted(kind, before.data)) warnings.push(`warning: ${name} is being deleted`);
+  return warnings;
 }
-
-export const deletionWarnings = ({ desired, before }: RecordChange): string[] =>
-  before !== null && isBeingDeleted(desired.kind, before.data)
-    ? [`warning: ${formatRecordName(desired)} is being deleted; apply it again when it is gone`]
-    : [];
 
 function diffLines(before: string, after: string): string[] {
   const options = { context: 3, maxEditLength: diffEditsMax };

@@ -2,6 +2,7 @@ import { MetadError } from '@metad/contract';
 import { targetsOf } from '@metad/kinds/rules';
 import { CliRejectedError, EXIT_CODES, UsageError } from '@metad/terminal/errors.js';
 import { subcommandWithRequestTimeout, timeoutFlag, type SubcommandAction } from '../action.js';
+import { dependenciesOf } from '../kinds/parents-first.js';
 import { formatTableCell } from '../output/table.js';
 import { defaultCommandTimeoutMs } from '../sending/send.js';
 import { isAliasOfPart } from '../session/kind-declaration-resolver.js';
@@ -77,7 +78,7 @@ async function deleteOne(
   else session.printer.value(resultToOutput(address, result, values));
 }
 
-/** Deletes parents and targets last. Continues after a missing record, so that it can be repeated. */
+/** Continues after a missing record, so that it can be repeated. */
 async function deleteDocuments(
   session: MetactlSession,
   documents: Documents,
@@ -92,7 +93,7 @@ async function deleteDocuments(
   const outputs: object[] = [];
   const deleted: Dependents = { children: new Map(), referrers: new Map() };
   try {
-    for (const record of records.reverse()) {
+    for (const record of sortForDeletion(records)) {
       const { namespace, document } = record;
       const result = await runDeletion(session, writer.client.in(namespace), record, values).catch(
         (error: unknown): DeletionResult => {
@@ -115,6 +116,20 @@ async function deleteDocuments(
   } finally {
     if (printer.format !== 'table') printer.value(outputs);
   }
+}
+
+/**
+ * Puts children and referrers before their parents and targets. A cleanup may read any record, so the
+ * kinds with cleanups, and those that can block them, come before all others.
+ */
+function sortForDeletion(parentsFirst: readonly DesiredRecord[]): DesiredRecord[] {
+  const early = new Set<unknown>();
+  for (const { kind } of parentsFirst) {
+    if (kind.finalizers?.length || dependenciesOf(kind).some((name) => early.has(name)))
+      early.add(kind.kind);
+  }
+  const rankOf = ({ kind }: DesiredRecord): number => (early.has(kind.kind) ? 0 : 1);
+  return parentsFirst.toReversed().sort((one, other) => rankOf(one) - rankOf(other));
 }
 
 const ABSENT: DeletionResult = { outcome: 'absent', verdict: 'does not exist' };

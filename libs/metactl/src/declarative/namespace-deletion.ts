@@ -1,7 +1,8 @@
 // Deletes a set of records in passes. A pass sends every deletion that the rules allow, in the order
 // of the write planner. The namespace is then listed again, because a record that awaits its cleanups
-// holds its parent and its targets for an unknown time. All state is in the cluster, so an
-// interrupted run can be repeated.
+// holds its parent and its targets for an unknown time. A cleanup may read any record, such as a login,
+// so the records that do not block a cleanup stay until all cleanups have finished. All state is in the
+// cluster, so an interrupted run can be repeated.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7, type MetadClient } from '@metad/client';
 import { awaitsChildren, defersDeletion, isLockKind, keyFieldsOf, lastErrorOf } from '@metad/kinds';
@@ -39,6 +40,8 @@ export interface NamespaceDeletionResult {
   /** The records that were created after the given ones had been listed. */
   readonly appeared: readonly ListedRecord[];
 }
+
+const POSTPONED = { state: 'blocked', reason: 'stays until the cleanups have finished' } as const;
 
 /** A record that was created again under the same key is another record. */
 const identityOf = (record: ListedRecord): string =>
@@ -104,7 +107,10 @@ export class NamespaceDeletion {
     for (const map of [this.obstacles, this.referrers, this.children]) map.clear();
     for (const record of appeared) this.keep(record);
     this.deletedCount = this.records.length - records.length;
-    const writes = records.map((record): ListedRecord & Write => ({
+    const due = this.values.force ? records : selectDueRecords(records);
+    for (const record of records) this.obstacles.set(formatRecordName(record), POSTPONED);
+    for (const record of due) this.obstacles.delete(formatRecordName(record));
+    const writes = due.map((record): ListedRecord & Write => ({
       ...record,
       before: record.stored.data,
       after: null,
@@ -196,6 +202,34 @@ export class NamespaceDeletion {
     return { kind: kind.kind, id, state: 'deleting', reason };
   }
 }
+
+/**
+ * Returns the records with cleanups, and the referrers and children that block them. Returns all records
+ * if none has a cleanup.
+ */
+function selectDueRecords(records: readonly ListedRecord[]): readonly ListedRecord[] {
+  const due = new Set(records.filter(hasCleanups));
+  if (due.size === 0) return records;
+  const blockers = new Map(
+    records.map((record) => [formatRecordName(record), [] as ListedRecord[]]),
+  );
+  for (const record of records) {
+    const { kind, namespace, stored } = record;
+    const parents = kind.parent
+      ? [{ kind: kind.parent.kind, id: parentIdOf(kind, stored.data) }]
+      : [];
+    for (const held of [...parents, ...targetsOf(kind, stored.data)])
+      blockers.get(`${held.kind} ${namespace}/${held.id}`)?.push(record);
+  }
+  // The iteration of a set also visits the members that are added meanwhile.
+  for (const record of due)
+    for (const blocker of blockers.get(formatRecordName(record)) ?? []) due.add(blocker);
+  return records.filter((record) => due.has(record));
+}
+
+const hasCleanups = (record: ListedRecord): boolean =>
+  cleanupsAmong(isDeleting(record) ? owedFinalizers(record.stored) : (record.kind.finalizers ?? []))
+    .length > 0;
 
 /** Counts the beginnings and the ends of deletions that are still to come. The number never grows. */
 const countSteps = (records: readonly ListedRecord[]): number =>
