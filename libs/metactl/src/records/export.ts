@@ -1,12 +1,7 @@
 import { once } from 'node:events';
 import { MetadError } from '@metad/contract';
-import {
-  BUILT_IN_DECLARATIONS,
-  queryNames,
-  secretFieldNames,
-  type KindDeclaration,
-} from '@metad/kinds';
-import { UsageError } from '@metad/terminal/errors.js';
+import { queryNames, secretFieldNames, type KindDeclaration } from '@metad/kinds';
+import { LOGIN_HINT, NotPermitted, UsageError } from '@metad/terminal/errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, enumFlag, stringFlag, type FlagValues } from '../flags.js';
 import { commandsToRecreateRecord } from '../import/record-commands.js';
@@ -43,13 +38,13 @@ type Values = FlagValues<typeof FLAGS>;
  * Returns all record kinds. Parents and targets come first, because an import must create them
  * before their children and referrers.
  */
-async function allKinds({ kinds, printer }: MetactlSession): Promise<readonly KindDeclaration[]> {
+async function allKinds({ kinds }: MetactlSession): Promise<readonly KindDeclaration[]> {
   const listed = await kinds.list().catch((error: unknown) => {
     if (!isPermissionDeniedError(error)) throw error;
-    printer.note(
-      `exporting only the built-in kinds, because the others cannot be listed: ${(error as Error).message}`,
+    throw new NotPermitted(
+      `nothing was exported, because the kinds cannot be listed: ${(error as Error).message}`,
+      `name the built-in kinds to export, such as tenants; otherwise ${LOGIN_HINT}`,
     );
-    return BUILT_IN_DECLARATIONS;
   });
   const found = await Promise.all(listed.map(({ kind }) => kinds.find(String(kind))));
   return sortKindsParentsFirst(found.filter((kind) => kind !== null));
@@ -150,7 +145,7 @@ async function* exportKind(
   if (blocked.count === 0) return;
   session.printer.note(
     `${blocked.count} records of ${kind.kind}, such as ${blocked.example}, cannot be created by ordinary ` +
-      'commands because of their enum values; importing them requires the admin operation record.set',
+      'commands because of their enum values; import them with --bypass',
   );
 }
 
