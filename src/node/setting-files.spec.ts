@@ -49,9 +49,9 @@ describe('a settings file', () => {
     expect(JSON.stringify(warnings)).not.toContain('12345');
   });
 
-  it('names the line of an invalid byte', () => {
+  it('says how to save a file with an invalid byte', () => {
     expect(() => merge(Buffer.from('METAD_NODE: a\nMETAD_DATA_DIR: /é', 'latin1'))).toThrow(
-      /line 2 .*Windows-1252/,
+      /save it as UTF-8/,
     );
   });
 });
@@ -82,7 +82,7 @@ describe('a secret file', () => {
 
   it('is rejected if a password in a URL would be changed', () => {
     expect(() => read(Buffer.from('postgres://u:é@h/d', 'latin1'), 'DATABASE_URL_FILE')).toThrow(
-      /DATABASE_URL_FILE.*not valid UTF-8/,
+      /DATABASE_URL_FILE.*not UTF-8 text/,
     );
   });
 });

@@ -419,8 +419,8 @@ describe('an import', () => {
         });
         const cluster = createCluster();
         await cluster.apply(hosts);
-        expect(await cluster.import(valid)).toMatchObject({ rejected: 0 });
-        expect(await cluster.import(valid)).toMatchObject({ duplicate: valid.length });
+        expect(await cluster.import(valid.map(put))).toMatchObject({ rejected: 0 });
+        expect(await cluster.import(valid.map(put))).toMatchObject({ duplicate: valid.length });
         expect(cluster.contents()).toEqual({ ...byId(hosts), ...expected });
       },
     );

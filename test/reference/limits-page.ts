@@ -1093,10 +1093,15 @@ function fileRows(): Row[] {
     [
       'Line, CSV row or array element of an import',
       `${count(ofImport('text-lines', 'entryCharsMax'))} characters`,
-      `${error('TOO_LARGE')}; a CSV row of several lines stops the import`,
+      rejected,
     ],
-    ['Lines in one CSV row', count(ofImport('csv', 'rowLinesMax')), 'The import stops'],
-    ['CSV header', `${count(ofImport('csv', 'headerCharsMax'))} characters`, rejected],
+    ['Input of an import from a pipe', bytes(ofImport('import-source', 'pipeBytesMax')), rejected],
+    [
+      'Records, or rows that write records, in one import',
+      count(ofImport('repeated-key-detector', 'rememberedKeysMax')),
+      'The import stops',
+    ],
+    ['Lines searched for a CSV header', count(ofImport('csv', 'headerLinesMax')), rejected],
     ['CSV columns', count(ofImport('column-matcher', 'columnsMax')), rejected],
     ['`.xlsx` workbook, unpacked', bytes(ofImport('workbook', 'workbookBytesMax')), rejected],
     ['Cells in a workbook', count(ofImport('workbook', 'workbookCellsMax')), rejected],

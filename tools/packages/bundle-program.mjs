@@ -111,6 +111,8 @@ export async function bundleProgram({ entry, folder, v8Flags = [] }) {
     absWorkingDir: repository,
     metafile: true,
     external: EXTERNAL_PACKAGES,
+    // The package's main file is a UMD module, whose imports esbuild cannot follow.
+    alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     minifyWhitespace: true,
     keepNames: true,
     legalComments: 'none',

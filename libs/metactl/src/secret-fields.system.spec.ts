@@ -15,6 +15,7 @@ import { parseWaitCondition } from './declarative/wait-condition.js';
 import { parseImportLine } from './import/import-line.js';
 import { addLineToImportInputHash, emptyImportCounts } from './import/import-state.js';
 import { Importer } from './import/importer.js';
+import { surveyInput } from './import/input-survey.js';
 import { LineSender } from './import/line-sender.js';
 import { SecretGuard } from './import/secret-guard.js';
 import { SecretLineDetector } from './import/secret-lines.js';
@@ -278,14 +279,7 @@ describe('an import', () => {
 
   async function runImport(
     lines,
-    {
-      salt = 'salt',
-      isDenied = false,
-      saved = null,
-      keepSecrets = false,
-      isAtSizeLimit = false,
-      dryRun = false,
-    } = {},
+    { salt = 'salt', isDenied = false, saved = null, isAtSizeLimit = false, dryRun = false } = {},
   ) {
     const kinds = new KindDeclarationResolver(async (verb) => {
       if (isDenied) throw new NotPermitted('denied');
@@ -301,7 +295,7 @@ describe('an import', () => {
       return client.command(command, data, request);
     };
     const warn = (text) => warnings.push(text);
-    const guard = new SecretGuard({ command }, kinds, { keepSecrets, dryRun, warn });
+    const guard = new SecretGuard({ command }, kinds, { dryRun, warn });
     const sender = new LineSender(guard, kinds, { label: '', salt, dryRun });
     const secrets = new SecretLineDetector(kinds, { command });
     const events = {
@@ -334,22 +328,25 @@ describe('an import', () => {
   ];
 
   it.each([...omittingLines, { kind: 'customer', data: { name, plan: 'paid' } }])(
-    'can keep the secrets that %j omits',
+    'keeps the secrets that %j omits',
     async (line) => {
       const { data } = await read();
-      expect((await runImport([line], { keepSecrets: true })).warnings).toEqual([]);
+      expect((await runImport([line])).warnings).toEqual([]);
       expect((await read()).data).toEqual({ ...data, plan: 'paid' });
     },
   );
 
-  it('stops if it cannot tell which secrets to keep', async () => {
-    const run = runImport([omitting], { keepSecrets: true, isDenied: true });
-    await expect(run).rejects.toThrow('kind.show');
-    expect(await wouldChange(first)).toBe(false);
+  it('keeps the secrets of a put without the declaration, and rejects a step that omits one', async () => {
+    const { data } = await read();
+    const { rejected, warnings } = await runImport(omittingLines.toReversed(), { isDenied: true });
+    expect([rejected.map(({ number }) => number), warnings]).toEqual([[1, 2], []]);
+    expect((await read()).data).toEqual({ ...data, plan: 'paid' });
   });
 
+  const removing = { ...plain, data: { name, phone: null } };
+
   describe.each([false, true])('that may not read declarations: %s', (isDenied) => {
-    it.each([...omittingLines, { ...plain, data: { name, phone: null } }])(
+    it.each([removing, { command: 'Transaction', data: { commands: [plain, removing] } }])(
       'warns when %j removes a secret, and only then',
       async (line) => {
         expect((await runImport([line, line], { isDenied })).warnings).toEqual([removal]);
@@ -359,17 +356,16 @@ describe('an import', () => {
       },
     );
 
-    it.each([false, true])('sends one request per line, with dryRun: %s', async (dryRun) => {
-      const lines = [put({ plan: 'trial' }), omitting];
-      const { requests, warnings } = await runImport(lines, { isDenied, dryRun });
+    it.each([false, true])('sends one request per patch, with dryRun: %s', async (dryRun) => {
+      const { requests, warnings } = await runImport([plain, removing], { isDenied, dryRun });
       expect([requests.length, warnings]).toEqual([2, [removal]]);
     });
 
     it('finds a removal by a dry run if the request has no room for another field, and recognizes the line later', async () => {
-      expect((await runImport([omitting], { isDenied, isAtSizeLimit: true })).warnings).toEqual([
+      expect((await runImport([removing], { isDenied, isAtSizeLimit: true })).warnings).toEqual([
         removal,
       ]);
-      const { counts, warnings } = await runImport([omitting], { isDenied });
+      const { counts, warnings } = await runImport([removing], { isDenied });
       expect([counts.duplicate, warnings]).toEqual([1, []]);
     });
 
@@ -423,6 +419,18 @@ describe('an import', () => {
     expect(runs[0].state.commandDigest).not.toBe(runs[2].state.commandDigest);
   });
 
+  it('keeps secret values out of the part of the ids that identifies the input', async () => {
+    const kinds = new KindDeclarationResolver(async () => ({ declaration: kind }));
+    const options = { kinds, secrets: new SecretLineDetector(kinds, {}), handledLines: 0 };
+    const idOf = async (...lines) => {
+      const parsed = lines.map((line, at) => parseImportLine(at + 1, textOf(line), 'test'));
+      return (await surveyInput(parsed, options)).contentId;
+    };
+    const id = await idOf(plain, put({}));
+    expect(await idOf(plain, put({ email: 'hidden@two' }))).toBe(id);
+    expect(await idOf(removing, put({}))).not.toBe(id);
+  });
+
   it('resumes from a state of release 0.6, and saves its salt before it uses it', async () => {
     const { command } = parseImportLine(1, textOf(plain), 'test');
     const saved = {
@@ -433,11 +441,10 @@ describe('an import', () => {
       counts: emptyImportCounts(),
     };
     const { states, state } = await runImport([plain, put({})], { saved });
-    expect(states[0]).toMatchObject({ version: 2, salt: 'salt', lines: 1, sent: 0 });
+    expect(states[0]).toMatchObject({ version: 3, salt: 'salt', lines: 1, sent: 0 });
     for (const later of [states[0], state]) {
       const { ids } = await runImport([plain, put({}), plain], { saved: later });
       expect(ids).toHaveLength(3 - later.lines);
     }
-    await expect(runImport([plain, plain], { saved: state })).rejects.toThrow('have changed');
   });
 });

@@ -3,6 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { addLineToImportInputHash, emptyImportCounts } from '@metad/metactl/import/import-state.js';
+import { deriveCommandId } from '@metad/metactl/sending/command-id.js';
 import { startMetactl } from '../../fixtures/cli/metactl.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
@@ -146,6 +148,73 @@ it('imports declared commands from rows and lines', async () => {
   expect(await read('rows')).toMatchObject({ weight: 10 });
 });
 
+describe('an import of declared commands', () => {
+  const credit = (name, rows, flags = '') =>
+    metactl(
+      `import --command ReleaseWeight${flags}`,
+      file(name, `tenant,by\n${rows.join('\n')}\n`),
+    );
+  const weightOf = async (tenant) => (await read(tenant)).weight - 1;
+  const refusal = (pattern) => ({ code: 1, err: expect.stringMatching(pattern) });
+
+  it('applies no row twice after a rejected row was deleted, and takes that row alone', async () => {
+    await place('sum-1');
+    const [ten, late, twenty] = ['sum-1,10', 'sum-2,5', 'sum-1,20'];
+    expect(await credit('credits.csv', [late, ten, twenty])).toMatchObject({ code: 4 });
+    for (const flags of ['', ' --restart']) {
+      expect(await credit('credits.csv', [ten, twenty], flags)).toMatchObject(
+        refusal(/could be applied twice[^]*in a new file/),
+      );
+    }
+    await place('sum-2');
+    expect(await credit('corrected.csv', [late])).toMatchObject({ code: 0 });
+    expect([await weightOf('sum-1'), await weightOf('sum-2')]).toEqual([30, 5]);
+  });
+
+  it("applies a row that equals another file's row, but asks about an equal file", async () => {
+    await place('daily');
+    const rows = ['daily,10', 'daily,2'];
+    await credit('monday.csv', ['daily,10', 'daily,1']);
+    expect(await credit('tuesday.csv', rows)).toMatchObject({ code: 0 });
+    for (let attempt = 0; attempt < 2; attempt += 1)
+      expect(await credit('copy.csv', rows)).toMatchObject(refusal(/cannot tell/));
+    expect(await credit('copy.csv', rows, ' --set note=true --brief')).toMatchObject(
+      refusal(/twice/),
+    );
+    expect(await credit('copy.csv', rows, ' --restart')).toMatchObject({ code: 0 });
+    expect(await weightOf('daily')).toBe(23);
+    expect(await credit('copy.csv', rows, ' --label wednesday')).toMatchObject({ code: 0 });
+    expect(await weightOf('daily')).toBe(35);
+  });
+
+  it('tries the rows again if all were rejected', async () => {
+    expect(await credit('early.csv', ['early,3'])).toMatchObject({ code: 4 });
+    await place('early');
+    for (let attempt = 0; attempt < 2; attempt += 1)
+      expect(await credit('early.csv', ['early,3'])).toMatchObject({ code: 0 });
+    expect(await weightOf('early')).toBe(3);
+  });
+
+  it('resumes an import of release 0.10 with its command ids', async () => {
+    await place('old');
+    const rows = ['old,1\r', '\r', ',\r', '"old","2"\r', 'old,4'];
+    // That release had sent two rows, and had not yet saved any progress.
+    for (const [number, text, by] of [
+      [1, 'old,1', 1],
+      [3, '"old","2"', 2],
+    ]) {
+      const commandId = deriveCommandId(`\n${number}\n${text}`);
+      await cluster.client.command('ReleaseWeight', { tenant: 'old', by }, { commandId });
+    }
+    const digest = addLineToImportInputHash('', 'salt');
+    const progress = { lines: 0, digest, commandDigest: digest, counts: emptyImportCounts() };
+    const state = { version: 2, salt: 'salt', ...progress, finished: false, label: '' };
+    file('old.csv.import-state.json', state);
+    expect(await credit('old.csv', rows)).toMatchObject({ code: 0 });
+    expect(await weightOf('old')).toBe(7);
+  });
+});
+
 it('shows the commands of a kind', async () => {
   const shown = await succeed('kind show placement');
   expect(shown).toContain('commands:\n  MoveTenant:\n    about: Moves');
@@ -217,7 +286,7 @@ describe('a field with commandsOnly', () => {
 
   it('is exported and imported, and an old export does not revert a command', async () => {
     const path = file('export.ndjson', await succeed('export --consistency linearizable'));
-    const copy = await metactl('import --into copy', path);
+    const copy = await metactl('import --bypass --into copy', path);
     expect(copy).toMatchObject({
       code: 0,
       err: expect.stringContaining('initial values of state'),
@@ -254,7 +323,10 @@ commands:
     await cluster.client.command('PayBooking', { booking: 'x', by: 'bob' });
     const importLine = (data) => {
       const line = { kind: 'booking', id: 'x', data: { booking: 'x', state: 'done', ...data } };
-      return metactl('import', file(`booking-${data.payer}.ndjson`, `${JSON.stringify(line)}\n`));
+      return metactl(
+        'import --bypass',
+        file(`booking-${data.payer}.ndjson`, `${JSON.stringify(line)}\n`),
+      );
     };
     expect((await importLine({ cell: 'b', payer: 'ann' })).err).toContain('send PayBooking');
     expect(await importLine({ cell: 'b' })).toMatchObject({

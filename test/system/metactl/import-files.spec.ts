@@ -54,7 +54,7 @@ describe('metactl import', () => {
     const file = write('legacy.csv', Buffer.from(`tenantId,cell\n${rows}søren,eu-1\n`, 'latin1'));
     expect(await importTenants(file, own('legacy'))).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/line 10002 .*Windows-1252/),
+      err: expect.stringMatching(/legacy.csv: .*save it as UTF-8/),
     });
     expect(await tenant(own('legacy'), 't0')).toBeNull();
   });
@@ -74,13 +74,21 @@ describe('metactl import', () => {
     expect(await tenant(own('resumed'), 'b')).not.toBeNull();
   });
 
-  it('rejects an array element of 40 MB and imports the next one', async () => {
-    const commands = ['x'.repeat(40_000_000), 'eu-1'].map((cell) => ({
+  it('stores nothing if an array element exceeds the limit', async () => {
+    const commands = ['eu-1', 'x'.repeat(5_000_000)].map((cell) => ({
       command: 'PlaceTenant',
       data: { tenantId: 'a', cell },
     }));
     const run = await importFile(write('large.json', JSON.stringify(commands)), own('large'));
-    expect(run).toMatchObject({ code: 4, err: expect.stringMatching(/TOO_LARGE/) });
-    expect(await tenant(own('large'), 'a')).toMatchObject({ cell: 'eu-1' });
+    expect(run).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/line 1 is longer than the limit/),
+    });
+    expect(await tenant(own('large'), 'a')).toBeNull();
+  });
+
+  it('refuses the flags of a table for a JSON file', async () => {
+    const run = await importFile(write('set.ndjson', ''), own('set'), '--set', 'tier=gold');
+    expect(run).toMatchObject({ code: 1, err: expect.stringContaining('only to tables') });
   });
 });

@@ -96,7 +96,7 @@ describe('importing a file again', () => {
     await importFile(file, '-n', own('same'));
     const run = await importFile(file, '-n', own('same'));
     expect(run).toMatchObject({ code: 0, report: { lines: 2, applied: 0, skipped: 2 } });
-    expect(run.err).toContain('--restart');
+    expect(run.err).toContain('2 lines were skipped');
   });
 
   it('adds the fields of further columns, and does so once', async () => {
@@ -112,15 +112,28 @@ describe('importing a file again', () => {
     });
   });
 
-  it('lets the last row of a record win if only an earlier row gains a field', async () => {
-    const file = write('csv', 'id,region,plan\nacme,eu-1,gold\nacme,us-1,\n');
-    const few = [file, '-n', own('order'), '--command', 'PlaceTenant'];
-    few.push('--column', 'tenantId=id', 'cell=region');
-    await importFile(...few);
-    await importFile(...few, 'tier=plan');
-    expect(await tenant(own('order'), 'acme')).toMatchObject({
-      data: { cell: 'us-1', tier: 'gold' },
+  it('rejects a repeated key and a row of totals, also among appended rows', async () => {
+    const rows = 'tenantId,cell\nacme,eu-1\nacme,us-1\nTotal,2\n';
+    const file = write('csv', rows);
+    const args = [file, '-n', own('order'), '--command', 'PlaceTenant'];
+    expect(await importFile(...args)).toMatchObject({
+      code: 4,
+      err: expect.stringMatching(/line 3: .*line 2 has the same key[^]*line 4: .*row of totals/),
     });
+    writeFileSync(file, `${rows}acme,ap-1\n`);
+    await importFile(...args);
+    await importFile(...args, '--restart');
+    expect(rejections(file)).toEqual(['2 INVALID_LINE', '3 INVALID_LINE', '4 INVALID_LINE']);
+    expect(await tenant(own('order'), 'acme')).toMatchObject({ data: { cell: 'eu-1' } });
+    expect(await tenant(own('order'), 'Total')).toBeNull();
+  });
+
+  it('accepts a copy of the file only while it would change nothing', async () => {
+    const importCopy = () => importFile(ndjson(place('a')), '-n', own('copied'));
+    await importCopy();
+    expect(await importCopy()).toMatchObject({ code: 0, report: { duplicate: 1 } });
+    await cluster.client.in(own('copied')).command('PlaceTenant', { tenantId: 'a', cell: 'later' });
+    expect(await importCopy()).toMatchObject({ code: 1, err: expect.stringContaining('--label') });
   });
 
   it('sends all lines to another cluster, or with another label', async () => {
@@ -138,7 +151,7 @@ describe('importing a file again', () => {
     editState(file, { finished: false });
     const state = readFileSync(`${file}.import-state.json`, 'utf8');
     const run = await importFile(file, '-n', own('mistyped'));
-    expect(run).toMatchObject({ code: 1, err: expect.stringMatching(/namespace.*--restart/) });
+    expect(run).toMatchObject({ code: 1, err: expect.stringMatching(/namespace[^]*--restart/) });
     expect(readFileSync(`${file}.import-state.json`, 'utf8')).toBe(state);
     expect(await tenant(own('mistyped'), 'a')).toBeNull();
   });
@@ -163,13 +176,13 @@ describe('importing a file again', () => {
 });
 
 describe('lines that name a namespace', () => {
-  it('stay there with a warning, unless --into redirects them', async () => {
-    const file = ndjson(
-      place('a', { namespace: own('live') }),
-      place('b', { namespace: own('live') }),
-    );
-    const warned = await importFile(file, '-n', own('copy'));
-    expect(warned.err.match(/names the namespace \S+-live.*--into \S+-copy/g)).toHaveLength(1);
+  it('are refused under another -n, unless --into redirects them', async () => {
+    const file = ndjson(place('a'), place('b', { namespace: own('live') }));
+    expect(await importFile(file, '-n', own('copy'))).toMatchObject({
+      code: 4,
+      err: expect.stringMatching(/line 2 is for the namespace \S+-live[^]*--into \S+-copy/),
+    });
+    expect(await tenant(own('live'), 'b')).toBeNull();
     expect(await tenant(own('copy'), 'a')).toBeNull();
     const moved = await importFile(file, '--into', own('copy'));
     expect(moved).toMatchObject({ code: 0, report: { accepted: 2 } });
@@ -265,7 +278,11 @@ describe('exported records', () => {
       job('b', 'done', { owner: 'bob', ownedUntil: '2026-01-02T00:00:00.000Z' }),
       job('c', 'legacy'),
     );
-    const run = await importFile(file, '--into', own('jobs'));
+    expect(await importFile(file, '--into', own('strict'))).toMatchObject({
+      code: 4,
+      err: expect.stringMatching(/^line 3: .*begins as new.*--bypass/),
+    });
+    const run = await importFile(file, '--into', own('jobs'), '--bypass');
     expect(run).toMatchObject({ code: 0, report: { lines: 3, accepted: 3 } });
     const [a, b, c] = await Promise.all(['a', 'b', 'c'].map((name) => getJob(own('jobs'), name)));
     expect(a).toMatchObject({ owner: 'ann', data: { state: 'new' } });

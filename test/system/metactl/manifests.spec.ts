@@ -143,22 +143,22 @@ describe('the next version of a CRD', () => {
 });
 
 describe('an unknown key', () => {
-  it('causes a warning beside the items of a list', async () => {
+  it('is an error beside the items of a list', async () => {
     const { code, err } = await apply(
       'namespace: other\nitems: [{ kind: tls-pond, id: a, data: {} }]',
     );
     expect([code, err]).toEqual([
-      0,
-      expect.stringContaining('in.yaml:1: the unknown key "namespace"'),
+      1,
+      expect.stringContaining('in.yaml:1:1  the unknown key "namespace"'),
     ]);
   });
 
-  it('causes a warning in a CSV map', async () => {
+  it('is an error in a CSV map', async () => {
     const map = file('map.json', '{"command": "PlaceTenant", "constans": {}}');
     const { code, err } = await metactl(
       `import ${file('t.csv', 'tenantId,cell\na,b\n')} --csv-map ${map}`,
     );
-    expect([code, err]).toEqual([0, expect.stringMatching(/"constans" is ignored.*constants/)]);
+    expect([code, err]).toEqual([1, expect.stringMatching(/"constans" is not allowed.*constants/)]);
   });
 
   it('causes a warning in a NATS context', async () => {

@@ -91,7 +91,7 @@ beforeAll(async () => {
 });
 afterAll(() => nodes.close());
 
-it('names the conditions that an edited export bypasses, or rejects its row', async () => {
+it('rejects the row of an edited export that breaks a condition, or names those that it bypasses', async () => {
   await send('PutCell', { cell: 'open-1', region: 'eu', state: 'active' });
   await send('PutCell', { cell: 'shut-1', region: 'us', state: 'draining' });
   await send('PutPlacement', { tenant: 'acme', cell: 'open-1', region: 'eu', token: 'secret' });
@@ -109,16 +109,17 @@ it('names the conditions that an edited export bypasses, or rejects its row', as
         `warning: line 2: the import of placement prod/acme bypasses the condition ${name} (cell shut-1: `,
       ),
     ),
-    'warning: 1 line bypasses a rule; --no-bypass rejects such lines',
+    'warning: 1 line bypasses a rule',
   ];
-  const rejection = expect.stringMatching(/^line 2: RULE_VIOLATED: cell shut-1: .*cell-is-open/);
-  const removal = expect.stringContaining('removes the secret token of placement prod/acme');
+  const rejection = expect.stringMatching(
+    /^line 2: RULE_VIOLATED: cell shut-1: .*cell-is-open.*--bypass/,
+  );
 
-  expect(await importEdited('--dry-run')).toEqual([0, removal, ...bypasses]);
+  expect(await importEdited('--bypass', '--dry-run')).toEqual([0, ...bypasses]);
   expect(await importEdited('--no-bypass', '--dry-run')).toEqual([4, rejection]);
-  expect(await importEdited('--no-bypass')).toEqual([4, rejection, expect.any(String)]);
+  expect(await importEdited()).toEqual([4, rejection, expect.any(String)]);
   expect(await placement()).toEqual(before);
-  expect(await importEdited('--keep-secrets')).toEqual([0, ...bypasses]);
+  expect(await importEdited('--bypass', '--keep-secrets')).toEqual([0, ...bypasses]);
   expect(await placement()).toEqual({ ...before, cell: 'shut-1' });
 });
 

@@ -101,9 +101,9 @@ it('rejects the text that get displays', async () => {
 
 it('warns of a removal in a preview and in edit', async () => {
   const namespace = await namespaceWithAccount();
-  const table = fileWith('name,plan\na,free\n', 'csv');
-  const { err } = await succeed(namespace, 'import --dry-run --brief --command PutAccount', table);
-  expect(err).toMatch(new RegExp(`${REMOVAL}.*--keep-secrets`));
+  const line = { command: 'PatchAccount', data: { name: 'a', password: null } };
+  const lines = fileWith(JSON.stringify(line), 'ndjson');
+  expect((await succeed(namespace, 'import --dry-run --brief', lines)).err).toContain(REMOVAL);
   expect((await run(namespace, 'diff -f', documentWith(''))).err).toContain(REMOVAL);
   expect((await edit(namespace, documentWith(''))).err).toContain(REMOVAL);
   expect(await read(namespace)).toEqual({ name: 'a' });
@@ -154,7 +154,7 @@ const steps = fc.oneof(
   { weight: 3, arbitrary: stepOf('send', { verb: fc.constantFrom('Put', 'Patch'), values }) },
   { weight: 2, arbitrary: stepOf('send', { verb: fc.constant('Delete') }) },
   stepOf('apply', { values, removes: fc.boolean() }),
-  stepOf('import', { values, keeps: fc.boolean() }),
+  stepOf('import', { values }),
   stepOf('copy', { format, flag: fc.constantFrom('', '--reveal', '--omit-secrets') }),
   stepOf('rotate'),
 );
@@ -205,10 +205,10 @@ class Twins {
     );
   }
 
-  import({ actor, values, keeps }, stored) {
-    const flags = `--actor ${actor} --label ${newName()} ${keeps ? '--keep-secrets' : ''}`;
+  import({ actor, values }, stored) {
+    const flags = `--actor ${actor} --label ${newName()}`;
     return this.both(`import --command Put% ${flags}`, (kind) => {
-      const password = values.password ?? (keeps && kind === 'plain' ? stored : undefined);
+      const password = values.password ?? (kind === 'plain' ? stored : undefined);
       const cell = password === undefined ? '' : `"${password.replaceAll('"', '""')}"`;
       return fileWith(`name,plan,password\na,${values.plan ?? ''},${cell}\n`, 'csv');
     });

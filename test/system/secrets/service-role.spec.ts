@@ -1,5 +1,5 @@
 // An import by the user `app` of the broker's file of `metad init`, who may not read declarations.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -91,30 +91,43 @@ describeWith(missingNatsServer(), 'the service role', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it.each(['PutPlain', 'PutAccount'])('imports %s with one request per line', async (command) => {
-    for (const lines of [puts(command), puts(command, { password: 'first' })]) {
-      const { warnings, sent, probes } = await importLines(lines);
-      expect([sent.length, warnings]).toEqual([LINES, []]);
-      expect(probes).toBeLessThanOrEqual(2);
-    }
-  });
+  it.each(['PutPlain', 'PutAccount'])(
+    'imports %s with one dry run and one write per line',
+    async (command) => {
+      for (const lines of [puts(command), puts(command, { password: 'first' })]) {
+        const { warnings, sent, probes } = await importLines(lines);
+        expect([sent.length, warnings]).toEqual([2 * LINES, []]);
+        expect(probes).toBeLessThanOrEqual(2);
+      }
+    },
+  );
 
   it.each([[['--dry-run']], [['--brief']]])(
-    'warns of each removed secret with %j',
+    'keeps an omitted secret, and warns of a removed one with %j',
     async (flags) => {
-      const [first, second, third, fourth] = puts('PutAccount');
-      const { warnings, sent } = await importLines(
+      const [, second, third] = puts('PutAccount');
+      const { warnings } = await importLines(
         [
-          first,
+          { command: 'PutAccount', data: third.data },
           { command: 'PatchAccount', data: { ...second.data, password: null } },
-          { command: 'Transaction', data: { commands: [third, fourth] } },
-          { command: 'PutPlain', data: first.data },
+          { command: 'PatchAccount', data: { ...third.data, password: null } },
         ],
         ...flags,
       );
-      expect([sent.length, warnings.sort()]).toEqual([4, ['r0', 'r1', 'r2', 'r3'].map(removalOf)]);
+      expect(warnings.sort()).toEqual(['r1', 'r2'].map(removalOf));
     },
   );
+
+  it('fails to export a namespace, and keeps the earlier export', async () => {
+    const path = join(folder, 'export.ndjson');
+    writeFileSync(path, 'earlier');
+    const url = broker.server.url.replace('//', '//app:app-password@');
+    expect(await runMetactl(url, ['export', '-n', 'prod', '--file', path])).toMatchObject({
+      code: 3,
+      err: expect.stringContaining('nothing was exported'),
+    });
+    expect(readFileSync(path, 'utf8')).toBe('earlier');
+  });
 
   it('sends one request for cmd, which warns only when it is applied', async () => {
     const args = 'cmd PutAccount --set name=r9 --command-id 01990000-0000-7000-8000-000000000001';

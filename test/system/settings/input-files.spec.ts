@@ -83,7 +83,7 @@ describe('metactl', () => {
   const apply = ['kind', 'apply', '-f'];
   const send = ['cmd', 'PutDepot', '-n', 'prod', '-f'];
   it.each([
-    ['Latin-1 data', send, Buffer.from('{\n"name":"é"}', 'latin1'), /line 2 .*Windows-1252/],
+    ['Latin-1 data', send, Buffer.from('{\n"name":"é"}', 'latin1'), /save it as UTF-8/],
     ['a repeated name', send, '{"name":"a",\n"name":"b"}', /line 2: the name "name" appears twice/],
     ['oversized data', send, `{"name":"${'x'.repeat(5e6)}"}`, /TOO_LARGE.*limit of 4 MiB/],
     ['an oversized kind file', apply, `key: [${'a,'.repeat(2e6)}]`, /limit of 1 MiB/],

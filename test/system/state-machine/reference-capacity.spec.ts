@@ -161,10 +161,10 @@ it('applies a swap, and imports moves that wait for each other', async () => {
   await swap();
   await metactl('apply', '-f', exported);
   expect(await placements()).toEqual(['aa', 'bb']);
-  const rows = fileOf('moves.csv', 'org,name,cell\nacme,a,c\nacme,b,a\nacme,a,b\n');
-  expect(await metactl('import', rows, '--command', 'PatchCluster')).toContain(
-    'line 4 repeats the key of line 2',
+  const moves = ['ac', 'ba', 'ab'].map(([name, cell]) =>
+    JSON.stringify({ command: 'PatchCluster', data: { org: 'acme', name, cell } }),
   );
+  await metactl('import', fileOf('moves.ndjson', moves.join('\n')));
   expect(await placements()).toEqual(['ab', 'ba']);
 });
 

@@ -91,11 +91,14 @@ it.each([
   expect(await cellOf(name)).toBe('b');
 });
 
-it('warns when an undo bypasses a condition', async () => {
+it('undoes a move out of a closed cell only with --bypass', async () => {
   const since = new Date(Date.now() + 1);
   await eventually('time has passed', () => Date.now() > since.getTime());
   await nodes.client.command('PutShop', shop('x', 'b').data);
-  expect(await metactl('undo', '--since', since.toISOString(), '--apply', '--yes')).toEqual(
+  const undo = ['undo', '--since', since.toISOString(), '--apply', '--yes'];
+  expect(await metactl(...undo, '-o', 'json')).toEqual(failed('it would break the condition open'));
+  expect(await cellOf('x')).toBe('b');
+  expect(await metactl(...undo, '--bypass')).toEqual(
     ok(`bypasses the condition open (cell a: ${message})`),
   );
   expect(await cellOf('x')).toBe('a');
@@ -103,10 +106,10 @@ it('warns when an undo bypasses a condition', async () => {
 
 it('imports records into a closed cell once, but no other rows or commands', async () => {
   const records = linesOf(cell('d', 'draining'), shop('new', 'd'), shop('y', 'a'));
-  expect(await metactl('import', records)).toEqual(ok('2 lines bypass a rule'));
+  expect(await metactl('import', records, '--bypass')).toEqual(ok('2 lines bypass a rule'));
   expect([await cellOf('new'), await cellOf('y')]).toEqual(['d', 'a']);
   await nodes.client.command('PutShop', shop('y', 'b').data);
-  expect(await metactl('import', records)).toEqual(ok());
+  expect(await metactl('import', records, '--bypass')).toEqual(ok());
   expect(
     await metactl('import', fileOf('csv', 'name,cell\ny,a\n'), '--command', 'PutShop'),
   ).toEqual(failed(message));

@@ -10,10 +10,10 @@ import {
 } from '@metad/settings/files/yaml-file.js';
 import { UsageError } from '@metad/terminal/errors.js';
 import { createWarningPrinter } from '../output/file-warnings.js';
-import { ignoredKeyWarnings } from './ignored-keys.js';
 import type { KindSource } from '../kinds/kind-source.js';
 import { isManifestList, parseManifest } from './manifest.js';
 import { DocumentError, type RecordDocument, type RecordData } from './record-document.js';
+import { findStrayKeys } from './stray-keys.js';
 
 const documentFileBytesMax = 4 * 1024 * 1024;
 const inputBytesMax = 64 * 1024 * 1024;
@@ -53,7 +53,8 @@ export function readDocuments(paths: readonly string[], isRecursive = false): Do
       const warn = createWarningPrinter(file);
       const options = { warn, changedExpressions: 'reject', hidesValues: true } as const;
       for (const document of parseYamlDocuments(text, options)) {
-        ignoredKeyWarnings(document, unwrapItems(document.value)).forEach(warn);
+        for (const { line, column, reason } of findStrayKeys(document, unwrapItems(document.value)))
+          problems.push(`${file}:${line}:${column}  ${reason}`);
         addDocument(documents, problems, file, document);
       }
     } catch (error) {

@@ -71,7 +71,12 @@ function createPartition(declaration = shopWith({ open, near }, { phase, tier: p
       },
       (text) => warnings.push(text),
     );
-    const sender = new LineSender(target, kinds, { label: '', bypassReport, ...options });
+    const sender = new LineSender(target, kinds, {
+      label: '',
+      bypass: true,
+      bypassReport,
+      ...options,
+    });
     const line = parseImportLine(7, JSON.stringify(content), 'prod');
     const outcome = await sender.send(line, line.command, [], attempt).catch((error) => {
       if (error instanceof MetadError) return error.message;
@@ -83,6 +88,7 @@ function createPartition(declaration = shopWith({ open, near }, { phase, tier: p
 }
 
 const CLOSED = (cell) => `the condition open (cell ${cell}: closed)`;
+const HINT = '; to copy the record as it is, pass --bypass and --restart';
 const FAR = 'the condition near (cell far: too far)';
 const INITIAL = (field, value) =>
   `the initial values of ${field} (${field} begins as new, not ${value})`;
@@ -125,19 +131,28 @@ describe.each([
     expect(await run(record, { label: 'again' })).toEqual(['noop']);
   });
 
-  it('is rejected with --no-bypass, and can then be repeated without it', async () => {
+  it('is rejected without --bypass, and can then be repeated with it', async () => {
     const { run, cellOf } = createPartition();
     const before = cellOf(name);
-    expect(await run(record, { noBypass: true, dryRun: true })).toEqual([rejection]);
-    expect(await run(record, { noBypass: true })).toEqual([rejection]);
+    expect(await run(record, { bypass: undefined, dryRun: true })).toEqual([rejection + HINT]);
+    expect(await run(record, { bypass: undefined })).toEqual([rejection + HINT]);
     expect(cellOf(name)).toBe(before);
     expect(await run(record)).toEqual(warned);
   });
 });
 
-it.each([false, true])('imports a record that breaks no rule (noBypass: %s)', async (noBypass) => {
+it.each([false, true])('imports a record that breaks no rule (bypass: %s)', async (bypass) => {
   const { run } = createPartition();
-  expect(await run(shop('new', 'open', { phase: 'live' }), { noBypass })).toEqual(['applied']);
+  expect(await run(shop('new', 'open', { phase: 'live' }), { bypass })).toEqual(['applied']);
+});
+
+it('writes a record whose target was missing in an earlier run', async () => {
+  const { run } = createPartition();
+  expect(await run(shop('new', 'late'), { bypass: false })).toEqual([
+    expect.stringContaining('does not exist'),
+  ]);
+  await run({ kind: 'cell', data: { name: 'late', state: 'active', region: 'eu' } });
+  expect(await run(shop('new', 'late'))).toEqual(['applied']);
 });
 
 it('names no condition that the stored record need not meet', async () => {
@@ -153,7 +168,7 @@ it('finds a condition on a later enum step in a dry run too', async () => {
   const whenLive = { ...open, rule: `!has(self.phase) || self.phase != 'live' || ${open.rule}` };
   const { run } = createPartition(shopWith({ open: whenLive }, { phase }));
   const record = shop('new', 'shut', { phase: 'live' });
-  expect(await run(record, { dryRun: true, noBypass: true })).toEqual(['cell shut: closed']);
+  expect(await run(record, { dryRun: true, bypass: false })).toEqual([`cell shut: closed${HINT}`]);
   for (const dryRun of [true, false])
     expect(await run(record, { dryRun })).toEqual(['applied', bypassOf('new', CLOSED('shut'))]);
 });
@@ -171,7 +186,7 @@ describe('a bypass that omits a stored secret', () => {
   const kind = { kind: 'shop', key: ['name'], fields: { key: { type: 'text', secret: true } } };
 
   /** Returns the secret that is written, followed by the warnings. */
-  async function overwrite({ keepSecrets, mayRead = true }) {
+  async function overwrite({ mayRead = true, given = {} }) {
     const results = [];
     const setRecord = async (_, { data }) => {
       results.push(data.data.key);
@@ -181,27 +196,24 @@ describe('a bypass that omits a stored secret', () => {
       if (!mayRead) throw new NotPermitted('denied');
       return { kind: 'shop', namespace: 'prod', id: 'a', data: { name: 'a', key } };
     };
-    const options = { keepSecrets, readRecord, warn: (text) => results.push(text) };
+    const options = { readRecord, warn: (text) => results.push(text) };
     const guard = new SecretGuard({ setRecord }, { find: async () => kind }, options);
-    const data = { kind: 'shop', id: 'a', data: { name: 'a' } };
+    const data = { kind: 'shop', id: 'a', data: { name: 'a', ...given } };
     await guard.setRecord('prod', { data, expect: { version: 3 } });
     return results;
   }
 
-  it('keeps it with --keep-secrets, or writes nothing', async () => {
-    expect(await overwrite({ keepSecrets: true })).toEqual([key]);
-    await expect(overwrite({ keepSecrets: true, mayRead: false })).rejects.toThrow(
+  it('keeps it, or writes nothing', async () => {
+    expect(await overwrite({})).toEqual([key]);
+    await expect(overwrite({ mayRead: false })).rejects.toThrow(
       'needs permission to read shop prod/a',
     );
   });
 
-  it.each([
-    [true, 'removes the secret key of shop prod/a'],
-    [false, 'could not check whether it removes a secret of shop prod/a'],
-  ])('warns otherwise (mayRead: %s)', async (mayRead, warning) => {
-    expect(await overwrite({ keepSecrets: false, mayRead })).toEqual([
+  it('warns if the line removes it with null', async () => {
+    expect(await overwrite({ given: { key: null } })).toEqual([
       undefined,
-      expect.stringContaining(warning),
+      expect.stringContaining('removes the secret key of shop prod/a'),
     ]);
   });
 });

@@ -1,5 +1,5 @@
 // An exported record may be older than the state of its target, or have an enum value that no new record
-// can reach, so an import writes it with `record.set`. The server's rejection of the ordinary command
+// can reach, so `import --bypass` writes it with `record.set`. The server's rejection of the ordinary command
 // names only the first rule that the record breaks. The server's own functions find the others.
 import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
@@ -81,7 +81,7 @@ export class BypassReport {
   end(): void {
     if (this.lines === 0) return;
     const lines = this.lines === 1 ? '1 line bypasses' : `${this.lines} lines bypass`;
-    this.warn(`warning: ${lines} a rule; --no-bypass rejects such lines`);
+    this.warn(`warning: ${lines} a rule`);
   }
 
   private async toWrite({ kind, namespace, id, data, rejection }: Overwrite): Promise<Write> {

@@ -14,7 +14,6 @@ export interface TableRow {
   readonly cells: readonly string[];
   /** Why the row cannot be read. */
   readonly fault?: string;
-  readonly isTooLarge?: boolean;
   /** Why single cells cannot be read, by column index. They matter only in columns that are used. */
   readonly cellFaults?: ReadonlyMap<number, string>;
 }

@@ -1,9 +1,8 @@
 import { isObject } from '@metad/foundation';
-import { unknownKeyWarnings } from '@metad/settings/files/file-warning.js';
+import { findUnknownKeys } from '@metad/settings/files/file-warning.js';
 import { lineOfJsonKey, parseJsonText } from '@metad/settings/files/json-file.js';
 import { FILE_BYTES_MAX, readTextFile } from '@metad/settings/files/text-file.js';
 import { UsageError } from '@metad/terminal/errors.js';
-import { createWarningPrinter } from '../output/file-warnings.js';
 import type { CsvMapping } from './import-line.js';
 
 const KEYS: readonly (keyof CsvMapping)[] = ['command', 'namespace', 'columns', 'constants'];
@@ -20,9 +19,11 @@ export function readCsvMappingFile(file: string): Partial<CsvMapping> {
     throw invalid((error as Error).message);
   }
   if (!isObject(value)) throw invalid('the file must contain one JSON object');
-  unknownKeyWarnings(value, KEYS, (key) => lineOfJsonKey(text, key)).forEach(
-    createWarningPrinter(file),
-  );
+  const [unknown] = findUnknownKeys(value, KEYS);
+  if (unknown !== undefined)
+    throw invalid(
+      `line ${lineOfJsonKey(text, unknown.key)}: ${unknown.subject} is not allowed${unknown.hint}`,
+    );
   const { command = '', namespace = '', columns = {}, constants = {} } = value;
   if (typeof command !== 'string') throw invalid('"command" must be a string');
   if (typeof namespace !== 'string') throw invalid('"namespace" must be a string');

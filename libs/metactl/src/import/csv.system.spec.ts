@@ -43,20 +43,17 @@ describe('CSV', () => {
     ]);
   });
 
-  it('rejects only the row with an unclosed or ambiguous quote', async () => {
-    expect(await cellsOf('a,b\n1,"open\n2,x\n3,"y"\n4,"a "b" c"\n5,"open\n6,z\n')).toEqual([
-      expect.stringMatching(/no matching closing quote/),
-      ['2', 'x'],
+  it('rejects only the row with an ambiguous quote', async () => {
+    expect(await cellsOf('a,b\n3,"y"\n4,"a "b" c"\n5,"a ""b" c\n6,z\n')).toEqual([
       ['3', 'y'],
       expect.stringMatching(/ambiguous/),
-      expect.stringMatching(/no matching closing quote/),
+      expect.stringMatching(/ambiguous/),
       ['6', 'z'],
     ]);
   });
 
-  it('rejects each of many lines that all leave a quote open', async () => {
-    const rows = await read(`a,b\n${'x","y\n'.repeat(500)}`);
-    expect(rows.filter(({ fault }) => fault !== undefined)).toHaveLength(500);
+  it.each(['2,x\n', '2,x\n3,"y"\n'])('fails at an unclosed quote before %j', async (rest) => {
+    await expect(read(`a,b\n0,x\n1,"open\n${rest}`)).rejects.toThrow(/^line 3: .*closing quote/);
   });
 
   it('removes spaces around cells only if the header has them too', async () => {
@@ -69,7 +66,7 @@ describe('CSV', () => {
 
   it('fails on an unterminated quote instead of reading everything into memory', async () => {
     await expect(read(`a,b\n"${`${'x'.repeat(999)}\n`.repeat(5_000)}`)).rejects.toThrow(
-      /line 2: .*missing closing quote/,
+      /line 2: .*closing quote/,
     );
   });
 
@@ -96,12 +93,13 @@ describe('CSV', () => {
     );
   });
 
-  it('assigns every line of arbitrary text to exactly one row', async () => {
+  it('assigns every line of arbitrary text to exactly one row, or fails', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.string({ unit: characters, maxLength: 40, size: 'max' }),
         async (body) => {
-          const rows = await read(`a,b\n${body}`, 7);
+          const rows = await read(`a,b\n${body}`, 7).catch((error) => error);
+          if (!Array.isArray(rows)) return expect(rows).toBeInstanceOf(UsageError);
           const squeeze = (value: string) => value.replace(/[\r\n]/g, '');
           expect(squeeze(rows.map((row) => row.text).join(''))).toBe(squeeze(body));
           for (const row of rows.filter(({ fault }) => fault === undefined))

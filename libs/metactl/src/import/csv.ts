@@ -1,24 +1,21 @@
 /**
- * Reads CSV as RFC 4180 defines it and as people save it. `csv-parse` is given one row at a time,
- * so that a malformed row is rejected alone and each row keeps its original text and line number.
+ * Reads CSV as RFC 4180 defines it and as people save it. Each row keeps the text of its lines, from
+ * which its command id is derived.
  */
-import { CsvError, parse, type Options } from 'csv-parse/sync';
+import { pipeline } from 'node:stream';
+import { CsvError, parse, type Options } from 'csv-parse';
+import { parse as parseSync } from 'csv-parse/sync';
 import { UsageError } from '@metad/terminal/errors.js';
 import {
   chooseHeader,
   columnsMax,
   headerRowsMax,
+  isBlank,
   type ColumnMatcher,
   type Table,
   type TableRow,
 } from './column-matcher.js';
-import { entryCharsMax, readLines, tooLargeMessage, type TextEntry } from './text-lines.js';
-
-const SEPARATORS = [',', ';', '\t', '|'];
-/** Maximum length of a line that is considered as the header. */
-const headerCharsMax = 256 * 1024;
-/** Maximum number of lines in one row. */
-const rowLinesMax = 500_000;
+import { entryCharsMax, peek, readLines, type TextEntry } from './text-lines.js';
 
 interface Dialect {
   readonly separator: string;
@@ -26,13 +23,14 @@ interface Dialect {
   readonly isPadded: boolean;
 }
 
-type Split = readonly string[] | 'unclosed' | 'ambiguous';
+const DIALECTS: readonly Dialect[] = [',', ';', '\t', '|'].flatMap((separator) =>
+  [false, true].map((isPadded) => ({ separator, isPadded })),
+);
+/** Number of lines at the start of a file that are searched for the header. */
+const headerLinesMax = 200;
 
-const QUOTE_FAULTS = {
-  unclosed: 'a cell begins with a quotation mark, but has no matching closing quote',
-  ambiguous:
-    'the quotation marks of a cell are ambiguous: enclose the cell in quotes and double each quote inside it',
-};
+const AMBIGUOUS_QUOTES =
+  'the quotation marks of a cell are ambiguous: enclose the cell in quotes and double each quote inside it';
 
 /**
  * Finds the header and the separator of a CSV file. Lines above the header, such as a title, are
@@ -42,196 +40,146 @@ export async function readCsv(
   chunks: AsyncIterable<string>,
   matcher: ColumnMatcher,
 ): Promise<Table | null> {
-  const lines = new LineQueue(readLines(chunks));
-  const read: TextEntry[] = [];
-  const candidates: (TableRow & Dialect & { readonly end: number })[] = [];
-  for (let tried = 0; tried < headerRowsMax;) {
-    const entry = await lines.next();
-    if (entry === null) break;
-    if (/^[\s,;|]*$/.test(entry.text) && read.length === 0) continue;
-    const group = await takeWrappedHeader(entry, lines);
-    read.push(...group);
-    const text = joinLines(group);
-    if (entry.isTooLarge || text.length > headerCharsMax) {
-      if (candidates.length > 0) break;
-      throw new UsageError(`line ${entry.line} is too long to be the header of a CSV file`);
-    }
-    if (text.trim() === '' && read.length < 1_000) continue;
-    tried += 1;
-    const readings = SEPARATORS.flatMap((separator) => {
-      const isPadded = text.includes(separator) && text.split(separator).slice(1).every(isIndented);
-      const cells = splitRow(text, { separator, isPadded });
-      if (typeof cells === 'string' || cells.length > columnsMax) return [];
-      return [{ line: entry.line, text, cells, separator, isPadded, end: read.length }];
-    }).sort((a, b) => b.cells.length - a.cells.length);
-    candidates.push(...readings);
-    if (readings.some(({ cells }) => matcher.isHeader(cells))) break;
-  }
-  if (read.length === 0) return null;
+  const { head, all } = await peek(readLines(chunks), headerLinesMax);
+  const lines = head.flat().slice(0, headerLinesMax);
+  const first = lines.find(({ text }) => !/^[\s,;|]*$/.test(text));
+  if (first === undefined && lines.length < headerLinesMax) return null;
+  const candidates = DIALECTS.flatMap((dialect) =>
+    findHeaderCandidates(lines.slice((first?.line ?? 1) - 1), dialect),
+  ).sort((one, other) => one.line - other.line || other.cells.length - one.cells.length);
   const header = chooseHeader(candidates, matcher);
-  if (header === undefined)
-    throw new UsageError(`line ${read[0]?.line}: ${QUOTE_FAULTS.unclosed} in the header`);
-  lines.putBack(read.slice(header.end));
-  return { header, separator: header.separator, rows: readRows(lines, header) };
-}
-
-const isIndented = (cell: string): boolean => cell.startsWith(' ');
-
-const hasOddQuotes = (text: string): boolean => text.replace(/[^"]+/g, '').length % 2 === 1;
-
-const joinLines = (lines: readonly TextEntry[]): string =>
-  lines
-    .map(({ text }) => text)
-    .join('\n')
-    .replace(/\r$/, '');
-
-/** Returns the lines of a header whose quoted cells may contain line breaks. */
-async function takeWrappedHeader(first: TextEntry, lines: LineQueue): Promise<TextEntry[]> {
-  const group = [first];
-  const isOpen = (): boolean => {
-    const text = joinLines(group);
-    return (
-      text.length <= headerCharsMax &&
-      hasOddQuotes(text) &&
-      SEPARATORS.some((separator) => splitRow(text, { separator, isPadded: false }) === 'unclosed')
+  if (header === undefined) {
+    throw new UsageError(
+      `the file begins with no header that can be read: check its quotation marks, and that it has at most ${columnsMax.toLocaleString('en-US')} columns`,
     );
-  };
-  while (isOpen()) {
-    const next = group.length < 100 ? await lines.next() : null;
-    if (next === null) {
-      lines.putBack(group.slice(1));
-      return [first];
-    }
-    group.push(next);
   }
-  return group;
+  const lastLine = header.line + countLineFeeds(header.text);
+  return { header, separator: header.separator, rows: readRows(all, lastLine, header) };
 }
 
-/** Yields the rows. Empty lines are omitted, but rows of empty cells are not. */
-async function* readRows(lines: LineQueue, dialect: Dialect): AsyncGenerator<TableRow> {
-  // A failed search for a closing quote would fail again from any line that it passed.
-  let searchedUpTo = 0;
-  try {
-    for (let first = await lines.next(); first !== null; first = await lines.next()) {
-      const { line, isTooLarge } = first;
-      const text = joinLines([first]);
-      if (text === '') continue;
-      if (isTooLarge) {
-        yield { line, text, cells: [], fault: tooLargeMessage, isTooLarge };
-        continue;
-      }
-      const cells = splitRow(text, dialect);
-      if (cells === 'unclosed' && line >= searchedUpTo) {
-        const row = await readMultilineRow(first, lines, dialect);
-        if (row !== null) {
-          yield row;
-          continue;
-        }
-        searchedUpTo = lines.lastLineRead;
-      }
-      yield typeof cells === 'string'
-        ? { line, text, cells: [], fault: QUOTE_FAULTS[cells] }
-        : { line, text, cells };
-    }
-  } finally {
-    await lines.close();
-  }
-}
-
-/**
- * Reads a row whose first line ends inside a quoted cell. If the following lines do not complete
- * the row, the quote was a mistake: they are put back, and the result is null.
- */
-async function readMultilineRow(
-  first: TextEntry,
-  lines: LineQueue,
+function findHeaderCandidates(
+  lines: readonly TextEntry[],
   dialect: Dialect,
-): Promise<TableRow | null> {
-  const { line } = first;
-  const group = [first];
-  let length = first.text.length;
-  for (let next = await lines.next(); next !== null; next = await lines.next()) {
-    group.push(next);
-    length += next.text.length + 1;
-    if (next.isTooLarge || length > entryCharsMax || group.length > rowLinesMax)
-      throw new UsageError(
-        `line ${line}: the CSV row is too long: check for a missing closing quote`,
-      );
-    // A line that begins inside a quoted cell ends the row unless it also ends inside one.
-    if (!next.text.includes('"') || splitRow(`"${joinLines([next])}`, dialect) === 'unclosed')
-      continue;
-    const text = joinLines(group);
-    const cells = splitRow(text, dialect);
-    if (typeof cells !== 'string') return { line, text, cells };
-    break;
-  }
-  lines.putBack(group.slice(1));
-  return null;
-}
-
-/** Splits a row into cells. A quote inside an unquoted cell, as in `19" rack`, is data. */
-function splitRow(text: string, { separator, isPadded }: Dialect): Split {
-  if (!text.includes('"')) {
-    const cells = text.split(separator, columnsMax + 1);
-    return isPadded ? cells.map((cell) => cell.trim()) : cells;
-  }
-  const strict = parseRow(text, { delimiter: separator, trim: isPadded });
-  if (strict !== 'ambiguous') return strict;
-  const trimmed = parseRow(text, { delimiter: separator, trim: true });
-  if (typeof trimmed !== 'string') return trimmed;
-  const relaxed = parseRow(text, { delimiter: separator, relax_quotes: true });
-  if (typeof relaxed === 'string') return relaxed;
-  if (!isUnambiguous(text, relaxed, separator)) return 'ambiguous';
-  return isPadded ? relaxed.map((cell) => cell.trim()) : relaxed;
-}
-
-function parseRow(text: string, options: Options): Split {
+): (TableRow & Dialect)[] {
+  const { separator, isPadded } = dialect;
+  const builder = new RowBuilder(dialect);
+  const rows: TableRow[] = [];
   try {
-    const [cells = [], other] = parse(text, { ...options, record_delimiter: '\n' });
-    return other === undefined ? cells : 'ambiguous';
+    parseSync(builder.addLines(lines), {
+      ...optionsOf(dialect),
+      on_record: (cells) => void rows.push(builder.takeRow(cells)),
+    });
   } catch (error) {
-    if (!(error instanceof CsvError)) throw error;
-    return error.code === 'CSV_QUOTE_NOT_CLOSED' ? 'unclosed' : 'ambiguous';
+    // The dialect may be wrong, or the last line may end inside a cell.
+    if (!(error instanceof CsvError || error instanceof UsageError)) throw error;
+  }
+  const hasPadding = ({ text }: TableRow): boolean =>
+    text.includes(separator) &&
+    text
+      .split(separator)
+      .slice(1)
+      .every((cell) => cell.startsWith(' '));
+  return rows
+    .filter(({ text }) => text.trim() !== '')
+    .slice(0, headerRowsMax)
+    .filter((row) => !isBlank(row.cells) && row.cells.length <= columnsMax)
+    .filter((row) => hasPadding(row) === isPadded)
+    .map((row) => ({ ...row, ...dialect }));
+}
+
+/** Yields the rows after a line. Empty lines are omitted, but rows of empty cells are not. */
+async function* readRows(
+  groups: AsyncIterable<TextEntry[]>,
+  afterLine: number,
+  dialect: Dialect,
+): AsyncGenerator<TableRow> {
+  const builder = new RowBuilder(dialect);
+  async function* texts(): AsyncGenerator<string> {
+    for await (const lines of groups)
+      yield builder.addLines(lines.filter(({ line }) => line > afterLine));
+  }
+  const parser = parse({
+    ...optionsOf(dialect),
+    // The library's types allow another type of record only together with the option `columns`.
+    on_record: (cells) => builder.takeRow(cells) as never,
+  });
+  try {
+    // An error of either stream ends the iteration.
+    const rows: AsyncIterable<TableRow> = pipeline(texts, parser, () => undefined);
+    for await (const row of rows) if (row.text !== '') yield row;
+  } catch (error) {
+    throw error instanceof CsvError ? unclosedQuoteError(builder.nextLine) : error;
+  }
+}
+
+/** A quote inside an unquoted cell, as in `19" rack`, is data. */
+const optionsOf = ({ separator, isPadded }: Dialect) =>
+  ({
+    delimiter: separator,
+    record_delimiter: ['\r\n', '\n'],
+    trim: isPadded,
+    relax_quotes: true,
+    relax_column_count: true,
+    max_record_size: entryCharsMax,
+  }) satisfies Options;
+
+/** The end of such a row is unknown, so the rows after it cannot be read either. */
+const unclosedQuoteError = (line: number): UsageError =>
+  new UsageError(
+    `line ${line}: a cell begins with a quotation mark, but does not end with one; add the closing quote, and double each quote inside the cell`,
+  );
+
+const countLineFeeds = (text: string): number => text.split('\n').length - 1;
+
+/** Pairs the cells that the parser returns with the lines that it was given. */
+class RowBuilder {
+  /** Number of the line on which the next row begins. */
+  nextLine = 0;
+  private readonly lines = new Map<number, string>();
+
+  constructor(private readonly dialect: Dialect) {}
+
+  /** Returns the text for the parser. */
+  addLines(lines: readonly TextEntry[]): string {
+    this.nextLine ||= lines[0]?.line ?? 0;
+    for (const { line, text } of lines) this.lines.set(line, text);
+    return lines.map(({ text }) => `${text}\n`).join('');
+  }
+
+  takeRow(cells: readonly string[]): TableRow {
+    const line = this.nextLine;
+    const texts = Array.from({ length: countLineFeeds(cells.join('')) + 1 }, () => {
+      const text = this.lines.get(this.nextLine);
+      this.lines.delete(this.nextLine++);
+      return text;
+    });
+    const text = texts.join('\n').replace(/\r$/, '');
+    if (!text.includes('"') || isUnambiguous(text, cells, this.dialect))
+      return { line, text, cells };
+    if (texts.length > 1) throw unclosedQuoteError(line);
+    return { line, text, cells: [], fault: AMBIGUOUS_QUOTES };
   }
 }
 
 /**
  * Returns true if each cell appears in the row either correctly quoted or literally. A literal
- * cell must not look like a quoted one, as `"the "old" hall"` does.
+ * cell must not look like a quoted one, as `"the "old" hall"` does. The parser would accept any quotes.
  */
-function isUnambiguous(text: string, cells: readonly string[], separator: string): boolean {
-  let at = 0;
+function isUnambiguous(
+  text: string,
+  cells: readonly string[],
+  { separator, isPadded }: Dialect,
+): boolean {
+  let rest = text;
   for (const cell of cells) {
     const quoted = `"${cell.replaceAll('"', '""')}"`;
     const looksQuoted = /^\s*".*"\s*$/s.test(cell) || cell.includes(separator) || /\n/.test(cell);
-    if (text.startsWith(quoted, at)) at += quoted.length + 1;
-    else if (text.startsWith(cell, at) && !looksQuoted) at += cell.length + 1;
-    else return false;
+    const written = [quoted, ...(looksQuoted ? [] : [cell])].find((form) =>
+      (isPadded ? rest.trimStart() : rest).startsWith(form),
+    );
+    if (written === undefined) return false;
+    const end = rest.indexOf(separator, rest.indexOf(written) + written.length);
+    rest = end === -1 ? '' : rest.slice(end + 1);
   }
-  return at === text.length + 1;
-}
-
-/** A stream of lines to which lines that were read ahead can be returned. */
-class LineQueue {
-  /** Number of the line that `next` returned last. */
-  lastLineRead = 0;
-  /** The lines that were read ahead or passed to `putBack`. The last element is read next. */
-  private readonly unread: TextEntry[] = [];
-
-  constructor(private readonly source: AsyncGenerator<TextEntry[], void>) {}
-
-  async next(): Promise<TextEntry | null> {
-    if (this.unread.length === 0) this.putBack((await this.source.next()).value ?? []);
-    const entry = this.unread.pop() ?? null;
-    this.lastLineRead = entry?.line ?? this.lastLineRead;
-    return entry;
-  }
-
-  putBack(lines: TextEntry[]): void {
-    for (const line of lines.reverse()) this.unread.push(line);
-  }
-
-  async close(): Promise<void> {
-    await this.source.return();
-  }
+  return true;
 }

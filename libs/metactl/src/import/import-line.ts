@@ -21,8 +21,8 @@ export interface ImportRecord extends ExportedRecord {
 }
 
 /**
- * A line of the import file. If the line is neither a command nor a record, `fault` gives the
- * reason. A CSV row without data has neither a command nor a fault.
+ * A line of the import file. `fault` gives the reason why the line is rejected without being sent.
+ * A CSV row without data has neither a command nor a fault.
  */
 export interface ImportLine {
   /** Position among the lines, starting at 1. Empty lines and a header are not counted. */
@@ -37,8 +37,6 @@ export interface ImportLine {
   readonly isRow?: true;
   readonly command: ImportCommand | ImportRecord | null;
   readonly fault: string | null;
-  /** The error code that is reported with `fault`. The default is `INVALID_LINE`. */
-  readonly code?: string;
   /** True if the text or the command may have the clear value of a secret field. */
   readonly mayHoldSecret?: true;
 }

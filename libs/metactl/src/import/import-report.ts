@@ -1,4 +1,4 @@
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { EXIT_CODES, UsageError } from '@metad/terminal/errors.js';
 import type { Printer } from '../output/printer.js';
 import { formatRate } from '@metad/terminal/progress-bar.js';
@@ -29,6 +29,7 @@ const sumOf = ({ applied, noop, duplicate, rejected }: ImportCounts): number =>
 export class ImportReport {
   private rejections = 0;
   private hasForeignSecrets = false;
+  private earlierEntries: ReadonlySet<string> | undefined;
 
   constructor(
     private readonly printer: Printer,
@@ -50,11 +51,11 @@ export class ImportReport {
       );
     }
     if (this.rejectedFile === null) return;
+    const entry = JSON.stringify({ line: number, fileLine, code, message, text });
     try {
-      appendFileSync(
-        this.rejectedFile,
-        `${JSON.stringify({ line: number, fileLine, code, message, text })}\n`,
-      );
+      // A resumed import may reject a line again. The user would then correct and import it twice.
+      this.earlierEntries ??= readEntries(this.rejectedFile);
+      if (!this.earlierEntries.has(entry)) appendFileSync(this.rejectedFile, `${entry}\n`);
     } catch (error) {
       throw new UsageError(`the rejected line cannot be saved: ${(error as Error).message}`);
     }
@@ -99,22 +100,26 @@ export class ImportReport {
     if (before !== null) this.printer.note(describeEarlierRun(before, isResumed));
     if (before === null && counts.duplicate > 0) {
       this.printer.note(
-        'duplicate lines were received before and took effect only then; to send them as new ' +
-          'commands, pass a new --label',
+        'the duplicate lines were received in an earlier import, and took effect only then',
       );
     }
     if (after.counts.rejected + counts.rejected === 0) return;
-    this.printer.note(`the rejected lines were written to ${this.rejectedFile}`);
+    this.printer.note(
+      `the rejected lines are listed in ${this.rejectedFile}; correct them in a new file that has no other lines, and import that file`,
+    );
     process.exitCode = EXIT_CODES.rejected;
   }
 }
+
+const readEntries = (file: string): Set<string> =>
+  new Set(existsSync(file) ? readFileSync(file, 'utf8').split('\n') : []);
 
 function describeEarlierRun(before: ImportState, isResumed: boolean): string {
   const { lines, counts, commandDigest } = before;
   const earlier = isResumed
     ? `the import was resumed after line ${lines}, and the counts include the earlier lines`
     : `${lines} lines were skipped, because an earlier run handled them and rejected ` +
-      `${counts.rejected}; pass --restart to send them again`;
+      `${counts.rejected}; if they are new commands with the same text, pass a new --label`;
   if (commandDigest !== undefined) return earlier;
   return (
     `${earlier}\nwarning: an earlier release saved that progress without its namespace and ` +

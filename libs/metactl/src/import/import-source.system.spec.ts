@@ -5,7 +5,7 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import type { KindDeclaration } from '@metad/kinds';
 import { strToU8, zipSync } from 'fflate';
 import type { ImportLine } from './import-line.js';
-import { countLines, guessImportFormat, openImportSource } from './import-source.js';
+import { guessImportFormat, openImportSource, prepareBytes } from './import-source.js';
 import { entryCharsMax } from './text-lines.js';
 
 const kind: KindDeclaration = {
@@ -45,6 +45,7 @@ async function read(
   const lines: ImportLine[] = [];
   const source = openImportSource({
     path,
+    bytes: (await prepareBytes(path))(),
     format: 'csv',
     namespace: 'prod',
     mapping,
@@ -129,10 +130,9 @@ describe('a table as people save it', () => {
     expect(await resultsOf(content)).toEqual(DEPOTS);
   });
 
-  it('is rejected before any row is read if it is not valid UTF-8', async () => {
+  it('is rejected if it is not valid UTF-8', async () => {
     const content = Buffer.from(CLEAN, 'latin1');
-    await expect(countLines(fileOf(content))).rejects.toThrow(/line 2 .*Windows-1252/);
-    await expect(read(content)).rejects.toThrow(/line 2 .*Windows-1252/);
+    await expect(read(content)).rejects.toThrow(/save it as UTF-8/);
   });
 
   it('is rejected if a column that is used appears twice', async () => {
@@ -178,21 +178,24 @@ describe('a table as people save it', () => {
     expect(second?.fault).toMatch(/one namespace at a time/);
   });
 
-  it('tells the user about a skipped title and a row of totals', async () => {
+  it('tells the user about a skipped title', async () => {
     const notes: string[] = [];
-    await read(`Depots\n${CLEAN}Total,,52.5,\n`, {}, { note: (text) => notes.push(text) });
-    expect(notes).toEqual([
-      expect.stringMatching(/header is on line 2/),
-      expect.stringMatching(/line 5 looks like a row of totals/),
+    await read(`Depots\n${CLEAN}`, {}, { note: (text) => notes.push(text) });
+    expect(notes).toEqual([expect.stringMatching(/header is on line 2/)]);
+  });
+
+  it('has its rows of totals rejected, but not a value such as sum', async () => {
+    const totals = expect.stringContaining('row of totals');
+    expect(await resultsOf('town,depotId\nSubtotal,2\nsum,a\n,total\n')).toEqual([
+      totals,
+      { town: 'sum', depotId: 'a' },
+      totals,
     ]);
   });
 
-  it('continues after an oversized row', async () => {
-    const lines = await read(`depotId,town\na,${'x'.repeat(entryCharsMax)}\nb,y\n`);
-    expect(lines.map(({ code, command }) => code ?? command?.data)).toEqual([
-      'TOO_LARGE',
-      { depotId: 'b', town: 'y' },
-    ]);
+  it('is rejected at an oversized row', async () => {
+    const content = `depotId,town\n${'a,b\n'.repeat(300)}a,${'x'.repeat(entryCharsMax)}\nb,y\n`;
+    await expect(read(content)).rejects.toThrow(/^line 302 is longer than the limit/);
   });
 });
 
@@ -239,12 +242,11 @@ describe('a JSON file', () => {
     ['indented objects', commands.map((command) => JSON.stringify(command, null, 2)).join('\n')],
   ])('gives the same records with %s', async (_, content) => {
     expect(await resultsOf(content, {}, { format: 'ndjson' })).toEqual(DEPOTS);
-    expect(await countLines(fileOf(content))).toBe(2);
   });
 
-  it('is rejected before any line is read if its array is truncated', async () => {
-    const path = fileOf(JSON.stringify(commands).slice(0, -9));
-    await expect(countLines(path)).rejects.toThrow(/not closed/);
+  it('is rejected if its array is truncated', async () => {
+    const content = JSON.stringify(commands).slice(0, -9);
+    await expect(read(content, {}, { format: 'ndjson' })).rejects.toThrow(/not closed/);
   });
 });
 

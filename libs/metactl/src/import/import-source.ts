@@ -1,21 +1,19 @@
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { createReadStream, statSync } from 'node:fs';
+import { Readable } from 'node:stream';
 import type { KindDeclaration } from '@metad/kinds';
 import { describeFileError } from '@metad/settings/files/file-error.js';
-import {
-  countLineFeeds,
-  decodeChunks,
-  EncodingError,
-} from '@metad/settings/files/text-decoding.js';
+import { createDecoder, EncodingError } from '@metad/settings/files/text-decoding.js';
 import { UsageError } from '@metad/terminal/errors.js';
 import { parseImportLine, type CsvMapping, type ImportLine } from './import-line.js';
-import { isJsonDocument, readJsonValues } from './json-values.js';
+import { readJsonValues } from './json-values.js';
 import { columnMatcherFor, tableLines } from './table-lines.js';
-import { peek, tooLargeMessage, type TextEntry } from './text-lines.js';
+import { peek, type TextEntry } from './text-lines.js';
 
 interface SourceOptions {
   /** Path of the input file, or `-` for stdin. */
   readonly path: string;
+  /** The content of the input. See `prepareBytes`. */
+  readonly bytes: AsyncIterable<Buffer>;
   /** The input's format. A JSON array counts as `ndjson`, and an `.xlsx` workbook as `csv`. */
   readonly format: 'ndjson' | 'csv';
   /** Default namespace for lines that do not specify one. */
@@ -30,12 +28,14 @@ interface SourceOptions {
   /** Name of the worksheet, if the input is a workbook. */
   readonly sheet?: string | undefined;
   /** Receives remarks for the user, such as that a title above the header was skipped. */
-  readonly note?: (text: string) => void;
+  readonly note?: ((text: string) => void) | undefined;
   /** Receives each line, and returns the line that is yielded in its place. */
   readonly check?: (line: ImportLine) => ImportLine;
 }
 
 const ZIP_SIGNATURE = Buffer.from('PK\x03\x04', 'latin1');
+/** Maximum size of an input from a pipe, which is kept in memory. */
+const pipeBytesMax = 1024 * 1024 * 1024;
 
 /** Chooses the format from the file extension, or else from whether a CSV command was given. */
 export function guessImportFormat(path: string, hasCsvCommand: boolean): 'ndjson' | 'csv' {
@@ -44,16 +44,49 @@ export function guessImportFormat(path: string, hasCsvCommand: boolean): 'ndjson
 }
 
 /**
+ * Returns a function that reads an input from its beginning. A pipe can be read only once, so it is
+ * kept in memory. A temporary file could expose secret values.
+ */
+export async function prepareBytes(path: string): Promise<() => AsyncIterable<Buffer>> {
+  const found = path === '-' ? null : statSync(path, { throwIfNoEntry: false });
+  if (found === undefined) throw new UsageError(`file ${path} does not exist`);
+  if (found?.isFile() === true) return () => readBytes(path);
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of readBytes(path)) {
+    size += chunk.length;
+    if (size > pipeBytesMax) {
+      throw new UsageError(
+        `the input exceeds the limit of ${pipeBytesMax / 1024 ** 3} GiB for a pipe; save it as a file, and import that`,
+      );
+    }
+    chunks.push(chunk);
+  }
+  return () => Readable.from(chunks);
+}
+
+/** Reads a file, or stdin for `-`. */
+export async function* readBytes(path: string): AsyncGenerator<Buffer> {
+  try {
+    yield* (path === '-' ? process.stdin : createReadStream(path)) as AsyncIterable<Buffer>;
+  } catch (error) {
+    throw new UsageError(`cannot read ${path}: ${describeFileError(error as Error)}`);
+  }
+}
+
+/**
  * Opens an import file and yields its lines in order, reading only as fast as they are consumed.
  */
 export async function* openImportSource(options: SourceOptions): AsyncGenerator<ImportLine> {
   const { path, format, mapping, kind, sheet, note = () => undefined } = options;
   const { namespace, check = (line) => line } = options;
-  const { bytes, isWorkbook, close } = await openBytes(path);
+  const { head, all: bytes } = await peek(options.bytes, ZIP_SIGNATURE.length);
+  const start = Buffer.concat(head, ZIP_SIGNATURE.length);
+  const isWorkbook = start.equals(ZIP_SIGNATURE);
   try {
     if (format === 'ndjson' && !isWorkbook) {
       let number = 0;
-      for await (const entries of readJsonValues(decodeChunks(bytes))) {
+      for await (const entries of readJsonValues(decodeChunks(start, bytes))) {
         for (const entry of entries) yield check(jsonLine((number += 1), entry, namespace));
       }
       return;
@@ -65,69 +98,24 @@ export async function* openImportSource(options: SourceOptions): AsyncGenerator<
     const matcher = columnMatcherFor(mapping, kind);
     const table = isWorkbook
       ? await (await import('./workbook.js')).readWorkbook(bytes, sheet, matcher)
-      : await (await import('./csv.js')).readCsv(decodeChunks(bytes), matcher);
+      : await (await import('./csv.js')).readCsv(decodeChunks(start, bytes), matcher);
     if (table === null) return;
     if (table.header.line > 1)
       note(`the header is on line ${table.header.line}; the lines above it are skipped`);
-    for await (const line of tableLines(table, matcher, mapping, kind, note)) yield check(line);
+    for await (const line of tableLines(table, matcher, mapping, kind)) yield check(line);
   } catch (error) {
-    throw asUsageError(path, error);
-  } finally {
-    close();
+    if (!(error instanceof EncodingError)) throw error;
+    throw new UsageError(`${path === '-' ? 'stdin' : path}: ${error.message}`);
   }
 }
 
-/**
- * Estimates the number of lines of an input file, as the total for the progress bar. It also throws
- * any error in the file's encoding or in the structure of a JSON array, before a line is sent.
- * Returns null for a workbook, and for a pipe, which can be read only once.
- */
-export async function countLines(path: string): Promise<number | null> {
-  if (path === '-' || !(await stat(path)).isFile()) return null;
-  const { bytes, isWorkbook, close } = await openBytes(path);
-  try {
-    if (isWorkbook) return null;
-    const { head, all } = await peek(decodeChunks(bytes), 1);
-    let count = 0;
-    if (isJsonDocument(head.join(''))) {
-      for await (const entries of readJsonValues(all)) count += [...entries].length;
-      return count;
-    }
-    let last = '\n';
-    for await (const chunk of all) {
-      count += countLineFeeds(chunk);
-      last = chunk;
-    }
-    return last.endsWith('\n') ? count : count + 1;
-  } catch (error) {
-    throw asUsageError(path, error);
-  } finally {
-    close();
-  }
+async function* decodeChunks(start: Buffer, chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  const decode = createDecoder(start);
+  for await (const chunk of chunks) yield decode(chunk, false);
+  yield decode(Buffer.alloc(0), true);
 }
 
-async function openBytes(
-  path: string,
-): Promise<{ bytes: AsyncIterable<Buffer>; isWorkbook: boolean; close: () => void }> {
-  const stream = path === '-' ? process.stdin : createReadStream(path);
-  const { head, all } = await peek(stream as AsyncIterable<Buffer>, ZIP_SIGNATURE.length).catch(
-    (error: Error) => {
-      throw new UsageError(`cannot read ${path}: ${describeFileError(error)}`);
-    },
-  );
-  const isWorkbook = Buffer.concat(head, ZIP_SIGNATURE.length).equals(ZIP_SIGNATURE);
-  return { bytes: all, isWorkbook, close: () => void stream.destroy() };
-}
-
-const asUsageError = (path: string, error: unknown): unknown =>
-  error instanceof EncodingError
-    ? new UsageError(`${path === '-' ? 'stdin' : path}: ${error.message}`)
-    : error;
-
-function jsonLine(number: number, entry: TextEntry, namespace: string | null): ImportLine {
-  const { line: fileLine, text, isTooLarge } = entry;
-  if (isTooLarge)
-    return { number, fileLine, text, command: null, fault: tooLargeMessage, code: 'TOO_LARGE' };
+function jsonLine(number: number, { line, text }: TextEntry, namespace: string | null): ImportLine {
   const { command, fault } = parseImportLine(number, text, namespace);
-  return { number, fileLine, text, command, fault };
+  return { number, fileLine: line, text, command, fault };
 }

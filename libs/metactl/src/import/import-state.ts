@@ -3,6 +3,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import { isObject, parseJson } from '@metad/foundation';
 import { describeFileError } from '@metad/settings/files/file-error.js';
 import { UsageError } from '@metad/terminal/errors.js';
+import type { ImportLine } from './import-line.js';
 
 /**
  * Saved progress of an import. The first `lines` lines are finished, and `digest` is the hash of
@@ -10,9 +11,12 @@ import { UsageError } from '@metad/terminal/errors.js';
  * when they are sent again.
  */
 export interface ImportState {
-  /** Version 2 has a salt. Releases up to 0.6 read and write only version 1. */
-  readonly version: 1 | 2;
-  /** The salt of the two hashes, and of the command ids of the lines that may hold a secret. */
+  /**
+   * Version 2 has a salt. Version 3 has the properties from `inputId` on, which release 0.10 must not
+   * ignore.
+   */
+  readonly version: 1 | 2 | 3;
+  /** The salt of the hashes, and of the command ids of the lines that may hold a secret. */
   readonly salt?: string;
   readonly lines: number;
   readonly digest: string;
@@ -30,6 +34,17 @@ export interface ImportState {
    * absent if the user may not read the partition map.
    */
   readonly incarnation?: string;
+  /**
+   * Part of every command id, so that equal lines of different inputs are different commands. It stays
+   * the same when lines are appended. An import that a release up to 0.10 began has none.
+   */
+  readonly inputId?: string | undefined;
+  /** Hash of all lines and commands of the input, including those that have not been sent. */
+  readonly inputDigest?: string;
+  /** The namespace of the lines, if they all have the same. */
+  readonly namespace?: string | undefined;
+  /** Present if lines after the first `lines` may have been applied: the time when they were sent. */
+  readonly uncertainSince?: string | undefined;
 }
 
 export interface ImportCounts {
@@ -46,11 +61,19 @@ export const emptyImportCounts = (): ImportCounts => ({
   rejected: 0,
 });
 
-/**
- * Initial value of the hash over an import's input lines. `addLineToImportInputHash` extends the hash
- * with each line.
- */
-export const initialImportInputHash = '';
+/** The unsalted hashes of an input up to and including one line. See `ImportState`. */
+export interface InputHashes {
+  readonly digest: string;
+  readonly commandDigest: string;
+}
+
+export const initialInputHashes: InputHashes = { digest: '', commandDigest: '' };
+
+export const addLineToInputHashes = (hashes: InputHashes, line: ImportLine): InputHashes => ({
+  digest: addLineToImportInputHash(hashes.digest, line.text),
+  commandDigest: addLineToImportInputHash(hashes.commandDigest, JSON.stringify(line.command)),
+});
+
 export function addLineToImportInputHash(digest: string, text: string): string {
   return hash('sha256', `${digest}\n${text}`, 'base64url');
 }
@@ -58,6 +81,9 @@ export function addLineToImportInputHash(digest: string, text: string): string {
 /** Returns an input hash as a state file has it. The input may have secret values. */
 export const saltImportInputHash = (digest: string, salt: string | undefined): string =>
   salt === undefined ? digest : addLineToImportInputHash(digest, salt);
+
+export const inputDigestOf = (hashes: InputHashes, salt: string | undefined): string =>
+  saltImportInputHash(hashes.digest + hashes.commandDigest, salt);
 
 export async function loadImportState(file: string): Promise<ImportState | null> {
   const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
@@ -67,7 +93,9 @@ export async function loadImportState(file: string): Promise<ImportState | null>
   if (text === null) return null;
   const state = parse(text);
   if (state === null || !isValid(state))
-    throw new UsageError(`${file} is not a valid import state file: remove it`);
+    throw new UsageError(
+      `${file} is not a valid import state file, so metactl cannot tell which lines were imported; restore it, or pass --restart if none was`,
+    );
   return state;
 }
 
@@ -86,7 +114,7 @@ export async function saveImportState(file: string, state: ImportState): Promise
 
 function isValid({ version, salt, lines, digest, counts }: ImportState): boolean {
   const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
-  const isKnown = version === 1 || (version === 2 && typeof salt === 'string');
+  const isKnown = version === 1 || ([2, 3].includes(version) && typeof salt === 'string');
   if (!isKnown || !isCount(lines) || typeof digest !== 'string') return false;
   return (
     isObject(counts) && Object.keys(emptyImportCounts()).every((name) => isCount(counts[name]))

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { setFlagsFromString } from 'node:v8';
 import { subcommandWithClusterConnection } from '../action.js';
 import { PinnedValueReport } from '../declarative/pinned-values.js';
@@ -24,19 +24,21 @@ import { BypassReport } from './bypass-report.js';
 import { concurrencyMax, concurrencyMin } from './concurrency-window.js';
 import { readCsvMappingFile } from './csv-mapping.js';
 import type { CsvMapping, ImportLine } from './import-line.js';
+import { planImport, type ImportPlan } from './import-plan.js';
 import { ImportReport } from './import-report.js';
-import { countLines, guessImportFormat, openImportSource } from './import-source.js';
+import { guessImportFormat, openImportSource, prepareBytes } from './import-source.js';
 import {
+  inputDigestOf,
   loadImportState,
   saveImportState,
   type ImportCounts,
   type ImportState,
 } from './import-state.js';
-import { connectTarget, readerUntilDenied } from './import-target.js';
-import { ImportCommandsChanged, Importer } from './importer.js';
+import { connectTarget, readerUntilDenied, type ImportTarget } from './import-target.js';
+import { Importer } from './importer.js';
+import { surveyInput, type InputSurvey } from './input-survey.js';
 import { createNamespaceCheck, findNamespaceFault } from './line-namespace.js';
-import { LineSender } from './line-sender.js';
-import { RepeatedKeyReport } from './repeated-key-report.js';
+import { KnownInputError, LineSender } from './line-sender.js';
 import { SecretGuard } from './secret-guard.js';
 import { SecretLineDetector } from './secret-lines.js';
 
@@ -45,7 +47,7 @@ const patienceMsDefault = 60_000;
 const FLAGS = {
   namespace: stringFlag(
     '<name>',
-    'namespace for CSV rows and for lines that do not specify one',
+    'namespace of the rows and lines; a line that names another one is an error',
     'n',
   ),
   into: stringFlag('<namespace>', 'namespace for all lines, instead of the one that they specify'),
@@ -61,10 +63,11 @@ const FLAGS = {
   sheet: stringFlag('<name>', 'worksheet of an .xlsx workbook that has several'),
   set: keyValueFlag('CSV: fields that have the same value in every row'),
   csvMap: stringFlag('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
-  keepSecrets: booleanFlag('keep the stored values of the secret fields that a line omits'),
-  noBypass: booleanFlag(
-    'reject an exported record that breaks a condition or cannot reach its enum values (default: write it, with a warning)',
+  keepSecrets: booleanFlag('keep the secrets that a line omits, which is the default'),
+  bypass: booleanFlag(
+    'write an exported record even if it breaks a condition or cannot reach its enum values',
   ),
+  noBypass: booleanFlag('reject such a record, which is the default'),
   concurrency: integerFlag(
     '<n>',
     `maximum number of commands in flight (default: ${concurrencyMin} to ${concurrencyMax}, by the cluster's speed)`,
@@ -83,7 +86,7 @@ const FLAGS = {
   ),
   ...HISTORY_FLAGS,
   state: stringFlag('<file>', 'file that stores the progress (default: next to the input file)'),
-  restart: booleanFlag('ignore the saved progress and start at the first line'),
+  restart: booleanFlag('start at the first line, unless that could apply a declared command twice'),
   failFast: booleanFlag('stop at the first rejected line'),
   brief: booleanFlag(
     "ask for replies without events and records, which is faster; the server's interceptors then see neither",
@@ -100,6 +103,8 @@ export const importFile = subcommandWithClusterConnection(
   FLAGS,
   async (session, values, path = '') => {
     requireValidMeta(historyMetadataOf(values).meta);
+    if (values.bypass && values.noBypass)
+      throw new UsageError('pass either --bypass or --no-bypass, not both');
     // Only the lines in flight survive a minor garbage collection, and they end soon afterwards.
     // Helper threads and allocation in the old generation would cost more CPU time than they save.
     setFlagsFromString('--no-parallel-scavenge');
@@ -108,33 +113,34 @@ export const importFile = subcommandWithClusterConnection(
     const files = filesOf(path, values);
     const incarnation = await fetchIncarnation(session);
     const saved = await loadSavedState(files, values);
+    const { patience: timeoutMs = patienceMsDefault, brief: wantsBrief = false } = values;
+    const target = await connectTarget(session, { timeoutMs, wantsBrief });
+    const secrets = new SecretLineDetector(session.kinds, target);
+    const survey = await surveyInput(
+      input.open((text) => session.printer.note(text)),
+      { kinds: session.kinds, secrets, handledLines: saved?.lines ?? 0 },
+    );
+    const { label = '', restart = false } = values;
+    const plan = planImport(saved, { survey, label, incarnation, restart, now: Date.now() });
+    if (plan.note !== undefined) session.printer.note(plan.note);
     // The salt outlives a restart, so that lines with secret values are deduplicated like all others.
     const salt = saved?.salt ?? randomUUID();
-    const job = { session, values, input, files, incarnation, salt };
-    if (saved === null || values.restart || saved.lines === 0) return runImport(job, null);
-    let difference = findDifference(saved, values.label ?? '', incarnation);
-    if (difference === null) {
-      try {
-        return await runImport(job, saved);
-      } catch (error) {
-        if (!(error instanceof ImportCommandsChanged)) throw error;
-        if (path === '-') throw differentImport(files, 'another namespace or other columns');
-        difference = 'another namespace or other columns';
-      }
+    const job = { session, values, input, files, incarnation, salt, target, secrets, survey };
+    try {
+      await runImport(job, plan);
+    } catch (error) {
+      // With this run's state file, the next run would take the known lines for its own.
+      if (error instanceof KnownInputError && files.state !== null)
+        await (saved === null ? rm(files.state) : saveImportState(files.state, saved));
+      throw error;
     }
-    // A new import would overwrite the saved progress of the interrupted import.
-    if (saved.finished !== true) throw differentImport(files, difference);
-    session.printer.note(`the last import of this input had ${difference}, so all lines are sent`);
-    return runImport(job, null);
   },
 );
 
 interface ImportInput {
   readonly path: string;
-  /** The approximate number of lines, for the progress bar. */
-  readonly total: number;
-  /** Reads the input from its beginning. Standard input can be read only once. */
-  open(): AsyncIterable<ImportLine>;
+  /** Reads the input from its beginning. `note` receives remarks about its layout. */
+  open(note?: (text: string) => void): AsyncIterable<ImportLine>;
 }
 
 /** The files that an import writes. A dry run writes neither. */
@@ -150,6 +156,9 @@ interface ImportJob {
   readonly input: ImportInput;
   readonly files: ImportFiles;
   readonly salt: string;
+  readonly target: ImportTarget;
+  readonly secrets: SecretLineDetector;
+  readonly survey: InputSurvey;
 }
 
 /** `--restart` also replaces a state file that cannot be read. */
@@ -167,61 +176,52 @@ async function prepareInput(
   path: string,
 ): Promise<ImportInput> {
   const { into = null } = values;
-  const selected = session.namespaceOrNull;
-  const namespace = into ?? selected;
+  const namespace = into ?? session.namespaceOrNull;
   const hasCsvCommand = values.command !== undefined || values.csvMap !== undefined;
   const format = values.format ?? guessImportFormat(path, hasCsvCommand);
-  const mapping = format === 'csv' ? await mappingOf(session, values, namespace) : null;
+  const mapping = format === 'csv' ? await mappingOf(session, values) : null;
   const target = mapping?.namespace ?? into ?? values.namespace;
   const fault = target === undefined ? null : findNamespaceFault(target);
   if (fault !== null) throw new UsageError(fault);
   const kind =
     mapping && dataKindOf(await session.kinds.ofCommand(mapping.command), mapping.command);
-  if (path !== '-' && !existsSync(path)) throw new UsageError(`file ${path} does not exist`);
-  const header = format === 'csv' ? 1 : 0;
-  const total = ((await countLines(path)) ?? header) - header;
-  const warn = (text: string): void => session.printer.note(text);
   if (
     mapping === null &&
     (hasCsvCommand || values.column !== undefined || values.set !== undefined)
   ) {
-    warn(
-      'warning: the input is read as JSON, so --command, --column, --set and --csv-map are not used',
+    throw new UsageError(
+      '--command, --column, --set and --csv-map apply only to tables, but the input is read as JSON; remove them, or pass --format csv',
     );
   }
-  const open = (): AsyncIterable<ImportLine> =>
+  const openBytes = await prepareBytes(path);
+  const open: ImportInput['open'] = (note) =>
     openImportSource({
       path,
+      bytes: openBytes(),
       format,
       namespace,
       mapping,
       kind,
       sheet: values.sheet,
-      note: warn,
-      check: createNamespaceCheck({ selected, into, warn }),
+      note,
+      check: createNamespaceCheck({ required: values.namespace ?? null, into }),
     });
-  return { path, total, open };
+  return { path, open };
 }
 
-async function runImport(job: ImportJob, before: ImportState | null): Promise<void> {
-  const { session, values, input, files, incarnation, salt } = job;
-  const { patience = patienceMsDefault, label = '' } = values;
-  const { brief = false, dryRun = false, failFast = false, keepSecrets = false } = values;
+async function runImport(job: ImportJob, plan: ImportPlan): Promise<void> {
+  const { session, values, input, files, incarnation, salt, target, secrets, survey } = job;
+  const { resumeFrom: before, inputId } = plan;
+  const { label = '', dryRun = false, failFast = false } = values;
   // With --fail-fast, few lines should be in flight when one is rejected.
   const { concurrency = failFast ? concurrencyMin : undefined } = values;
-  const target = await connectTarget(session, {
-    timeoutMs: patience,
-    wantsBrief: brief,
-  });
   const progress = new ProgressBar(`import ${input.path}`, 'lines');
   const warn = (text: string): void => {
     progress.erase();
     session.printer.note(text);
   };
   const pinnedValues = new PinnedValueReport(warn);
-  const repeatedKeys = new RepeatedKeyReport(warn);
   const guard = new SecretGuard(target, session.kinds, {
-    keepSecrets,
     dryRun,
     readRecord: (address) => readStoredRecord(session, address),
     warn,
@@ -230,9 +230,12 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   const bypassReport = new BypassReport(readRecord, warn);
   const sender = new LineSender(guard, session.kinds, {
     label,
+    inputId,
+    isFirstRun: !plan.expectsDuplicates,
+    isCumulative: survey.cumulativeCommand !== undefined,
     salt,
     dryRun,
-    noBypass: values.noBypass,
+    bypass: values.bypass,
     bypassReport,
     readRecord,
     ...historyMetadataOf(values),
@@ -248,22 +251,23 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
       concurrency,
       failFast,
       readRecord: readerUntilDenied(session),
-      secrets: new SecretLineDetector(session.kinds, target),
+      secrets,
       salt,
     },
     {
       onRejected: (line, error) => report.addRejection(line, error),
       onSkipped: (line, record) => report.addSkipped(line, record),
-      onAccepted: (line, kind) => repeatedKeys.add(line, kind),
       onFailed: (line) => (failedLine = line),
-      onProgress: (settled, counts) =>
-        progress.update(settled, Math.max(input.total, settled), noteOf(counts)),
+      onProgress: (settled, counts) => progress.update(settled, survey.lineCount, noteOf(counts)),
       onState: async (state) => {
         if (files.state === null) return;
         await saveImportState(files.state, {
           ...state,
           label,
           ...(incarnation !== undefined && { incarnation }),
+          inputId,
+          inputDigest: inputDigestOf(survey.hashes, salt),
+          namespace: survey.namespace,
         });
       },
     },
@@ -280,7 +284,6 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   const after = await importer.run(input.open()).finally(() => {
     process.off('SIGINT', interrupt);
     pinnedValues.end();
-    repeatedKeys.end();
     guard.end();
     bypassReport.end();
     progress.end();
@@ -304,25 +307,6 @@ async function fetchIncarnation(session: MetactlSession): Promise<string | undef
   return typeof incarnation === 'string' ? incarnation : undefined;
 }
 
-/** Describes how the saved import is known to differ from this one, or returns null. */
-function findDifference(
-  saved: ImportState,
-  label: string,
-  incarnation: string | undefined,
-): string | null {
-  if ((saved.label ?? label) !== label) return 'another label';
-  if (incarnation !== undefined && (saved.incarnation ?? incarnation) !== incarnation) {
-    return 'another cluster as its target (or this one before a restore)';
-  }
-  return null;
-}
-
-const differentImport = ({ state }: ImportFiles, difference: string): UsageError =>
-  new UsageError(
-    `${state ?? ''} holds the progress of an import that had ${difference}; repeat that command ` +
-      'to resume it, or pass --restart to send all lines',
-  );
-
 function filesOf(path: string, values: Values): ImportFiles {
   if (values.dryRun === true) return { state: null, rejected: null };
   if (path === '-') return { state: values.state ?? null, rejected: 'import.rejected.ndjson' };
@@ -333,11 +317,7 @@ function filesOf(path: string, values: Values): ImportFiles {
 }
 
 /** Builds the CSV mapping from the `--csv-map` file and the flags, which take precedence. */
-async function mappingOf(
-  session: MetactlSession,
-  values: Values,
-  given: string | null,
-): Promise<CsvMapping> {
+async function mappingOf(session: MetactlSession, values: Values): Promise<CsvMapping> {
   const file = values.csvMap === undefined ? {} : readCsvMappingFile(values.csvMap);
   const columns = Object.fromEntries(
     (values.column ?? []).map((pair) => {
@@ -348,9 +328,9 @@ async function mappingOf(
     }),
   );
   const command = values.command ?? file.command;
-  const namespace = given ?? file.namespace;
+  const namespace = values.into ?? values.namespace ?? file.namespace ?? session.namespaceOrNull;
   if (command === undefined) throw new UsageError('a CSV import requires --command or --csv-map');
-  if (namespace === undefined)
+  if (namespace === null)
     throw new UsageError(
       'a CSV import requires a namespace: pass -n, or set it in the --csv-map file',
     );

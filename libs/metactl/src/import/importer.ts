@@ -8,15 +8,16 @@ import { StreamOrder } from '../planner/stream-order.js';
 import { canTrade, isTrade, type RecordReader } from '../planner/trades.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import {
-  addLineToImportInputHash,
-  initialImportInputHash,
+  addLineToInputHashes,
+  initialInputHashes,
   emptyImportCounts,
   saltImportInputHash,
 } from './import-state.js';
 import { ConcurrencyWindow } from './concurrency-window.js';
-import type { ImportCounts, ImportState } from './import-state.js';
+import type { ImportCounts, ImportState, InputHashes } from './import-state.js';
 import type { ImportLine } from './import-line.js';
 import type { LineSender } from './line-sender.js';
+import { RepeatedKeyDetector } from './repeated-key-detector.js';
 import { isPlainKind, type SecretLineDetector } from './secret-lines.js';
 
 interface ImportOptions {
@@ -40,19 +41,11 @@ interface ImportEvents {
   onRejected(line: ImportLine, error: LineRejection): void;
   /** Called with a line that is not sent, because the record that it names was being deleted. */
   onSkipped(line: ImportLine, record: string): void;
-  /** Called, in the order of the input, with each line of a known kind before it is sent. */
-  onAccepted?(line: ImportLine, kind: KindDeclaration): void;
   /** Called with the line whose error stops the import. */
   onFailed(line: ImportLine): void;
   onProgress(settled: number, counts: ImportCounts): void;
   /** Called and awaited periodically, so that the caller can save the progress of the import. */
   onState(state: ImportState): Promise<void>;
-}
-
-/** The unsalted hashes of the input up to and including one line. See `ImportState`. */
-interface InputHashes {
-  readonly digest: string;
-  readonly commandDigest: string;
 }
 
 interface Pending extends InputHashes {
@@ -71,12 +64,6 @@ interface SentLine {
   readonly paths: Paths;
   startedAt: number;
 }
-
-/**
- * Thrown before anything is sent if the lines of the saved progress are unchanged but now give other
- * commands, for example because the namespace or the CSV columns differ.
- */
-export class ImportCommandsChanged extends Error {}
 
 const saveIntervalMs = 1_000;
 /** Maximum number of lines whose records are read before the lines are sent. */
@@ -119,6 +106,9 @@ export class Importer {
   private failure: Error | null = null;
   private savedAt = performance.now();
   private isStopped = false;
+  /** The highest number of a line that has been sent. */
+  private lastSentLine = 0;
+  private readonly repeatedKeys = new RepeatedKeyDetector();
 
   constructor(
     private readonly sender: LineSender,
@@ -132,8 +122,7 @@ export class Importer {
     this.head = this.tail = {
       number: resumeFrom?.lines ?? 0,
       // A resumed import learns its hashes when it has read the lines that it skips.
-      digest: initialImportInputHash,
-      commandDigest: initialImportInputHash,
+      ...initialInputHashes,
       outcome: null,
       next: null,
     };
@@ -148,46 +137,44 @@ export class Importer {
 
   /**
    * Runs the import and returns its final state, or throws the error that stopped it. In both
-   * cases, `onState` is first called with any new progress.
+   * cases, `onState` is first called with any new progress. The caller has checked that the lines of
+   * the saved progress are unchanged.
    */
   async run(lines: AsyncIterable<ImportLine>): Promise<ImportState> {
     const start = this.head;
-    let hashes = { digest: initialImportInputHash, commandDigest: initialImportInputHash };
-    let isSkipping = start.number > 0;
+    let hashes = initialInputHashes;
     let isFinished = false;
-    // Save the progress before sending any line. This proves that the progress file is writable,
-    // and replaces the progress of an earlier import.
-    if (!isSkipping) await this.events.onState(this.state(false));
     try {
       for await (const line of lines) {
-        hashes = {
-          digest: addLineToImportInputHash(hashes.digest, line.text),
-          commandDigest: addLineToImportInputHash(
-            hashes.commandDigest,
-            JSON.stringify(line.command),
-          ),
-        };
+        hashes = addLineToInputHashes(hashes, line);
         if (line.command === null && line.fault === null) this.emptyRows += 1;
-        if (!isSkipping) await this.take(line, hashes);
-        else if (line.number >= start.number) {
-          this.checkSkippedLines(hashes);
+        if (line.number <= start.number) {
           Object.assign(start, hashes);
-          isSkipping = false;
-          // The salt must be saved before it is part of a command id.
-          if (this.resumeFrom?.salt === undefined)
-            await this.events.onState(this.state(this.resumeFrom?.finished === true));
+          await this.skip(line);
+        } else {
+          // The state file must be writable, and must hold the parts of the command ids, before a line is sent.
+          if (this.tail === start) await this.events.onState(this.state('running'));
+          await this.take(line, hashes);
         }
         if (this.mustStop()) break;
       }
-      if (isSkipping && !this.isStopped) throw linesChanged(start.number);
       await this.drain();
       isFinished = !this.mustStop();
     } finally {
       await this.drain();
-      if (isFinished || this.tail !== start) await this.events.onState(this.state(isFinished));
+      if (isFinished || this.tail !== start)
+        await this.events.onState(this.state(isFinished ? 'finished' : 'stopped'));
     }
     if (this.failure !== null) throw this.failure;
-    return this.state(isFinished);
+    return this.state(isFinished ? 'finished' : 'stopped');
+  }
+
+  /** Remembers the key of a line that an earlier run has handled, because a later line may repeat it. */
+  private async skip(line: ImportLine): Promise<void> {
+    const { command, fault } = line;
+    if (command === null || fault !== null) return;
+    const layout = this.layouts.cached(command) ?? (await this.layouts.load(command));
+    if (layout !== null) this.repeatedKeys.check(line, layout.kind);
   }
 
   private async drain(): Promise<void> {
@@ -220,8 +207,9 @@ export class Importer {
       next: null,
     };
     this.tail = this.tail.next = pending;
-    const { command, code = 'INVALID_LINE', fault } = given;
-    if (command === null) {
+    const { command, fault } = given;
+    const code = 'INVALID_LINE';
+    if (command === null || fault !== null) {
       if (fault === null) this.settle(pending, 'unsent');
       else this.reject(await this.markIfSecret(given), pending, { code, message: fault });
       return;
@@ -234,7 +222,8 @@ export class Importer {
       this.settle(pending, 'unsent');
       return;
     }
-    if (kind !== undefined) this.events.onAccepted?.(line, kind);
+    const repetition = kind === undefined ? null : this.repeatedKeys.check(line, kind);
+    if (repetition !== null) return this.reject(line, pending, { code, message: repetition });
     if (kind !== undefined && !this.recentKinds.has(kind)) await this.admitKind(kind);
     const paths = pathsOf(command, layout);
     const sent = { line, pending, content: command, path: paths[0], paths, startedAt: 0 };
@@ -244,7 +233,7 @@ export class Importer {
     const now = sent.startedAt || performance.now();
     if (now - this.savedAt > saveIntervalMs) {
       this.savedAt = now;
-      await this.events.onState(this.state(false));
+      await this.events.onState(this.state('running'));
     }
   }
 
@@ -293,6 +282,7 @@ export class Importer {
     if (this.inFlight >= this.window.size || !this.admits(sent.paths)) return false;
     for (const path of sent.paths) this.order.begin(path);
     this.inFlight += 1;
+    this.lastSentLine = Math.max(this.lastSentLine, sent.line.number);
     sent.startedAt = performance.now();
     void this.send(sent, 'first');
     return true;
@@ -387,29 +377,27 @@ export class Importer {
     this.events.onProgress(this.settled, this.counts);
   }
 
-  private checkSkippedLines({ digest, commandDigest }: InputHashes): void {
-    const { salt, ...saved } = this.resumeFrom as ImportState;
-    if (saltImportInputHash(digest, salt) !== saved.digest) throw linesChanged(saved.lines);
-    if (this.knowsCommands() && saltImportInputHash(commandDigest, salt) !== saved.commandDigest) {
-      throw new ImportCommandsChanged();
-    }
-  }
-
   /** False if an earlier release began the import, because its commands were not recorded. */
   private knowsCommands(): boolean {
     return this.resumeFrom === null || this.resumeFrom.commandDigest !== undefined;
   }
 
-  private state(finished: boolean): ImportState {
+  private state(phase: 'running' | 'stopped' | 'finished'): ImportState {
     const { number: lines, digest, commandDigest } = this.head;
     const { salt } = this.options;
+    const finished = phase === 'finished';
+    const isUncertain = phase === 'running' || this.lastSentLine > lines;
+    // This run may not have reached all the lines that the earlier run had in flight.
+    const uncertainSince =
+      this.resumeFrom?.uncertainSince ?? (isUncertain ? new Date().toISOString() : undefined);
     return {
-      version: 2,
+      version: 3,
       salt,
       lines,
       digest: saltImportInputHash(digest, salt),
       counts: { ...this.savedCounts },
       finished,
+      ...(!finished && { uncertainSince }),
       ...(this.knowsCommands() && { commandDigest: saltImportInputHash(commandDigest, salt) }),
     };
   }
@@ -423,10 +411,3 @@ const mayDependOnOtherLine = (error: unknown): boolean =>
 const recreatesDeletedRecord = (kind: KindDeclaration, content: LineContent): boolean =>
   isBeingDeleted(kind, content.data) &&
   (!('command' in content) || kind.commands[content.command] === 'put');
-
-function linesChanged(line: number): UsageError {
-  return new UsageError(
-    `the first ${line} lines of the input have changed since they were imported; ` +
-      'pass --restart to send all lines again (commands that were already applied are deduplicated)',
-  );
-}

@@ -36,15 +36,17 @@ describe('the values of a JSON file', () => {
     await expect(read(text)).rejects.toThrow(message);
   });
 
-  it.each(['%s\n{"b":1}', '[%s,{"b":1}]'])(
-    'continue after an oversized one in %j',
-    async (form) => {
-      const [large, next] = await read(form.replace('%s', `{"a":"${'x'.repeat(entryCharsMax)}"}`));
-      expect(large?.isTooLarge).toBe(true);
-      expect(large?.text.length).toBeLessThan(300);
-      expect(next).toMatchObject({ text: '{"b":1}', isTooLarge: false });
-    },
-  );
+  it.each(['{}\n{"a":"', '[{},\n{"a":"'])('end at the limit after %j', async (start) => {
+    let length = 0;
+    async function* endless() {
+      for (yield start; ; length += 65_536) yield 'x'.repeat(65_536);
+    }
+    const readAll = async () => {
+      for await (const entries of readJsonValues(endless())) Array.from(entries);
+    };
+    await expect(readAll()).rejects.toThrow(/^line 2 is longer than the limit/);
+    expect(length).toBeLessThanOrEqual(entryCharsMax);
+  });
 
   it('are the same in every layout and for every chunk size', async () => {
     const object = fc.record({ data: fc.jsonValue({ maxDepth: 3 }) });

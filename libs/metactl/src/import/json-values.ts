@@ -3,12 +3,10 @@
  * text, from which its command id is derived, and a file of any size is read in bounded memory.
  */
 import { UsageError } from '@metad/terminal/errors.js';
-import { EntryBuffer, joinHead, peek, readLines, type TextEntry } from './text-lines.js';
+import { peekText, readLines, requireEntryFits, type TextEntry } from './text-lines.js';
 
 /** The beginning of an array of objects, or of an object that is indented over several lines. */
 const DOCUMENT_START = /^\s*(\[\s*(\{|\]\s*$)|\{[ \t]*[\r\n]\s*")/;
-
-export const isJsonDocument = (head: string): boolean => DOCUMENT_START.test(head);
 
 /**
  * Yields the values of a file with one value per line, of a JSON array, or of a sequence of
@@ -18,11 +16,8 @@ export const isJsonDocument = (head: string): boolean => DOCUMENT_START.test(hea
 export async function* readJsonValues(
   chunks: AsyncIterable<string>,
 ): AsyncGenerator<Iterable<TextEntry>> {
-  const { head, all } = await peek(
-    joinHead(chunks, (text) => /[^\s[\]{]/.test(text)),
-    1,
-  );
-  if (isJsonDocument(head.join(''))) {
+  const { head, all } = await peekText(chunks);
+  if (DOCUMENT_START.test(head)) {
     const splitter = new DocumentSplitter();
     for await (const chunk of all) yield splitter.write(chunk);
     splitter.end();
@@ -32,10 +27,10 @@ export async function* readJsonValues(
     yield lines.map(trimLine).filter(({ text }) => text.trim() !== '');
 }
 
-function trimLine({ line, text, isTooLarge }: TextEntry): TextEntry {
+function trimLine({ line, text }: TextEntry): TextEntry {
   // Files that were concatenated have a byte order mark at the start of each part.
   const start = text.startsWith('\uFEFF') ? 1 : 0;
-  return { line, text: text.slice(start, text.endsWith('\r') ? -1 : undefined), isTooLarge };
+  return { line, text: text.slice(start, text.endsWith('\r') ? -1 : undefined) };
 }
 
 /**
@@ -43,7 +38,8 @@ function trimLine({ line, text, isTooLarge }: TextEntry): TextEntry {
  * error in the structure ends the file, because the start of the next value is then unknown.
  */
 class DocumentSplitter {
-  private readonly buffer = new EntryBuffer();
+  /** The part of the current value that was in earlier chunks. */
+  private beginning = '';
   private line = 1;
   /** Line on which the current value begins, or null between values. */
   private valueLine: number | null = null;
@@ -62,17 +58,19 @@ class DocumentSplitter {
         start = at;
       }
       if (this.valueLine !== null && this.endsValue(char)) {
-        this.buffer.append(chunk.slice(start, at + 1));
-        const entry = this.buffer.take(this.valueLine);
+        const line = this.valueLine;
+        const text = requireEntryFits(this.beginning + chunk.slice(start, at + 1), line);
+        this.beginning = '';
         this.valueLine = null;
-        const isScalar = !/^["[{]/.test(entry.text) && !entry.isTooLarge;
+        const isScalar = !/^["[{]/.test(text);
         // The end of a number or literal is known only from the character that follows it.
         if (isScalar) this.skipBetweenValues(char);
-        yield isScalar ? { ...entry, text: entry.text.slice(0, -1) } : entry;
+        yield { line, text: isScalar ? text.slice(0, -1) : text };
       }
       if (char === '\n') this.line += 1;
     }
-    if (this.valueLine !== null) this.buffer.append(chunk.slice(start));
+    if (this.valueLine !== null)
+      this.beginning = requireEntryFits(this.beginning + chunk.slice(start), this.valueLine);
   }
 
   end(): void {

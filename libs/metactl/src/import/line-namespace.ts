@@ -1,21 +1,21 @@
 import { ALL_NAMESPACES, NAME_PATTERN } from '@metad/contract';
+import { CliRejectedError } from '@metad/terminal/errors.js';
 import type { ImportLine } from './import-line.js';
 
 interface NamespaceOptions {
-  /** The namespace of `-n`, `METAD_NAMESPACE` or the context. */
-  readonly selected: string | null;
+  /** The namespace of `-n`, which no line may contradict. */
+  readonly required: string | null;
   /** The namespace of `--into`, which replaces the namespace of every line. */
   readonly into: string | null;
-  readonly warn: (text: string) => void;
 }
 
 /**
  * Returns a function that must receive the lines of one input in order. The function decides the
  * namespace of each line, and marks a line as invalid if its namespace or command cannot be part of
- * a NATS subject. It warns at the first line that overrides the selected namespace.
+ * a NATS subject. It throws at a line that contradicts `-n`.
  */
 export function createNamespaceCheck(options: NamespaceOptions): (line: ImportLine) => ImportLine {
-  const { selected, into, warn } = options;
+  const { required, into } = options;
   let source: string | null = null;
   return (line) => {
     const { command } = line;
@@ -28,14 +28,11 @@ export function createNamespaceCheck(options: NamespaceOptions): (line: ImportLi
         : findNameFault('kind', command.kind));
     if (fault !== null) return { ...line, command: null, fault };
     if (into === null) {
-      if (source === null && selected !== null && namespace !== selected) {
-        source = namespace;
-        warn(
-          `warning: the input names the namespace ${namespace}, so -n ${selected} is not used for ` +
-            `those lines; pass --into ${selected} to import them there`,
-        );
-      }
-      return line;
+      if (required === null || namespace === required) return line;
+      throw new CliRejectedError(
+        `line ${line.fileLine ?? line.number} is for the namespace ${namespace}, but --namespace is ${required}; nothing was imported\n` +
+          `Hint: pass --into ${required} to copy the lines there, or omit --namespace to import each line into its own namespace`,
+      );
     }
     if (namespace === into || namespace === (source ??= namespace)) {
       return { ...line, command: { ...command, namespace: into } };

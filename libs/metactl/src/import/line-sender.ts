@@ -1,12 +1,15 @@
+import { randomUUID } from 'node:crypto';
 import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import {
   findDeclaredCommand,
+  isBeingDeleted,
   isOptionalField,
   recordKeyOf,
   type KindDeclaration,
 } from '@metad/kinds';
 import { withOmittedCommandsOnly } from '@metad/kinds/rules';
+import { UsageError } from '@metad/terminal/errors.js';
 import { rejectingTargetOf, type TargetReader } from '../planner/conditions.js';
 import {
   convertedData,
@@ -35,11 +38,17 @@ interface LineSenderOptions {
    * id, so importing the same file with a different label applies its lines again.
    */
   readonly label: string;
+  /** See `ImportState`. */
+  readonly inputId?: string | undefined;
+  /** True if the cluster can know the id of a line only from an import of which metactl has no record. */
+  readonly isFirstRun?: boolean;
+  /** True if a line may have a further effect each time it is sent. */
+  readonly isCumulative?: boolean;
   /** Hashed into the command ids of the lines that may hold a secret. */
   readonly salt: string;
   readonly dryRun: boolean;
-  /** True to send only ordinary commands, so that the server rejects a record that breaks a rule. */
-  readonly noBypass?: boolean | undefined;
+  /** True to write a record with `SetRecord` if a condition or its enum values prevent ordinary commands. */
+  readonly bypass?: boolean | undefined;
   readonly bypassReport?: BypassReport;
   /** Reads the record that a `SetRecord` is about to replace. */
   readonly readRecord?: TargetReader;
@@ -66,6 +75,9 @@ interface RecordSteps extends Record<'creation' | 'writes' | 'claims', readonly 
   readonly overwrite: Overwrite;
 }
 
+/** The cluster has received this input before, and the user must say whether its lines are new. */
+export class KnownInputError extends UsageError {}
+
 /**
  * Sends the commands of one line. Each command id is derived from the line, so a line that is sent
  * twice (after a crash, or by a repeated import) takes effect once.
@@ -91,15 +103,16 @@ export class LineSender {
    * identifies the line's record. The cluster remembers rejections, so the second attempt has its own
    * command ids. A probe is a dry run of the second attempt.
    */
-  send(
+  async send(
     line: ImportLine,
     content: ImportCommand | ImportRecord,
     path: readonly string[],
     attempt: 'first' | 'second' | 'probe',
   ): Promise<Outcome> {
-    // Earlier releases derive ids from the same string. Changing it would apply lines twice when
-    // an import that they began is resumed.
-    const unsalted = `${this.options.label}\n${line.number}\n${line.text}`;
+    // Changing this string would apply lines twice when an import of an earlier release is resumed.
+    const { label, inputId } = this.options;
+    const scope = inputId === undefined ? label : `${inputId}\0${label}`;
+    const unsalted = `${scope}\n${line.number}\n${line.text}`;
     const seed = line.mayHoldSecret ? `${this.options.salt}\0${unsalted}` : unsalted;
     const origin = {
       seed: attempt === 'first' ? seed : `${seed}\0again`,
@@ -108,7 +121,42 @@ export class LineSender {
       dryRun: this.options.dryRun || attempt === 'probe',
       isProbe: attempt === 'probe',
     };
-    if (!('command' in content)) return this.sendRecord(origin, content);
+    const outcome = await this.sendLine(origin, line, content);
+    if (outcome === 'duplicate' && this.options.isFirstRun === true && !origin.dryRun)
+      await this.requireNoEffect(origin, line, content);
+    return outcome;
+  }
+
+  /**
+   * An input with the same content may repeat the earlier import, or may ask for the same changes once
+   * more. The difference does not matter for a line that would change nothing.
+   */
+  private async requireNoEffect(
+    origin: CommandOrigin,
+    line: ImportLine,
+    content: ImportCommand | ImportRecord,
+  ): Promise<void> {
+    const probe = { ...origin, seed: randomUUID(), dryRun: true, isProbe: true };
+    const outcome = await this.sendLine(probe, line, content).catch(() => null);
+    if (outcome === 'noop') return;
+    throw new KnownInputError(
+      'the cluster has received the same lines in an earlier import, and metactl cannot tell whether this one repeats it\n' +
+        'Hint: pass --restart to send only the lines that the cluster has not received, or a new --label if all lines are new commands',
+    );
+  }
+
+  private sendLine(
+    origin: CommandOrigin,
+    line: ImportLine,
+    content: ImportCommand | ImportRecord,
+  ): Promise<Outcome> {
+    if (!('command' in content)) {
+      return this.sendRecord(origin, content).catch((error: unknown) => {
+        if (this.options.bypass !== true || !isMissingRecordError(error)) throw error;
+        // The cluster remembers the rejection from a run without the flag, which could not write the missing record.
+        return this.sendRecord({ ...origin, seed: `${origin.seed}\0bypass` }, content);
+      });
+    }
     if (line.isRow === true) return this.sendRow(origin, content);
     return this.sendCommand(origin, content).then(({ outcome }) => outcome);
   }
@@ -141,6 +189,10 @@ export class LineSender {
     given: ImportCommand['data'],
   ): Promise<Outcome> {
     const { outcome, version, record } = await this.sendCommand(origin, write);
+    if (record && kind.commands[write.command] === 'put' && isBeingDeleted(kind, record.data)) {
+      const message = 'the record is being deleted; import the line again when it is gone';
+      throw new MetadError('RULE_VIOLATED', message);
+    }
     if (outcome === 'noop' || recomputedFieldsOf(kind, given, record?.data).length === 0)
       return outcome;
     if (origin.dryRun) {
@@ -204,14 +256,17 @@ export class LineSender {
     const omitted = Object.entries(kind.fields).filter(
       ([name, { commandsOnly }]) => commandsOnly === true && data[name] === undefined,
     );
-    const { noBypass = false, readRecord } = this.options;
+    const { bypass: mayBypass = false, readRecord } = this.options;
     try {
       // A line that omits a required field can only update a record, which needs no `SetRecord`.
       const canCreate = omitted.every(([, field]) => isOptionalField(field));
-      const creation = transitions ?? (noBypass || !canCreate ? [] : [setRecordOf(overwrite, 0)]);
+      const creation = transitions ?? (mayBypass && canCreate ? [setRecordOf(overwrite, 0)] : []);
       return await this.sendSteps(origin, record, { creation, writes, claims, overwrite });
     } catch (error) {
-      if (noBypass || rejectingTargetOf(error) === undefined) throw error;
+      const isCondition = rejectingTargetOf(error) !== undefined;
+      if (!mayBypass && (isCondition || (transitions === null && isInitialValueError(error))))
+        throw withBypassHint(error as MetadError);
+      if (!isCondition) throw error;
       // The record may be older than the state of its target. The server checks the conditions last, so
       // the other rules allow this write at the version that it has seen.
       const rejection = error as MetadError;
@@ -296,6 +351,12 @@ export class LineSender {
         return await this.sendRequest(seed, content, isOverwrite, dryRun);
       } catch (error) {
         if (!hasCode(error, 'COMMAND_ID_REUSED')) throw error;
+        if (this.options.isFirstRun === true && this.options.isCumulative === true) {
+          throw new KnownInputError(
+            'the cluster has received the same lines with another command or other columns, so they could be applied twice\n' +
+              'Hint: pass a new --label only if all lines are new commands',
+          );
+        }
         this.rewritten.add(path.join('\0'));
       }
     }
@@ -341,6 +402,22 @@ const hasCode = (error: unknown, code: MetadError['code']): boolean =>
 
 const isComputedFieldError = (error: unknown): boolean =>
   error instanceof MetadError && error.details['rule'] === 'computed-field';
+
+const isMissingRecordError = (error: unknown): boolean =>
+  error instanceof MetadError &&
+  ['parent-exists', 'reference-exists'].includes(error.details['rule'] as string);
+
+const isInitialValueError = (error: unknown): boolean =>
+  error instanceof MetadError &&
+  error.details['rule'] === 'moves' &&
+  error.message.includes(' begins as ');
+
+const withBypassHint = ({ code, message, details }: MetadError): MetadError =>
+  new MetadError(
+    code,
+    `${message}; to copy the record as it is, pass --bypass and --restart`,
+    details,
+  );
 
 const overwriteNotPermitted = ({ rejection }: Overwrite): MetadError =>
   new MetadError(

@@ -1,10 +1,20 @@
 import { MetadError, type CommandReply, type RecordBody } from '@metad/contract';
-import { secretFieldNames } from '@metad/kinds';
+import { isSealedText, secretFieldNames } from '@metad/kinds';
+import { secretsRemovedIn, type DryRunReply } from '@metad/kinds/rules';
 import { FILE_WARNINGS_MAX } from '@metad/settings/files/file-warning.js';
 import type { RecordData } from '../declarative/record-document.js';
-import { describeRemovedSecrets, withStoredSecrets } from '../declarative/secret-values.js';
+import {
+  describeRemovedSecrets,
+  formatRemovedSecrets,
+  withStoredSecrets,
+} from '../declarative/secret-values.js';
 import { formatRecordName, type RecordAddress } from '../declarative/stored-record.js';
-import { keepOmittedSecrets, SecretRemovalReporter } from '../sending/secret-removals.js';
+import { stepsOf } from '../sending/command-steps.js';
+import {
+  hasUnknownPut,
+  keepOmittedSecrets,
+  SecretRemovalReporter,
+} from '../sending/secret-removals.js';
 import {
   isPermissionDeniedError,
   type KindDeclarationResolver,
@@ -12,13 +22,12 @@ import {
 import type { ImportRequest, ImportTarget } from './import-target.js';
 
 interface SecretGuardOptions {
-  readonly keepSecrets: boolean;
   readonly dryRun: boolean;
   readonly readRecord: (address: RecordAddress) => Promise<RecordBody | null>;
   readonly warn: (text: string) => void;
 }
 
-/** A target that keeps the secrets that a line omits, or else warns of their removal. */
+/** A target that keeps the secrets that a line omits, and warns of those that a line removes with null. */
 export class SecretGuard implements ImportTarget {
   private removals = 0;
   private readonly reporter: SecretRemovalReporter;
@@ -32,7 +41,7 @@ export class SecretGuard implements ImportTarget {
   }
 
   async command(namespace: string, command: string, given: ImportRequest): Promise<CommandReply> {
-    const request = this.options.keepSecrets ? await this.keepSecrets(command, given) : given;
+    const request = await this.keepSecrets(namespace, command, given);
     const send = (sent: ImportRequest): Promise<CommandReply> =>
       this.target.command(namespace, command, sent);
     // An import probes a deferred line before it sends the line again.
@@ -42,26 +51,22 @@ export class SecretGuard implements ImportTarget {
 
   /** `record.set` can neither keep nor list the secrets that it omits, so this method reads them first. */
   async setRecord(namespace: string, request: ImportRequest): Promise<CommandReply> {
-    const { keepSecrets, dryRun, readRecord } = this.options;
+    const { dryRun, readRecord } = this.options;
     const { kind: name, id, data } = request.data as { kind: string; id: string; data: RecordData };
     const send = (written: RecordData): Promise<CommandReply> =>
       this.target.setRecord(namespace, { ...request, data: { ...request.data, data: written } });
     const kind = 'absent' in (request.expect ?? {}) ? null : await this.kinds.find(name);
-    if (kind === null || secretFieldNames(kind).every((field) => field in data)) return send(data);
+    if (kind === null || secretFieldNames(kind).every((field) => (data[field] ?? null) !== null))
+      return send(data);
     const address = { kind, namespace, id };
     const stored = await readRecord(address).catch((error: unknown) => {
       if (!isPermissionDeniedError(error)) throw error;
-      if (!keepSecrets) return 'denied' as const;
-      const message = `--keep-secrets needs permission to read ${formatRecordName(address)}`;
+      const message = `keeping the secrets that the line omits needs permission to read ${formatRecordName(address)}`;
       throw new MetadError('RULE_VIOLATED', message);
     });
-    if (keepSecrets && stored !== 'denied')
-      return send(withStoredSecrets(kind, data, stored?.data ?? null));
-    const reply = await send(data);
-    const removal =
-      stored === 'denied'
-        ? `could not check whether it removes a secret of ${formatRecordName(address)}`
-        : stored && describeRemovedSecrets(stored, data);
+    const written = withStoredSecrets(kind, data, stored?.data ?? null);
+    const reply = await send(written);
+    const removal = stored && describeRemovedSecrets(stored, written);
     const isProbe = request.dryRun === true && !dryRun;
     if (removal !== null && !isProbe && (reply.outcome === 'applied' || reply.resent === true))
       this.report(removal);
@@ -73,16 +78,47 @@ export class SecretGuard implements ImportTarget {
       this.options.warn(`warning: the import removes secrets in ${this.removals} writes in all`);
   }
 
-  private async keepSecrets(command: string, request: ImportRequest): Promise<ImportRequest> {
+  private async keepSecrets(
+    namespace: string,
+    command: string,
+    request: ImportRequest,
+  ): Promise<ImportRequest> {
     const write = { command, data: request.data };
     const { data, knownFields } = await keepOmittedSecrets(this.kinds, write);
-    return { ...request, data, ...(knownFields && { knownFields }) };
+    const kept = { ...request, data, ...(knownFields && { knownFields }) };
+    const isUnknown = await hasUnknownPut(this.kinds, write);
+    return isUnknown ? this.keepSecretsByDryRun(namespace, command, kept) : kept;
+  }
+
+  /** A user who may not read declarations learns from a dry run which secrets a put would remove. */
+  private async keepSecretsByDryRun(
+    namespace: string,
+    command: string,
+    request: ImportRequest,
+  ): Promise<ImportRequest> {
+    const dryRun = { ...request, dryRun: true, brief: false };
+    const reply: DryRunReply = await this.target.command(namespace, command, dryRun);
+    const steps = stepsOf({ command, data: request.data });
+    const isRemovedByNull = (field: string): boolean =>
+      (steps ?? [request]).some(({ data }) => data[field] === null);
+    const lost = secretsRemovedIn(reply)?.find(({ fields }) => !fields.every(isRemovedByNull));
+    if (lost === undefined) return request;
+    if (steps !== null) {
+      const message = `the line ${formatRemovedSecrets(lost)}; keeping an omitted secret in a step needs the admin operation kind.show, so use a patch instead`;
+      throw new MetadError('RULE_VIOLATED', message);
+    }
+    const { before } =
+      reply.changes?.find(({ before }) => before?.kind === lost.kind && before.id === lost.id) ??
+      {};
+    const plain = Object.entries(before?.data ?? {}).filter(([, value]) => !isSealedText(value));
+    return {
+      ...request,
+      knownFields: Object.keys({ ...Object.fromEntries(plain), ...request.data }),
+    };
   }
 
   private report(removal: string): void {
-    const { keepSecrets, warn } = this.options;
-    const hint = keepSecrets ? '' : '; --keep-secrets keeps the secrets that a line omits';
     this.removals += 1;
-    if (this.removals <= FILE_WARNINGS_MAX) warn(`warning: the import ${removal}${hint}`);
+    if (this.removals <= FILE_WARNINGS_MAX) this.options.warn(`warning: the import ${removal}`);
   }
 }

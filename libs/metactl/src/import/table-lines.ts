@@ -39,32 +39,30 @@ export async function* tableLines(
   matcher: ColumnMatcher,
   mapping: CsvMapping,
   kind: KindDeclaration | null,
-  note: (text: string) => void,
 ): AsyncGenerator<ImportLine> {
   const converter = new RowConverter(table, matcher, mapping, kind);
   // Rows without data are numbered too, as in earlier releases, because command ids depend on it.
   let number = 0;
-  let last: TableRow | undefined;
   for await (const row of table.rows) {
     number += 1;
     const line = { number, fileLine: row.line, text: row.text, command: null, fault: null };
-    if (row.fault !== undefined) {
-      yield { ...line, fault: row.fault, ...(row.isTooLarge === true && { code: 'TOO_LARGE' }) };
-    } else if (isBlank(row.cells) || repeatsHeader(row, table.header)) {
-      yield line;
-    } else {
-      last = row;
-      yield { ...line, isRow: true, ...converter.tryConvert(row) };
+    if (repeatsHeader(row, table.header)) yield line;
+    else if (row.fault !== undefined) yield { ...line, fault: row.fault };
+    else if (isBlank(row.cells)) yield line;
+    else {
+      const totals = converter.isRowOfTotals(row) && { fault: TOTALS_FAULT };
+      yield { ...line, isRow: true, ...converter.tryConvert(row), ...totals };
     }
   }
-  // A record may really have such a name, so the row is not dropped.
-  if (last !== undefined && /^\s*((grand )?totals?|sum):?\s*$/i.test(last.cells[0] ?? ''))
-    note(`warning: line ${last.line} looks like a row of totals, but is treated as a record`);
 }
 
+const TOTALS_LABEL = /^(?:(?:grand |sub-?)?totals?|sum):?$/i;
+const TOTALS_FAULT =
+  'the row looks like a row of totals; delete it, or send it with metactl cmd if it is a record';
+
 /** Concatenated files repeat their header, possibly after a byte order mark. */
-const repeatsHeader = ({ cells, text }: TableRow, header: TableRow): boolean =>
-  cells.length > 1 && text.replace(/^\uFEFF/, '') === header.text;
+const repeatsHeader = ({ text }: TableRow, header: TableRow): boolean =>
+  header.cells.length > 1 && text.replace(/^\uFEFF/, '') === header.text;
 
 class RowConverter {
   private readonly columns: readonly (readonly [field: string, index: number])[];
@@ -94,6 +92,16 @@ class RowConverter {
       if (error instanceof UsageError) return { fault: error.message };
       throw error;
     }
+  }
+
+  /** A word such as `sum` may be the value of a field, so it counts only as a key or with a capital. */
+  isRowOfTotals({ cells }: TableRow): boolean {
+    const at = cells.findIndex((cell) => cell.trim() !== '');
+    const label = cells[at]?.trim() ?? '';
+    if (!TOTALS_LABEL.test(label)) return false;
+    const isKey = ([field, index]: readonly [string, number]): boolean =>
+      index === at && (this.kind?.key.includes(field) ?? true);
+    return /^[A-Z]/.test(label) || this.columns.some(isKey);
   }
 
   private check({ cells, cellFaults }: TableRow): void {

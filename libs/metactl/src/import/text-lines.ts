@@ -1,12 +1,11 @@
 /** Splits the text of an import file into lines, with bounded memory. */
+import { UsageError } from '@metad/terminal/errors.js';
 
 /**
  * Maximum length of a line, a CSV row or a JSON value, in characters. It leaves room for the
  * largest command with escaped characters and indentation.
  */
 export const entryCharsMax = 4 * 1024 * 1024;
-/** Number of leading characters of an oversized entry that are kept to identify it. */
-const excerptChars = 200;
 /** Number of leading characters that determine the line ending and the layout of a file. */
 const headChars = 64 * 1024;
 
@@ -14,37 +13,15 @@ const headChars = 64 * 1024;
 export interface TextEntry {
   /** Line of the file on which the entry begins, starting at 1. */
   readonly line: number;
-  /** The text of the entry, or only its beginning if it is too large. */
   readonly text: string;
-  readonly isTooLarge: boolean;
 }
 
-export const tooLargeMessage = `the line is longer than the limit of ${entryCharsMax.toLocaleString('en-US')} characters`;
-
-/** Collects the pieces of one entry, and discards them once they exceed the limit. */
-export class EntryBuffer {
-  private text = '';
-  private length = 0;
-
-  get isEmpty(): boolean {
-    return this.length === 0;
-  }
-
-  append(piece: string): void {
-    const wasWithinLimit = this.length <= entryCharsMax;
-    this.length += piece.length;
-    if (wasWithinLimit) this.text += piece;
-  }
-
-  take(line: number): TextEntry {
-    const isTooLarge = this.length > entryCharsMax;
-    const text = isTooLarge
-      ? `${this.text.slice(0, excerptChars)}... (${this.length} characters)`
-      : this.text;
-    this.text = '';
-    this.length = 0;
-    return { line, text, isTooLarge };
-  }
+/** Returns the text that has been read of the entry that begins on `line`, unless it exceeds the limit. */
+export function requireEntryFits(text: string, line: number): string {
+  if (text.length <= entryCharsMax) return text;
+  throw new UsageError(
+    `line ${line} is longer than the limit of ${entryCharsMax.toLocaleString('en-US')} characters; shorten or remove it`,
+  );
 }
 
 /** Reads the first items of a stream, up to a total length, and returns them with the whole stream. */
@@ -71,26 +48,12 @@ export async function peek<T extends { readonly length: number }>(
   return { head, all: all() };
 }
 
-/**
- * Holds chunks back until `isEnough` accepts the text so far, then yields that text as one chunk,
- * followed by the rest. It waits no longer than needed, because stdin may be a slow pipe.
- */
-export async function* joinHead(
+/** Returns the beginning of a text, together with the whole text. */
+export async function peekText(
   chunks: AsyncIterable<string>,
-  isEnough: (head: string) => boolean,
-): AsyncGenerator<string> {
-  let head: string | null = '';
-  for await (const chunk of chunks) {
-    if (head === null) {
-      yield chunk;
-      continue;
-    }
-    head += chunk;
-    if (head.length < headChars && !isEnough(head)) continue;
-    yield head;
-    head = null;
-  }
-  if (head !== null) yield head;
+): Promise<{ head: string; all: AsyncIterable<string> }> {
+  const { head, all } = await peek(chunks, headChars);
+  return { head: head.join(''), all };
 }
 
 /**
@@ -99,21 +62,18 @@ export async function* joinHead(
  * feed.
  */
 export async function* readLines(chunks: AsyncIterable<string>): AsyncGenerator<TextEntry[], void> {
-  const buffer = new EntryBuffer();
-  let ending: string | undefined;
+  const { head, all } = await peekText(chunks);
+  const ending = !head.includes('\n') && /\r./s.test(head) ? '\r' : '\n';
   let line = 1;
-  for await (const chunk of joinHead(chunks, (head) => head.includes('\n'))) {
-    ending ??= !chunk.includes('\n') && /\r./s.test(chunk) ? '\r' : '\n';
-    const lines: TextEntry[] = [];
-    let start = 0;
-    for (let end = chunk.indexOf(ending); end !== -1; end = chunk.indexOf(ending, start)) {
-      buffer.append(chunk.slice(start, end));
-      lines.push(buffer.take(line));
-      line += 1;
-      start = end + 1;
-    }
-    buffer.append(chunk.slice(start));
-    if (lines.length > 0) yield lines;
+  let rest = '';
+  for await (const chunk of all) {
+    const [first, ...others] = chunk.split(ending);
+    const entries = [rest + first, ...others].map((text, at) => ({
+      line: line + at,
+      text: requireEntryFits(text, line + at),
+    }));
+    ({ line, text: rest } = entries.pop() as TextEntry);
+    if (entries.length > 0) yield entries;
   }
-  if (!buffer.isEmpty) yield [buffer.take(line)];
+  if (rest !== '') yield [{ line, text: rest }];
 }

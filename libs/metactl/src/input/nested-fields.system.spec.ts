@@ -110,7 +110,7 @@ describe('a record with nested fields', () => {
         const matcher = columnMatcherFor(mapping, kind);
         const table = await readCsv(Readable.from([`${columns.join(',')}\n`, ...rows]), matcher);
         const read = [];
-        for await (const line of tableLines(table!, matcher, mapping, kind, () => undefined)) {
+        for await (const line of tableLines(table!, matcher, mapping, kind)) {
           read.push(line.fault ?? normalizeFieldValues(kind.fields, line.command!.data));
         }
         expect(read).toEqual(all);

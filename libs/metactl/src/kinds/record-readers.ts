@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { isBeingDeleted, keyFieldsOf, recordKeyOf } from '@metad/kinds';
 import { UsageError } from '@metad/terminal/errors.js';
 import type { ImportRecord } from '../import/import-line.js';
-import { guessImportFormat, openImportSource } from '../import/import-source.js';
+import { guessImportFormat, openImportSource, readBytes } from '../import/import-source.js';
 import { ProgressBar } from '@metad/terminal/progress-bar.js';
 import { fetchQueryPages } from '../records/query-request.js';
 import { resolveListQuery } from '../records/shape.js';
@@ -56,6 +56,7 @@ export function createExportReader(
     const missing = new Set(kinds);
     const lines = openImportSource({
       path,
+      bytes: readBytes(path),
       format: 'ndjson',
       namespace: namespaceOrNull,
       mapping: null,

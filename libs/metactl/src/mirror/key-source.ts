@@ -47,10 +47,8 @@ export function decodeEntry(
   if (!isUtf8(keyBytes) || key.includes('\uFFFD')) {
     return { key, revision, value: '', error: 'the key is not valid UTF-8' };
   }
-  // Without a byte order mark, a value with zero bytes is a binary number more often than UTF-16.
-  const isUtf16 = /^(fffe|feff)/.test(value.toString('hex', 0, 2));
   try {
-    if (isUtf16 || !value.includes(0)) return { key, revision, value: decodeText(value) };
+    return { key, revision, value: decodeText(value) };
   } catch (error) {
     if (!(error instanceof EncodingError)) throw error;
   }

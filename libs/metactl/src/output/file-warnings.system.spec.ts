@@ -35,14 +35,22 @@ const flat = 'tenantId: a\nid: a\ncreatedAt: now\ndata: { tenantId: a, labels: {
 
 describe('a file that a release accepted', () => {
   it.each([
-    ['context', '{"url": "a",\n"pasword": "b"}', 2, 'pasword', 'password'],
     ['csvMap', '{"columns": {"constant": "a"},\n"constant": {}}', 2, 'constant', 'constants'],
     ['apply', `items: []\nitmes: [${record}]`, 2, 'itmes', 'items'],
     ['apply', `item: ${record}\nitems: []`, 2, 'items', 'item'],
     ['apply', `${flat}\nlables: {}`, 5, 'lables', 'labels'],
-  ] as const)('gets a warning from %s for %j', (reader, text, line, key, near) => {
-    expect(warningsOf(reader, text)).toEqual([
-      `:${line}: the unknown key "${key}" is ignored; did you mean ${near}?`,
+  ] as const)(
+    'is rejected by %s if a part of %j would be lost',
+    (reader, text, line, key, near) => {
+      expect(() => warningsOf(reader, text)).toThrow(
+        new RegExp(`${line}:.* the unknown key "${key}" is not allowed; did you mean ${near}`),
+      );
+    },
+  );
+
+  it('gets a warning for an unknown key of a context', () => {
+    expect(warningsOf('context', '{"url": "a",\n"pasword": "b"}')).toEqual([
+      ':2: the unknown key "pasword" is ignored; did you mean password?',
     ]);
   });
 

@@ -4,7 +4,7 @@
 import { uuidV7 } from '@metad/client';
 import { MetadError, type CommandReply, type CommandRequest } from '@metad/contract';
 import { mayRemoveSecrets, omittedSecretsOf, secretsRemovedIn } from '@metad/kinds/rules';
-import { NoRespondersError, NotPermitted, UsageError } from '@metad/terminal/errors.js';
+import { NoRespondersError, NotPermitted } from '@metad/terminal/errors.js';
 import { formatRemovedSecrets, withFieldsKept } from '../declarative/secret-values.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
@@ -17,22 +17,28 @@ type Send = (request: CommandRequest) => Promise<CommandReply>;
 const PUT = /^Put[A-Z]/;
 const PATCH = /^Patch[A-Z]/;
 
-/** Makes a put, or each put step, keep the stored secrets that it omits. */
+/** Makes a put, or each put step, keep the stored secrets that it omits, if its kind is known. */
 export async function keepOmittedSecrets(
   kinds: KindDeclarationResolver,
   write: RecordCommand,
 ): Promise<RecordCommand> {
   const keep = async (step: RecordCommand): Promise<RecordCommand> => {
     const kind = await kinds.ofCommand(step.command);
-    if (kind !== null) return withFieldsKept(kind, step, omittedSecretsOf(kind, step));
-    if (!PUT.test(step.command)) return step;
-    throw new UsageError(
-      `--keep-secrets needs the declaration for ${step.command}, but there is none or this user lacks the admin operation kind.show; a patch also keeps omitted secrets`,
-    );
+    return kind === null ? step : withFieldsKept(kind, step, omittedSecretsOf(kind, step));
   };
   const steps = stepsOf(write);
   if (steps === null) return keep(write);
   return { ...write, data: { ...write.data, commands: await Promise.all(steps.map(keep)) } };
+}
+
+/** Returns true if a command or one of its steps is a put of a kind whose declaration is not known. */
+export async function hasUnknownPut(
+  kinds: KindDeclarationResolver,
+  write: RecordCommand,
+): Promise<boolean> {
+  for (const { command } of stepsOf(write) ?? [write])
+    if (PUT.test(command) && (await kinds.ofCommand(command)) === null) return true;
+  return false;
 }
 
 /** Sends commands, and passes to `report` a description of each record that loses secrets. */

@@ -10,7 +10,7 @@ import {
   type BrokerAddress,
 } from '@metad/terminal/broker-address.js';
 import { createSecretReader } from '@metad/settings/secrets.js';
-import { unknownKeyWarnings, type FileWarning } from '@metad/settings/files/file-warning.js';
+import { findUnknownKeys, type FileWarning } from '@metad/settings/files/file-warning.js';
 import { lineOfJsonKey, parseJsonText } from '@metad/settings/files/json-file.js';
 import { FILE_BYTES_MAX, readTextFile } from '@metad/settings/files/text-file.js';
 import { UsageError } from '@metad/terminal/errors.js';
@@ -182,5 +182,8 @@ function contextWarnings(context: Readonly<Record<string, unknown>>, text: strin
   });
   // The `nats` CLI also writes the keys that have no value.
   const given = Object.fromEntries(Object.entries(context).filter(([, value]) => value));
-  return [...unknownKeyWarnings(given, [...USED_KEYS, ...NATS_CLI_KEYS], lineOf), ...mistyped];
+  const unknown = findUnknownKeys(given, [...USED_KEYS, ...NATS_CLI_KEYS]).map(
+    ({ key, subject, hint }) => ({ line: lineOf(key), reason: `${subject} is ignored${hint}` }),
+  );
+  return [...unknown, ...mistyped];
 }

@@ -9,19 +9,16 @@ export interface FileWarning {
 
 export const FILE_WARNINGS_MAX = 20;
 
-/** Returns a warning, with the closest known key, for each of the first unknown keys of an object. */
-export function unknownKeyWarnings(
+/** Returns the first unknown keys of an object, each with a suggestion of the closest known key. */
+export const findUnknownKeys = (
   value: object,
   known: readonly string[],
-  lineOf: (key: string) => number,
-): FileWarning[] {
-  const names = new Set(known);
-  return Object.keys(value)
-    .filter((key) => !names.has(key))
+): { key: string; subject: string; hint: string }[] =>
+  Object.keys(value)
+    .filter((key) => !known.includes(key))
     .slice(0, FILE_WARNINGS_MAX + 1)
-    .map((key) => {
-      const hint = formatNameSuggestion(findClosestName(key, known));
-      const reason = `the unknown key ${JSON.stringify(key.slice(0, 64))} is ignored${hint}`;
-      return { line: lineOf(key), reason };
-    });
-}
+    .map((key) => ({
+      key,
+      subject: `the unknown key ${JSON.stringify(key.slice(0, 64))}`,
+      hint: formatNameSuggestion(findClosestName(key, known)),
+    }));

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { stringify } from 'yaml';
 import { isExactNumber } from './exact-number.js';
 import { parseJsonText } from './json-file.js';
-import { decodeText, EncodingError, StrictTextDecoder } from './text-decoding.js';
+import { createDecoder, decodeText, EncodingError } from './text-decoding.js';
 import { readPemFile, readTextFile } from './text-file.js';
 import { parseYamlDocument, parseYamlDocuments, YamlError } from './yaml-file.js';
 
@@ -24,23 +24,21 @@ const utf16 = (text: string) => Buffer.from(text, 'utf16le');
 const ENCODERS: Record<string, (text: string) => Buffer> = {
   'UTF-8': (text) => Buffer.from(text),
   'UTF-8 with a mark': (text) => Buffer.from(`\uFEFF${text}`),
-  'UTF-16LE': utf16,
   'UTF-16LE with a mark': (text) => utf16(`\uFEFF${text}`),
-  'UTF-16BE': (text) => utf16(text).swap16(),
   'UTF-16BE with a mark': (text) => utf16(`\uFEFF${text}`).swap16(),
 };
 
 function decodeInChunks(bytes: Uint8Array, size: number): string {
-  const decoder = new StrictTextDecoder();
+  const decode = createDecoder(bytes);
   let text = '';
-  for (let at = 0; at < bytes.length; at += size) text += decoder.write(bytes.slice(at, at + size));
-  return text + decoder.end();
+  for (let at = 0; at < bytes.length; at += size) text += decode(bytes.slice(at, at + size), false);
+  return text + decode(new Uint8Array(), true);
 }
 
 describe('decoding', () => {
   it.each(Object.entries(ENCODERS))('reads %s in chunks of any size', (_, encode) => {
     const property = fc.property(
-      fc.string({ unit: 'binary' }),
+      fc.string({ unit: 'binary' }).filter((text) => !text.includes('\0')),
       fc.integer({ min: 1, max: 9 }),
       (rest, size) => decodeInChunks(encode(`id${rest}`), size) === `id${rest}`,
     );
@@ -67,28 +65,32 @@ describe('decoding', () => {
         return decode();
       } catch (error) {
         if (!(error instanceof EncodingError)) throw error;
-        return error.line;
+        return null;
       }
     };
     const property = fc.property(fc.array(byte), fc.integer({ min: 1, max: 5 }), (list, size) => {
       const bytes = Buffer.from(list);
       const whole = outcome(() => decodeText(bytes));
       expect(outcome(() => decodeInChunks(bytes, size))).toBe(whole);
-      if (typeof whole === 'number') return;
+      if (whole === null) return;
       expect(Object.values(ENCODERS).some((encode) => encode(whole).equals(bytes))).toBe(true);
     });
     fc.assert(property, { ...seeded, numRuns: 3_000 });
   });
 
   it.each([
-    [Buffer.from('a\nb\nJosé\n', 'latin1'), /line 3 .*Windows-1252/],
-    [Buffer.concat([Buffer.from('a: 1\n'), utf16('b: 2\n')]), /line 2 .*mixes UTF-8 and UTF-16/],
-    [utf16('\uFEFFa\nb').subarray(0, -1), /line 2 is not valid UTF-16/],
-    [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /UTF-32/],
-    [Buffer.from('PK\x03\x04rest'), /ZIP/],
-    [Buffer.alloc(2_049, 'a'), /larger than the limit of 2 KiB/],
-  ])('names the cause for bad file %#', (bytes, cause) => {
-    expect(() => readTextFile(fileWith(bytes), 2_048)).toThrow(cause);
+    Buffer.from('a\nb\nJosé\n', 'latin1'),
+    Buffer.concat([Buffer.from('a: 1\n'), utf16('b: 2\n')]),
+    utf16('a: 1'),
+    utf16('\uFEFFa\nb').subarray(0, -1),
+    Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]),
+  ])('says how to save bad file %#', (bytes) => {
+    expect(() => readTextFile(fileWith(bytes), 2_048)).toThrow('save it as UTF-8');
+  });
+
+  it('rejects a file above the limit', () => {
+    const path = fileWith(Buffer.alloc(2_049, 'a'));
+    expect(() => readTextFile(path, 2_048)).toThrow('larger than the limit of 2 KiB');
   });
 
   it('normalizes line endings and the marks of concatenated files', () => {
@@ -122,16 +124,17 @@ const fragments = (...parts: string[]) =>
 
 describe('JSON', () => {
   it.each([
-    ['{\n"a": 1,\n"b": hunter2}', /^line 3: unexpected character 'h' in JSON$/],
+    ['{\n"a": 1,\n"b": hunter2}', /^line 3: invalid symbol at character 'h' in JSON$/],
     ['{\n"a": “x”}', /^line 2: .*U\+201C/],
     ['{"a": 1,\n}', /^line 2: /],
-    ['{"a": [1,\n', /^line 1: .*incomplete/],
+    ['{"a": [1,\n', /^line 1: .*expected at the end/],
     ['{"a": {"b": 1},\n"\\u0061": 2}', /^line 2: the name "a" appears twice/],
     ['{\n"id": 18446744073709551615}', /^line 2: .*write it as a string/],
     ['['.repeat(101) + ']'.repeat(101), /nested deeper/],
     ['{"a": "\\\\", "b": "\\":{", "a"\n: 2}', /^line 1: the name "a" appears twice/],
+    ['['.repeat(100_000), /^line 1: /],
     [' \n', /empty/],
-  ])('names the line and the cause for %j', (text, cause) => {
+  ])('names the line and the cause for text %#', (text, cause) => {
     expect(() => parseJsonText(text)).toThrow(cause);
   });
 

@@ -1,4 +1,5 @@
 import { forEachJsonToken, parseJson } from '@metad/foundation';
+import { printParseErrorCode, visit } from 'jsonc-parser';
 import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
 import { lineAt, readTextFile, type FileSource } from './text-file.js';
 
@@ -16,8 +17,8 @@ export function parseJsonText(text: string): unknown {
   let value: unknown;
   try {
     value = parseJson(text);
-  } catch (error) {
-    throw describeSyntaxError(text, (error as Error).message);
+  } catch {
+    throw findSyntaxError(text);
   }
   checkTokens(text);
   return value;
@@ -70,44 +71,28 @@ function checkTokens(text: string, isAllowedNumber = isExactNumber): void {
   });
 }
 
-const UNEXPECTED_TOKEN = /^Unexpected token/;
-
-function describeSyntaxError(text: string, message: string): SyntaxError {
-  if (UNEXPECTED_TOKEN.test(message)) {
-    const offset = findUnexpectedToken(text);
-    return errorAt(text, offset, `unexpected ${describeCharacter(text, offset)} in JSON`);
-  }
-  const [, reason, position] = /^([^"]*) at position (\d+)/.exec(message) ?? [];
-  if (reason === undefined) {
-    return errorAt(text, text.trimEnd().length, 'the JSON value is incomplete or invalid');
-  }
-  const offset = Number(position);
-  const found = offset < text.length ? `, found ${describeCharacter(text, offset)}` : '';
-  return errorAt(text, offset, `${reason}${found}`);
-}
-
-/**
- * Returns the position of an unexpected token in invalid JSON. `JSON.parse` does not report it, so
- * this function searches for the shortest prefix of the text that causes the same error.
- */
-function findUnexpectedToken(text: string): number {
-  let low = 0;
-  let high = text.length - 1;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    if (hasUnexpectedToken(text.slice(0, middle + 1))) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}
-
-function hasUnexpectedToken(prefix: string): boolean {
+/** `JSON.parse` does not always report a position, and its messages quote the text. */
+function findSyntaxError(text: string): SyntaxError {
   try {
-    parseJson(prefix);
-    return false;
+    visit(
+      text,
+      {
+        onError: (code, offset) => {
+          const reason = printParseErrorCode(code)
+            .replace(/\B[A-Z]/g, ' $&')
+            .toLowerCase();
+          const end = text.trimEnd().length;
+          const place = offset < end ? describeCharacter(text, offset) : 'the end';
+          throw errorAt(text, Math.min(offset, end), `${reason} at ${place} in JSON`);
+        },
+      },
+      { disallowComments: true },
+    );
   } catch (error) {
-    return UNEXPECTED_TOKEN.test((error as Error).message);
+    if (error instanceof SyntaxError) return error;
+    // The library is recursive, so it throws a RangeError if the values are nested too deeply.
   }
+  return errorAt(text, 0, 'the JSON value is invalid');
 }
 
 /** Names a character by its code point unless it is visible ASCII. */

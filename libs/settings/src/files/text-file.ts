@@ -1,7 +1,7 @@
 /** Reads a user's file whole, within a size limit. Imports are read as streams instead. */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { FOLDER_MESSAGE } from './file-error.js';
-import { countLineFeeds, decodeText, detectEncoding, EncodingError } from './text-decoding.js';
+import { decodeText, encodingOf } from './text-decoding.js';
 
 /** The size limit of each type of file, in bytes. */
 export const FILE_BYTES_MAX = {
@@ -73,19 +73,11 @@ function readBlocking(descriptor: number, buffer: Buffer): number {
 }
 
 /**
- * Reads UTF-8 or UTF-16 text and converts its line endings to `\n`. Error messages name the line
- * and the cause; the caller adds the name of the file.
+ * Reads UTF-8 or UTF-16 text and converts its line endings to `\n`. The caller adds the name of
+ * the file to an error's message.
  */
-export function readTextFile(source: FileSource, bytesMax: number): string {
-  const text = normalizeLines(decodeText(readFileBytes(source, bytesMax)));
-  const nul = text.indexOf('\0');
-  if (nul === -1) return text;
-  const line = lineAt(text, nul);
-  throw new EncodingError(
-    `line ${line} contains a NUL character: the file is binary or mixes UTF-8 and UTF-16; save it as UTF-8`,
-    line,
-  );
-}
+export const readTextFile = (source: FileSource, bytesMax: number): string =>
+  normalizeLines(decodeText(readFileBytes(source, bytesMax)));
 
 /**
  * Reads certificates, keys or NATS credentials. Only their ASCII blocks matter, so the comments
@@ -93,7 +85,7 @@ export function readTextFile(source: FileSource, bytesMax: number): string {
  */
 export function readPemFile(path: string): string {
   const bytes = readFileBytes(path, FILE_BYTES_MAX.certificates);
-  const text = detectEncoding(bytes) === 'utf-8' ? bytes.toString('utf8') : decodeText(bytes);
+  const text = encodingOf(bytes) === 'utf-8' ? bytes.toString('utf8') : decodeText(bytes);
   return `${normalizeLines(text)}\n`;
 }
 
@@ -108,4 +100,4 @@ function normalizeLines(text: string): string {
 
 /** Returns the number of the line that contains `offset`, counted from 1. */
 export const lineAt = (text: string, offset: number): number =>
-  countLineFeeds(text.slice(0, offset)) + 1;
+  text.slice(0, offset).split('\n').length;

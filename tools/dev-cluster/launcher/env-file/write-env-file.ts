@@ -1,7 +1,7 @@
 import { accessSync, constants, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { FOLDER_MESSAGE } from '@metad/settings/files/file-error.js';
-import { detectEncoding } from '@metad/settings/files/text-decoding.js';
+import { encodingOf } from '@metad/settings/files/text-decoding.js';
 import { FILE_BYTES_MAX, readFileBytes } from '@metad/settings/files/text-file.js';
 import { launcherDatabasePort } from '../database-port.js';
 import type { BrokerAndDatabase } from '../infrastructure.js';
@@ -59,7 +59,7 @@ function read(path: string): string | null {
   if (!found.isFile())
     throw new Error(found.isDirectory() ? FOLDER_MESSAGE : 'the path is not a regular file');
   const bytes = readFileBytes(path, FILE_BYTES_MAX.settings);
-  if (detectEncoding(bytes) !== 'utf-8' || bytes.includes(0))
+  if (encodingOf(bytes) !== 'utf-8' || bytes.includes(0))
     throw new Error(
       'the file is UTF-16 or binary, which applications cannot read; save it as UTF-8',
     );

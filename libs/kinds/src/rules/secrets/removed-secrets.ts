@@ -9,7 +9,7 @@ import type { KindRegistry } from '../registry/kind-registry.js';
 type Data = RecordBody['data'];
 type Write = Pick<RequestStep, 'command' | 'data'> & Pick<CommandRequest, 'knownFields'>;
 
-interface DryRunReply extends CommandReply {
+export interface DryRunReply extends CommandReply {
   readonly changes?: readonly Readonly<Record<'before' | 'after', RecordBody | null>>[];
 }
 
