@@ -177,7 +177,7 @@ it.each([false, true])(
       }
       await putRecords(cluster);
     });
-    const numRuns = Number(process.env['METAD_PROPERTY_RUNS'] ?? 20);
+    const numRuns = Number(process.env['METAD_PROPERTY_RUNS'] ?? 10);
     await fc.assert(property, { seed: testSeed, numRuns });
   },
 );

@@ -14,8 +14,12 @@ export function addsNoData(
   { outcome, duplicate, changes }: DryRunResult,
 ): boolean {
   if (duplicate || !outcome.accepted || !outcome.changed) return false;
-  return !grows || changes.every(keepsOrRemovesData);
+  return !changes.some(onlyReportsEvent) && (!grows || changes.every(keepsOrRemovesData));
 }
+
+/** A declared command that changes no field still adds its input to the log and the history. */
+const onlyReportsEvent = ({ origin, before, after }: RecordChange): boolean =>
+  origin?.intent !== undefined && isJsonEqual(before?.value, after?.value);
 
 function keepsOrRemovesData({ before, after }: RecordChange): boolean {
   if (after === null) return true;

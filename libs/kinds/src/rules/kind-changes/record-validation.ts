@@ -9,11 +9,11 @@ import {
   convertsRecords,
 } from '../computed-fields/convert-record.js';
 import { constrainedFieldNames } from '../computed-fields/declaration-errors.js';
-import { whyRecomputationIsRefused } from '../computed-fields/recomputed-fields.js';
 import { issuePath } from '../field-rules.js';
 import type { KindDefinition } from '../kind.js';
 import { withoutRemovedDefaults } from '../removed-fields.js';
 import { changesUniqueInNamespace } from '../unique-in-namespace.js';
+import { whyRecomputationIsRefused } from './recomputation.js';
 
 /**
  * Makes a kind that is declared at run time validate each record when a command is applied. This is
