@@ -3,6 +3,7 @@ package metad
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -16,7 +17,7 @@ type Result struct {
 	Version int64 `json:"version"`
 	// Fence is the fence of the record's ownership, or 0.
 	Fence int64 `json:"fence,omitempty"`
-	// Warnings are remarks on the command, from the node or from [Update].
+	// Warnings are remarks on the command from the node.
 	Warnings []Warning `json:"warnings,omitempty"`
 	// Position identifies the write for [Client.WaitForReaders].
 	Position string `json:"position,omitempty"`
@@ -34,6 +35,7 @@ type command struct {
 	Expect      Fields   `json:"expect"`
 	KnownFields []string `json:"knownFields,omitempty"`
 	Meta        Fields   `json:"meta,omitempty"`
+	DryRun      bool     `json:"dryRun,omitempty"`
 }
 
 // CommandOption configures one call of [Client.Command] or [Update].
@@ -76,9 +78,12 @@ func withMeta(name, value string) CommandOption {
 	}
 }
 
-// Command runs a command, such as "PutPlacement", at most once. A put replaces the whole record and
-// erases the fields that the data lacks, so use [Update] to change a record. The data of a command that
-// a kind declares, such as "MoveTenant", has the key fields and the inputs.
+// Command runs a command, such as "PutPlacement", at most once. The data of a command that a kind declares,
+// such as "MoveTenant", has the key fields and the inputs.
+//
+// The put of a custom kind, alone or as a step, replaces the top-level fields that its struct or map has.
+// It removes those that are nil or that omitempty omits. The record keeps all other fields, which a newer
+// program may have written.
 //
 // The data is a map or a struct. Make an optional field a pointer with the tag omitempty. Without the
 // pointer, that tag also omits false and 0, and the field gets its default instead.
@@ -94,11 +99,19 @@ func (c *Client) Command(ctx context.Context, name string, data any, options ...
 	for _, option := range options {
 		option(&body)
 	}
-	var result Result
-	if err := c.sendCommand(ctx, name, body, &result); err != nil {
-		return Result{}, err
+	for notPuts := map[string]bool{}; ; {
+		complete, err := withKnownFields(name, body, notPuts)
+		if err != nil {
+			return Result{}, err
+		}
+		var result Result
+		if err = c.sendCommand(ctx, name, complete, &result); err == nil {
+			return result, nil
+		}
+		if errors.Is(err, ErrOutcomeUnknown) || !noteCommandsThatAreNotPuts(err, notPuts) {
+			return Result{}, err
+		}
 	}
-	return result, nil
 }
 
 func (c *Client) sendCommand(ctx context.Context, name string, body command, reply any) error {

@@ -30,7 +30,8 @@ var builtInWrites = map[string]struct {
 // [ErrInvalidArgument] if change edits or replaces an element that has fields which T lacks.
 //
 // Only a declared command changes a field with commandsOnly, so the node rejects an update that gives it
-// another value. The node ignores its removal, and the result then has a warning with the code "field-kept".
+// another value. A put would ignore the removal of such a field, of a managed one or of a reconciler's status.
+// Update therefore tests removals with a dry run, and fails with [ErrInvalidArgument] in these cases.
 //
 // After a version conflict, Update starts over and calls change again, until ctx ends, or for 30 seconds
 // if ctx has no deadline. If change returns an error, Update writes nothing and returns that error. The
@@ -61,10 +62,11 @@ func Update[T any](ctx context.Context, c *Client, kind string, key any, change 
 			return Result{}, err
 		}
 		body.ID, body.Expect, body.Meta = NewCommandID(), Fields{"version": found.Version}, given.Meta
-		var reply updateReply
-		if err = c.sendCommand(ctx, name, body, &reply); err == nil {
-			reply.warnOfKeptFields(stored, wanted)
-			return reply.Result, nil
+		if err = c.checkRemovals(ctx, kind, key, body, stored); err == nil {
+			var result Result
+			if err = c.sendCommand(ctx, name, body, &result); err == nil {
+				return result, nil
+			}
 		}
 		if !errors.Is(err, ErrVersionConflict) {
 			return Result{}, err
@@ -75,32 +77,54 @@ func Update[T any](ctx context.Context, c *Client, kind string, key any, change 
 	}
 }
 
-// updateReply is the reply to the command of an update. The reply to a repeated command may lack the record.
-type updateReply struct {
-	Result
-	Record struct {
-		Data json.RawMessage `json:"data"`
-	} `json:"record"`
-}
-
-// warnOfKeptFields adds a warning for each field that the update has removed, but that has kept its value.
-func (r *updateReply) warnOfKeptFields(stored, wanted object) {
-	written, err := encodeObject(r.Record.Data)
-	if err != nil {
-		return
-	}
-	var kept []string
-	for name, value := range stored {
-		if wanted[name] == nil && value != nil && reflect.DeepEqual(written[name], value) {
-			kept = append(kept, name)
+// checkRemovals fails if a put would keep a field that it is meant to remove. A field also keeps its value
+// if that is its default or computed value. A patch, which ignores no removal, then has the same result.
+func (c *Client) checkRemovals(ctx context.Context, kind string, key any, put command, stored object) error {
+	var removed []string
+	for _, name := range put.KnownFields {
+		if put.Data.(object)[name] == nil {
+			removed = append(removed, name)
 		}
 	}
-	sort.Strings(kept)
-	for _, name := range kept {
-		message := "data." + name + " has kept its value, because a put cannot remove it or the value is its default"
-		r.Warnings = append(r.Warnings, Warning{"field-kept", message})
+	if len(removed) == 0 {
+		return nil
 	}
+	sort.Strings(removed)
+	written, err := c.dryRun(ctx, commandName("Put", kind), put)
+	if err != nil {
+		return err
+	}
+	for _, name := range removed {
+		if !reflect.DeepEqual(written[name], stored[name]) {
+			continue
+		}
+		data, _ := encodeObject(key) // planWrite has encoded the key.
+		data[name] = nil
+		patched, err := c.dryRun(ctx, commandName("Patch", kind), command{Data: data, Expect: put.Expect})
+		if err != nil && !errors.Is(err, ErrRuleViolated) && !errors.Is(err, ErrInvalidArgument) {
+			return err
+		}
+		if err != nil || !reflect.DeepEqual(patched[name], stored[name]) {
+			return fmt.Errorf("%w: an update cannot remove data.%s, which only a declared command, a reconciler or the cluster changes; keep its value",
+				ErrInvalidArgument, name)
+		}
+	}
+	return nil
 }
+
+// dryRun returns the data that a command would store.
+func (c *Client) dryRun(ctx context.Context, name string, body command) (object, error) {
+	body.ID, body.DryRun = NewCommandID(), true
+	var reply struct {
+		Record struct{ Data json.RawMessage }
+	}
+	if _, err := c.call(ctx, c.subject("cmd", name), body, &reply); err != nil {
+		return nil, err
+	}
+	return encodeObject(reply.Record.Data)
+}
+
+func commandName(verb, kind string) string { return strings.Replace(lookupName(kind), "Get", verb, 1) }
 
 // editData returns all data of a record, without and with the program's change.
 func editData[T any](found Record[json.RawMessage], change func(*T) error) (stored, wanted object, err error) {
@@ -157,7 +181,7 @@ func planWrite(kind string, key any, stored, wanted object) (string, command, er
 			known = append(known, name)
 		}
 	}
-	return strings.Replace(lookupName(kind), "Get", "Put", 1), command{Data: data, KnownFields: known}, nil
+	return commandName("Put", kind), command{Data: data, KnownFields: known}, nil
 }
 
 // markRemovals adds a null for each stored property that wanted lacks, as a merge patch requires.

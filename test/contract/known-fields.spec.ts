@@ -1,4 +1,9 @@
+import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
+import { CommandBus, CqrsModule } from '@nestjs/cqrs';
+import { Test } from '@nestjs/testing';
+import { Batch, commandsOf, MetadataCqrsModule, Transaction } from '@metad/client/cqrs';
+import { MetadataClientModule } from '@metad/client/nest';
 import { MemoryMetad } from '@metad/client/testing';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { withClientOptions } from '@metad/metactl/kinds/typescript.js';
@@ -65,21 +70,18 @@ describe.each([
   ['an update step', (disks, data) => metad.transaction([disks.steps.update(name, () => data)])],
 ])('%s', (_way, write) => {
   it.each([
-    ['keeps unknown fields with generated types', first, true],
-    ['keeps unknown fields with the option', { ...written, keepUnknownFields: true }, true],
-    [
-      'resets unknown fields with the types of release 0.4',
-      parseKindDeclaration(written, []),
-      false,
-    ],
-  ])('%s', async (_title, kind, isKept) => {
+    ['keeps unknown fields with generated types', first],
+    ['keeps unknown fields with the option', { ...written, keepUnknownFields: true }],
+    ['keeps unknown fields with the types of release 0.4', parseKindDeclaration(written, [])],
+    ['keeps unknown fields with a declaration in TypeScript', written],
+  ])('%s', async (_title, kind) => {
     await start(expanded);
     await write(metad.kind(kind), { name, sizeGb: 2 });
     expect(await stored()).toEqual({
       name,
       sizeGb: 2,
       sizeMb: 1_500,
-      protected: isKept,
+      protected: true,
       generation: expect.any(Number),
     });
   });
@@ -104,12 +106,82 @@ it.each([
   },
 );
 
-it('reports a misspelled field', async () => {
-  await start(expanded);
-  const disks = metad.kind(expanded);
-  await expect(disks.update(name, (data) => ({ ...data, noet: 'x' }))).rejects.toThrow('data.noet');
-  for (const sizeMb of [1, 2]) await disks.put({ name, sizeMb, noet: 'x' });
-  expect(warnings).toEqual([{ code: 'UNKNOWN_FIELD', message: expect.stringContaining('noet') }]);
+describe('a put that no handle has built', () => {
+  const data = { name, sizeGb: 3 };
+  const commands = [{ command: 'PutDisk', data }];
+
+  it.each([
+    ['command', () => metad.command('PutDisk', data)],
+    ['batch', () => metad.batch(commands)],
+    ['transaction', () => metad.transaction(commands)],
+  ])("keeps unknown fields in the client's %s", async (_way, write) => {
+    await start(expanded);
+    await write();
+    expect(await stored()).toMatchObject({ sizeMb: 3_072, protected: true });
+  });
+
+  const { PutDisk } = commandsOf(first);
+  it.each([
+    ['a put', new PutDisk(data)],
+    ['a put of a record that was read earlier', new PutDisk({ ...data, protected: false })],
+    ['a batch', new Batch({ commands })],
+    ['a transaction', new Transaction(commands)],
+  ])('keeps unknown fields in %s on the bus', async (_way, command) => {
+    await start(expanded);
+    const imports = [
+      CqrsModule.forRoot?.() ?? CqrsModule,
+      MetadataClientModule.forRoot({ ...memory.wire, namespace: 'prod', kinds: [] }),
+      MetadataCqrsModule.forRoot({ kinds: [first] }),
+    ];
+    const app = await (await Test.createTestingModule({ imports }).compile()).init();
+    await app.get(CommandBus).execute(command);
+    await app.close();
+    expect(await stored()).toMatchObject({ sizeMb: 3_072, protected: true });
+    expect(await stored()).not.toHaveProperty('note');
+  });
+});
+
+describe("a field that the application's declaration lacks", () => {
+  const ways = [
+    ['put', (disks, data) => disks.put(data)],
+    ['a step of a batch', (disks, data) => metad.batch([disks.steps.put(data)])],
+    ['a step of a transaction', (disks, data) => metad.transaction([disks.steps.put(data)])],
+  ] as const;
+
+  it.each([...ways, ['update', (disks, data) => disks.update(name, () => data)]])(
+    'is rejected in %s if it is misspelt',
+    async (_way, write) => {
+      await start(expanded);
+      const before = await stored();
+      const writing = write(metad.kind(first), { name, sizeGb: 3, protected: true, noet: 'x' });
+      await expect(writing).rejects.toMatchObject({
+        code: 'INVALID_ARGUMENT',
+        message: expect.stringMatching(/^data\.noet /),
+      });
+      expect(await stored()).toEqual(before);
+    },
+  );
+
+  it.each(ways)('keeps its value in %s if the newer kind has it', async (_way, write) => {
+    await start(expanded);
+    const disks = metad.kind(first);
+    await write(disks, { name, sizeGb: 3, protected: false });
+    const { calls } = metad.statistics();
+    await write(disks, { name, sizeGb: 4, protected: false });
+    expect(metad.statistics().calls).toBe(calls + 1);
+    expect([await stored(), warnings]).toMatchObject([{ sizeGb: 4, protected: true }, []]);
+  });
+
+  it('does not let a later put overtake one that asks about it', async () => {
+    await start(expanded);
+    const disks = metad.kind(first);
+    await Promise.allSettled([
+      disks.put({ name, sizeGb: 3, protected: false }),
+      disks.put({ name, sizeGb: 4, noet: 'x' }),
+      disks.put({ name, sizeGb: 5 }),
+    ]);
+    expect(await stored()).toMatchObject({ sizeGb: 5 });
+  });
 });
 
 it('filters by a list that replaces a field, before and after the contraction', async () => {

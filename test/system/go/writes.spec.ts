@@ -105,10 +105,9 @@ describeWith(missingGo() ?? missingNatsServer(), 'a node that has lost its key',
       'applied',
       'commands-only',
       'applied',
+      expect.stringContaining('cannot remove data.movedAt'),
+      'noop',
       'applied',
-    ]);
-    expect(results.flatMap((result) => result.warnings ?? [])).toEqual([
-      { code: 'field-kept', message: expect.stringContaining('data.movedAt') },
     ]);
     const moved = (to) => ({
       intent: { command: 'MoveTenant', event: 'TenantMoved', input: { to } },

@@ -2,13 +2,12 @@ import { invalidFieldError } from '@metad/contract';
 import { findDeclaredCommand, type KindDeclaration } from '@metad/kinds';
 import { parseJson } from '@metad/foundation';
 import { isPlainObject } from '../copy.js';
+import { hasSteps } from './call.js';
 import { checkJsonValues, type FieldPath, type UnsupportedValue } from './json-value.js';
 
 /** Matches the paths of the conditions and filters in a request, including those of batch steps. */
 const CONDITION_PATH = /^(expect|params|filter|request)\./;
 const STEP_CONDITION_PATH = /^data\.commands\.\d+\.expect\./;
-
-const hasSteps = (name: string): boolean => name === 'Batch' || name === 'Transaction';
 
 const isInCondition = (name: string, field: string): boolean =>
   CONDITION_PATH.test(field) || (hasSteps(name) && STEP_CONDITION_PATH.test(field));

@@ -134,6 +134,7 @@ export class RetryingCaller {
     };
     this.calls += 1;
     try {
+      if (call.precheck !== undefined) await call.precheck();
       const reply = await this.attemptAll(call, progress);
       this.leaveOrder(progress);
       this.report(call, progress, 'ok');

@@ -1,10 +1,20 @@
 import { Inject, Module, type DynamicModule, type Type } from '@nestjs/common';
 import { CommandHandler, QueryHandler } from '@nestjs/cqrs';
 import type { KindDeclaration } from '@metad/kinds';
+import { extendOptions } from '../copy.js';
+import { GeneratedPuts } from '../kinds/generated-puts.js';
+import { kindNamesOf } from '../kinds/kind-names.js';
+import { preparePut } from '../kinds/known-fields.js';
 import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
 import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
-import { commandsOf, queriesOf, type BusCommandOptions, type BusQueryOptions } from './classes.js';
+import {
+  commandsOf,
+  queriesOf,
+  type BusCommandOptions,
+  type BusQueryOptions,
+  type NamespaceOverride,
+} from './classes.js';
 import { clientForRequest } from './client-for-request.js';
 import * as commands from './commands.js';
 import * as queries from './queries.js';
@@ -15,34 +25,54 @@ interface BusRequest {
   readonly options: BusCommandOptions & BusQueryOptions;
 }
 
-/** Creates handler classes, because `@nestjs/cqrs` needs one per command or query class. */
-const handlerBy =
-  (way: 'command' | 'query', handles: (type: Type) => ClassDecorator) =>
-  (name: string, type: Type): Type => {
-    @handles(type)
-    class Sender {
-      constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
+type Send<Request> = (client: MetadClient, request: Request) => Promise<unknown>;
 
-      async execute({ data, options: given }: BusRequest): Promise<unknown> {
-        const { client, options } = clientForRequest(this.client, name, given);
-        return way === 'command'
-          ? client.command(name, data, options)
-          : client.query(name, data, options);
-      }
+/** Creates a handler class, because `@nestjs/cqrs` needs one per command or query class. */
+function createHandler<Request extends { readonly options: NamespaceOverride }>(
+  decorator: ClassDecorator,
+  name: string,
+  send: Send<Request>,
+): Type {
+  @decorator
+  class Sender {
+    constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
+
+    async execute(request: Request): Promise<unknown> {
+      const { client, options } = clientForRequest(this.client, name, request.options);
+      return send(client, { ...request, options });
     }
-    return Sender;
-  };
-const createCommandHandler = handlerBy('command', CommandHandler);
-const createQueryHandler = handlerBy('query', QueryHandler);
-
-@CommandHandler(Transaction)
-class TransactionHandler {
-  constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
-
-  async execute({ steps, options: given }: Transaction): Promise<unknown> {
-    const { client, options } = clientForRequest(this.client, 'Transaction', given);
-    return client.transaction(steps, options);
   }
+  return Sender;
+}
+
+const createQueryHandler = (name: string, type: Type): Type =>
+  createHandler<BusRequest>(QueryHandler(type), name, (client, { data, options }) =>
+    client.query(name, data, options),
+  );
+
+/** A put is sent like that of a handle, except that its computed values are always overrides. */
+function createKindCommandHandlers(declaration: KindDeclaration): Type[] {
+  const kind = { ...kindNamesOf(declaration), computedFields: [] };
+  return each(commandsOf(declaration), (name, type) =>
+    createHandler<BusRequest>(CommandHandler(type), name, (client, { data: given, options }) => {
+      if (options.knownFields !== undefined) return client.command(name, given, options);
+      const { data, knownFields } = preparePut(kind, name, given);
+      return client.command(name, data, extendOptions(options, { knownFields }));
+    }),
+  );
+}
+
+function createBuiltInCommandHandlers(puts: GeneratedPuts): Type[] {
+  return [
+    createHandler<Transaction>(CommandHandler(Transaction), 'Transaction', (client, request) =>
+      client.transaction(puts.completeSteps(request.steps), request.options),
+    ),
+    ...each(commands, (name, type) =>
+      createHandler<BusRequest>(CommandHandler(type), name, (client, { data, options }) =>
+        client.command(name, puts.completeData(name, data), options),
+      ),
+    ),
+  ];
 }
 
 const each = (classes: object, make: (name: string, type: Type) => Type): Type[] =>
@@ -68,11 +98,10 @@ export class MetadataCqrsModule {
     rejectUnknownOptions('MetadataCqrsModule', options, known);
     const { kinds = [] } = options;
     const providers = [
-      TransactionHandler,
-      ...each(commands, createCommandHandler),
+      ...createBuiltInCommandHandlers(new GeneratedPuts(kinds)),
       ...each(queries, createQueryHandler),
       ...kinds.flatMap((kind) => [
-        ...each(commandsOf(kind), createCommandHandler),
+        ...createKindCommandHandlers(kind),
         ...each(queriesOf(kind), createQueryHandler),
       ]),
     ];

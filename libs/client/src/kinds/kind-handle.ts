@@ -122,8 +122,8 @@ export class KindHandle<K extends AnyKindDeclaration> {
   }
 
   /**
-   * Creates or replaces a record. Tenants and resources keep the fields that `data` omits. If the
-   * declaration has `keepUnknownFields`, the fields that it lacks are neither sent nor erased.
+   * Creates or replaces a record. Tenants and resources keep the fields that `data` omits. The fields
+   * that only the cluster's newer kind has keep their values. Any other unknown field is INVALID_ARGUMENT.
    */
   async put(data: KindPutData<K>, options?: KindCommandOptions<K>): Promise<KindReply<K>> {
     return this.send(this.steps.put(data, stepOptionsOf(options)), options);
@@ -206,7 +206,10 @@ export class KindHandle<K extends AnyKindDeclaration> {
     { command, data, expect, knownFields }: BatchEntry,
     options: Omit<CommandOptions, 'expect'> | undefined,
   ): Promise<KindReply<K>> {
-    const envelope = { ...(expect && { expect }), ...(knownFields && { knownFields }) };
+    const envelope = {
+      ...(expect && { expect }),
+      knownFields: options?.knownFields ?? knownFields,
+    };
     const reply = this.client.command(command, data as Data, extendOptions(options, envelope));
     return reply as Promise<KindReply<K>>;
   }

@@ -1,7 +1,9 @@
 import { invalidFieldError, type RecordBody } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import {
+  BUILT_IN_DECLARATIONS,
   defersDeletion,
+  isLockKind,
   keyFieldsOf,
   lifecycleFieldsOf,
   toPascalCase,
@@ -18,12 +20,12 @@ export interface KindNames extends Pick<
   KindDeclaration,
   'kind' | 'plural' | 'key' | 'numbered' | 'commands'
 > {
-  /** The fields that a put replaces. Without this list, it replaces the whole record. */
+  /** The fields that a put sends and replaces, if the declaration has `keepUnknownFields`. */
   readonly knownFields?: readonly string[];
+  /** The fields that a put replaces if it gives no others. Without this list, it replaces the whole record. */
+  readonly declaredFields?: readonly string[];
   /** The replaced and dropped fields, which a record may still have. */
   readonly formerFields?: readonly string[];
-  /** The fields that an update leaves out of its put on purpose, and therefore without a warning. */
-  readonly keptFields?: readonly string[];
   /** The computed fields, which a put sends only with the precondition `version` or `absent`. */
   readonly computedFields?: readonly string[] | undefined;
 }
@@ -76,19 +78,26 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
 
 function fieldNamesOf(
   declaration: AnyKindDeclaration,
-): Pick<KindNames, 'knownFields' | 'formerFields' | 'computedFields'> {
+): Pick<KindNames, 'knownFields' | 'declaredFields' | 'formerFields' | 'computedFields'> {
   const { keepUnknownFields, replacedFields = {}, computedFields = [], fields = {} } = declaration;
-  if (keepUnknownFields !== true) return {};
   const { dropped = [] } = declaration as KindDeclaration;
   const formerFields = [...Object.keys(replacedFields), ...dropped];
   // A declaration that is not parsed lacks its managed fields.
   const all = { ...fields, ...lifecycleFieldsOf(declaration as KindDeclaration) };
-  return {
-    knownFields: Object.keys(all).filter((name) => !formerFields.includes(name)),
-    formerFields,
-    computedFields: [...computedFields],
-  };
+  const declaredFields = Object.keys(all).filter((name) => !formerFields.includes(name));
+  if (keepUnknownFields === true) {
+    const knownFields = declaredFields;
+    return { knownFields, declaredFields, formerFields, computedFields: [...computedFields] };
+  }
+  // Only a generated declaration says which field of a pair the application writes.
+  const mayHavePairs = Object.values(fields).some((field) => 'from' in field);
+  const isAbridged = declaration.fields === undefined;
+  return mayHavePairs || isAbridged || isBuiltIn(declaration.kind) ? {} : { declaredFields };
 }
+
+/** The fields of a built-in kind never change. */
+export const isBuiltIn = (name: string): boolean =>
+  isLockKind(name) || BUILT_IN_DECLARATIONS.some(({ kind }) => kind === name);
 
 /** Returns the name of the command for the first of the verbs that the kind has. */
 export function findCommand(

@@ -20,7 +20,7 @@ import type {
   KindStepOptions,
 } from './handle-types.js';
 import { findCommand, toKeyFields, type KindNames, type RecordUpdate } from './kind-names.js';
-import { limitToKnownFields } from './known-fields.js';
+import { preparePut } from './known-fields.js';
 
 /** The namespace for which each step was built. The protocol's steps have no namespace. */
 const stepOrigins = new WeakMap<object, { readonly namespace: string; readonly origin: string }>();
@@ -30,6 +30,8 @@ export function bindStep<Step extends object>(step: Step, namespace: string, ori
   stepOrigins.set(step, { namespace, origin });
   return step;
 }
+
+export const isBoundStep = (step: object): boolean => stepOrigins.has(step);
 
 /** Throws INVALID_ARGUMENT for a step that would act on another namespace than it was built for. */
 export function checkStepNamespaces(steps: unknown, namespace: string): void {
@@ -119,7 +121,7 @@ export class KindSteps<K extends AnyKindDeclaration> {
     if (expect !== undefined) rejectUndefined({ expect });
     return this.inNamespace({
       command,
-      ...limitToKnownFields(this.kind, command, data as Record<string, unknown>, expect),
+      ...preparePut(this.kind, command, data as Record<string, unknown>, expect),
       ...(expect !== undefined && { expect }),
       ...(ifExists && { ifExists }),
     } as BatchEntry);

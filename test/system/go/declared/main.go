@@ -44,6 +44,10 @@ func main() {
 			results = append(results, rejection.Rule())
 			return
 		}
+		if errors.Is(err, metad.ErrInvalidArgument) {
+			results = append(results, err.Error())
+			return
+		}
 		check(err)
 		results = append(results, result)
 	}
@@ -65,6 +69,8 @@ func main() {
 	report(update(func(p *placement) { p.Cell = "eu-5" }))
 	report(update(func(p *placement) { p.Note = "large" }))
 	report(update(func(p *placement) { p.Note, p.MovedAt = "", "" }))
+	report(client.Command(ctx, "PutPlacement", metad.Fields{"tenant": "acme", "cell": "eu-4"}))
+	report(update(func(p *placement) { p.Note = "" }))
 
 	received := make([]metad.Origin, 6)
 	for i := range received {
