@@ -2,8 +2,10 @@ package metad
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	neturl "net/url"
 	"strings"
 	"syscall"
 	"time"
@@ -23,7 +25,11 @@ const (
 func Connect(url string, options ...nats.Option) (*nats.Conn, error) {
 	conn, err := nats.Connect(url, options...)
 	if err != nil && mayBeRejectedLogin(err) {
-		return nats.Connect(url, options...)
+		conn, err = nats.Connect(url, options...)
+	}
+	// The error of a malformed URL quotes that URL with its password, and its cause may quote a part of both.
+	if malformed := (*neturl.Error)(nil); errors.As(err, &malformed) {
+		return nil, fmt.Errorf("%w: a broker's URL is malformed; percent-encode the special characters of its password", ErrInvalidArgument)
 	}
 	return conn, err
 }

@@ -23,6 +23,8 @@ import { UnknownFieldCheck } from './kinds/unknown-field-check.js';
 import { reportWarning } from './report-warning.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
+import { ON_MEMORY_METAD } from './test-marks.js';
+import { concealConnection } from './wire/conceal-connection.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
 import { DenialWarnings } from './wire/denial-warnings.js';
 import { NatsRequester } from './wire/nats-requester.js';
@@ -45,8 +47,15 @@ export const systemRandom: Random = {
   below: (bound) => Math.floor(Math.random() * bound),
 };
 
-/** The state shared by all clients on one connection, whatever their namespace or session. */
+/**
+ * The state shared by all clients on one connection, whatever their namespace or session. Every handle refers
+ * to it, and applications log handles, so no property of this state may lead to a credential.
+ */
 export class ClientCore {
+  readonly connection: WireConnection;
+  readonly isOnMemoryMetad: boolean;
+  /** The options of `connect` include the credentials. */
+  readonly #options: ClientOptions;
   readonly clock: ClientClock;
   readonly random: Random;
   readonly backoff: BackoffOptions;
@@ -84,10 +93,11 @@ export class ClientCore {
   private readonly inboxPrefix: string;
   private disconnects = 0;
 
-  private constructor(
-    readonly connection: WireConnection,
-    readonly options: ClientOptions,
-  ) {
+  private constructor(given: WireConnection, options: ClientOptions) {
+    const connection = concealConnection(given);
+    this.connection = connection;
+    this.isOnMemoryMetad = ON_MEMORY_METAD in given;
+    this.#options = options;
     this.clock = options.clock ?? systemClock;
     this.random = options.random ?? systemRandom;
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
@@ -124,6 +134,15 @@ export class ClientCore {
     this.caller = this.newCaller(options);
     this.watchWindows = new SendWindows(this.clock);
     this.defaultRouting = options.routing ?? this.routingOfBrokerRole();
+  }
+
+  get options(): ClientOptions {
+    return this.#options;
+  }
+
+  /** Keeps this state, which is large and circular, out of the JSON of a client or a handle. */
+  toJSON(): undefined {
+    return undefined;
   }
 
   get sendsToLeaders(): boolean {

@@ -87,6 +87,17 @@ export interface NestProvider {
   importedModules(): unknown[];
 }
 
+/** Returns the instances of all providers of a testing module, which has no public way to list them. */
+export function providerInstancesOf(application: object): unknown[] {
+  const container: unknown = Reflect.get(application, 'container');
+  if (!isObject(container) || typeof container['getModules'] !== 'function')
+    throw unknownShapeError('Nest', 'the container of a testing module');
+  const modules = container['getModules']() as Map<string, { providers: Map<unknown, object> }>;
+  return [...modules.values()].flatMap(({ providers }) =>
+    Array.from(providers.values(), (wrapper) => describeProvider(wrapper).instance),
+  );
+}
+
 /** Describes one of the wrappers that `DiscoveryService` returns. */
 export function describeProvider(wrapper: object): NestProvider {
   const fields = wrapper as Record<string, unknown>;

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { providerInstancesOf } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
@@ -6,16 +7,19 @@ import { METADATA_CLIENT } from '../nest/client-token.js';
 import { testIsolations, type TestIsolation } from '../test-marks.js';
 import { IsolatedCheckpointStore } from './isolated-checkpoint-store.js';
 import type { MemoryMetad } from './memory-metad.js';
+import { isPostgresDataSource, refuseClusterViews } from './refuse-cluster-views.js';
 
 /** The part of the `TestingModuleBuilder` of `@nestjs/testing` that `connectTestingModule` uses. */
 export interface ProviderOverrider {
   overrideProvider(token: symbol): { useFactory(options: { factory: () => unknown }): unknown };
+  compile(...parameters: never[]): Promise<object>;
 }
 
 /**
  * Connects the application of a Nest testing module to `memory`, and returns `builder`. Its read models get
  * schemas of their own, which are dropped when the application closes, and its subscriptions keep their
- * checkpoints in memory. `client` is the namespace, or the options of `memory.client`.
+ * checkpoints in memory. Its data sources reject queries of a cluster's SQL views.
+ * `client` is the namespace, or the options of `memory.client`.
  */
 export function connectTestingModule<Builder extends ProviderOverrider, K extends KindDeclaration>(
   builder: Builder,
@@ -33,6 +37,13 @@ export function connectTestingModule<Builder extends ProviderOverrider, K extend
     return created;
   };
   builder.overrideProvider(METADATA_CLIENT).useFactory({ factory });
+  const compile = builder.compile.bind(builder);
+  builder.compile = async (...parameters) => {
+    const module = await compile(...parameters);
+    for (const dataSource of new Set(providerInstancesOf(module).filter(isPostgresDataSource)))
+      await refuseClusterViews(dataSource);
+    return module;
+  };
   return builder;
 }
 

@@ -124,7 +124,8 @@ export class NatsRequester {
   /** The time at which a probe last went unanswered, by leader subject. */
   private readonly probeLostAt = new Map<string, number>();
   readonly pendingMax: number;
-  private readonly headers: { readonly headers?: NatsMessageHeaders };
+  /** The headers may have a token. */
+  readonly #headers: { readonly headers?: NatsMessageHeaders };
   private sequence = 0;
   private cancelSweep: (() => void) | null = null;
   private sweepDelayMs = sweepMs;
@@ -139,7 +140,7 @@ export class NatsRequester {
     onInboxDenied?: DeniedInboxListener,
   ) {
     this.pendingMax = options.pendingMax ?? pendingMaxDefault;
-    this.headers = options.headers === undefined ? {} : { headers: options.headers };
+    this.#headers = options.headers === undefined ? {} : { headers: options.headers };
     const onReply = (token: string, message: WireMessage): void => this.onReply(token, message);
     this.inboxes = new ReplyInboxes(connection, inboxName, options, onReply, onInboxDenied);
   }
@@ -336,7 +337,7 @@ export class NatsRequester {
     try {
       sent.inbox = this.inboxes.acquire(namespace, isParkable(sent));
       const reply = this.inboxes.subjectOf(token, namespace);
-      this.connection.publish(subject, payload, { reply, ...this.headers });
+      this.connection.publish(subject, payload, { reply, ...this.#headers });
       this.scheduleSweep(sweepDelayMsFor(sent));
     } catch (error) {
       this.endAll(token, sent, unsent(reasonOfPublishError(error, sent)));

@@ -13,6 +13,7 @@ import { connectTestingModule, MemoryMetad } from '@metad/client/testing';
 import {
   EventCheckpoint,
   repositoryInCheckpointTransaction,
+  TenantView,
   TypeOrmCheckpointStore,
 } from '@metad/client/typeorm';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
@@ -165,6 +166,38 @@ describe.each([
     await memory.close();
     expect(await sql('SELECT * FROM current_v1.assignment ORDER BY id')).toEqual(rows);
   });
+});
+
+it("connectTestingModule refuses queries of a running cluster's views", async () => {
+  const { url } = cluster.database;
+  await cluster.client.command('PlaceTenant', { tenantId: 'real', cell: 'a' });
+  await cluster.settled();
+  await execute(
+    url,
+    `CREATE VIEW public.cells AS SELECT cell FROM metad.tenant;
+     CREATE TABLE public.own (tenant text, cells text)`,
+  );
+  const imports = [
+    TypeOrmModule.forRoot({ type: 'postgres', url, entities: [TenantView] }),
+    MetadataClientModule.forRoot({ namespace: 'prod' }),
+  ];
+  const memory = new MemoryMetad();
+  const builder = connectTestingModule(Test.createTestingModule({ imports }), memory, 'prod');
+  const module = await builder.compile();
+  try {
+    const source = module.get(DataSource);
+    for (const read of [
+      () => source.getRepository(TenantView).count(),
+      () => source.transaction((manager) => manager.query(`SELECT * FROM metad.tenant`)),
+      () => source.query(`SELECT metad.wait_for('')`),
+      () => source.query('SELECT * FROM cells'),
+    ])
+      await expect(read()).rejects.toThrow("not those of this test's MemoryMetad");
+    expect(await source.query(`SELECT tenant, cells, 'metad.tenant' FROM own`)).toEqual([]);
+  } finally {
+    await module.close();
+    await memory.close();
+  }
 });
 
 it('connectTestingModule names what it needs instead of a compiled module', () => {
