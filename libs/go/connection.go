@@ -21,8 +21,10 @@ const (
 )
 
 // Connect is like nats.Connect, but repeats a rejected login once, because a reload of nats-server 2.9
-// rejects every client that is just logging in. Pass [ConnectOptions] to it.
+// rejects every client that is just logging in. Pass [ConnectOptions] to it. Connect checks the
+// brokers' certificates as that option does, even without it.
 func Connect(url string, options ...nats.Option) (*nats.Conn, error) {
+	options = append(options[:len(options):len(options)], checkIdentity)
 	conn, err := nats.Connect(url, options...)
 	if err != nil && mayBeRejectedLogin(err) {
 		conn, err = nats.Connect(url, options...)
@@ -48,25 +50,31 @@ func mayBeRejectedLogin(err error) bool {
 // its connection is closed.
 //
 // An announced broker may have a certificate for its own address. A certificate for localhost at another
-// address is refused, unless NATS_TLS_STRICT_HOST is off. For both, a tls.Config of the program must
-// precede this option.
+// address is refused, unless NATS_TLS_STRICT_HOST is off.
 //
 // A ws:// URL connects without TLS, unless an option such as nats.Secure asks for it. If you apply this
 // option to a nats.Options yourself, set the URLs first.
 func ConnectOptions() nats.Option {
 	return func(o *nats.Options) error {
-		identity, err := installIdentityCheck(o)
-		if err != nil {
-			return err
-		}
 		o.PingInterval, o.MaxPingsOut = brokerPingInterval, brokerPingsMax
 		o.MaxReconnect, o.IgnoreAuthErrorAbort = -1, true
 		o.ReconnectWait, o.ReconnectJitter, o.ReconnectJitterTLS = reconnectWait, reconnectWait, reconnectWait
 		// A write to a full socket holds the connection's lock, and thereby stops the pings.
 		o.FlusherTimeout = (brokerPingsMax + 1) * brokerPingInterval
-		o.CustomDialer = brokerDialer{o, o.CustomDialer, identity}
+		return checkIdentity(o)
+	}
+}
+
+// checkIdentity is an option that installs a brokerDialer, unless the options have one.
+func checkIdentity(o *nats.Options) error {
+	if _, isInstalled := o.CustomDialer.(brokerDialer); isInstalled {
 		return nil
 	}
+	identity, err := installIdentityCheck(o)
+	if err == nil {
+		o.CustomDialer = brokerDialer{o, o.CustomDialer, identity}
+	}
+	return err
 }
 
 // brokerDialer dials as the program's options say, and returns a brokerSocket.

@@ -92,8 +92,9 @@ func (c *identityCheck) beginHandshake(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.address = address
-	if c.config == nil && c.conn != nil && asksForTLS(&c.conn.Opts) {
-		// A later option has turned on TLS for ws://. nats.go holds the connection's lock while it dials.
+	if c.conn != nil && asksForTLS(&c.conn.Opts) && (c.config == nil || c.config != c.conn.Opts.TLSConfig) {
+		// A later option has turned on TLS for ws://, or has replaced the configuration. nats.go holds
+		// the connection's lock while it dials.
 		c.install(&c.conn.Opts)
 	}
 	if c.conn == nil || c.config == nil || c.config.ServerName != c.serverName {

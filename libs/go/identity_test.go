@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -125,6 +126,34 @@ func testCertificateOfAnAnnouncedBroker(t *testing.T, scheme string) {
 				return isLoggedIn() || second.count("TLS handshake error") >= 5
 			})
 			equal(t, isLoggedIn(), c.isAccepted)
+		})
+	}
+}
+
+func TestCertificateIsCheckedWhateverTheOptions(t *testing.T) {
+	quickly := func(o *nats.Options) error {
+		o.ReconnectWait, o.ReconnectJitterTLS, o.MaxReconnect = time.Millisecond, 0, -1
+		return nil
+	}
+	for name, option := range map[string]nats.Option{"a later tls.Config": ConnectOptions(), "no ConnectOptions": quickly} {
+		t.Run(name, func(t *testing.T) {
+			first := startTLSBroker(t, "127.0.0.1", "localhost", "")
+			second := startTLSBroker(t, "127.0.0.2", "localhost", first.route)
+			conn, err := Connect("tls://router:secret@localhost"+first.port, option, nats.Secure(&tls.Config{}),
+				nats.RootCAs(first.certificate, second.certificate), nats.Timeout(patience))
+			must(t, err)
+			defer conn.Close()
+			_, err = New(conn, "prod")
+			must(t, err)
+			eventually(t, "the second broker is announced", func() bool {
+				return strings.Contains(fmt.Sprint(conn.DiscoveredServers()), "127.0.0.2")
+			})
+			must(t, first.server.Process.Kill())
+			isLoggedIn := func() bool { return second.count(`"user":"router"`) > 0 }
+			eventually(t, "it logs in or keeps failing", func() bool {
+				return isLoggedIn() || second.count("TLS handshake error") >= 5
+			})
+			equal(t, isLoggedIn(), false)
 		})
 	}
 }

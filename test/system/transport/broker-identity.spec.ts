@@ -7,6 +7,7 @@ import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { checkServerIdentity } from 'node:tls';
+import { inspect } from 'node:util';
 import {
   afterAll,
   afterEach,
@@ -306,6 +307,18 @@ describeWith(missingNatsServer(), "the check of a broker's certificate", () => {
     await expect(connect({ NATS_TLS_STRICT_HOST: 'yes' })).rejects.toThrow('must be on or off');
     expect(broker.logins()).toBe(0);
     await (await connect({ NATS_TLS_STRICT_HOST: 'on' }, { tlsStrictHost: false })).close();
+  });
+
+  it('shows no credential in a client, its watch or the error of a refusal', async () => {
+    const broker = await startBroker('127.0.0.2', LOCALHOST);
+    const connect = (env, options = {}) => asClient(broker.url(), env, () => undefined, options);
+    const refusal = await connect(DEFAULTS).catch((error) => error);
+    const waiting = await connect(DEFAULTS, { waitForConnection: false });
+    const connected = await connect(LENIENT);
+    cleanups.push(() => Promise.all([waiting.close(), connected.close()]));
+    const values = [refusal, waiting, connected, connected.watch()];
+    const text = inspect(values, { depth: null, showHidden: true }) + JSON.stringify(values);
+    expect(text.includes('sesame')).toBe(false);
   });
 
   it('makes a node say why it waits', async () => {

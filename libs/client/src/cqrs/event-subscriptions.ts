@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { makeOpaque } from '../opaque.js';
 import type { EventSubscriptionStatus } from './event-subscription.js';
 import { SubscriptionRegistry } from './subscription-registry.js';
 
@@ -27,3 +28,5 @@ export class EventSubscriptions {
     await (options.wait ? subscription.rebuildAndWait(options.signal) : subscription.rebuild());
   }
 }
+
+makeOpaque(EventSubscriptions);

@@ -3,6 +3,7 @@ import { EntitySchema, type DataSource, type EntityManager, type Repository } fr
 import { checkArgument, integer } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
+import { makeOpaque } from '../opaque.js';
 import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
 import { PostgresTransactions, timeoutMsDefault, timeoutMsMin } from './postgres-transactions.js';
 import { describeBlockers, type Blocker } from './server-sessions.js';
@@ -157,3 +158,5 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
     return this.runInPostgres(run, 'READ COMMITTED') ?? run(manager);
   }
 }
+
+makeOpaque(TypeOrmCheckpointStore);

@@ -1,12 +1,13 @@
 // Tests of an unchanged application beside that application in service, which runs on a real node.
 // @covers libs/client/src/testing libs/client/src/read-model
+import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Inject, Module } from '@nestjs/common';
 import { CqrsModule, EventsHandler } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import { TypeOrmModule } from '@nestjs/typeorm';
 import { DataSource, EntitySchema } from 'typeorm';
-import { MetadataEventsModule, ResourceAssigned } from '@metad/client/cqrs';
+import { EventSubscriptions, MetadataEventsModule, ResourceAssigned } from '@metad/client/cqrs';
 import { METADATA_CLIENT, MetadataClientModule } from '@metad/client/nest';
 import { getReadModelToken, MetadataReadModelModule } from '@metad/client/read-model';
 import { connectTestingModule, MemoryMetad } from '@metad/client/testing';
@@ -142,6 +143,13 @@ describe.each([
       await memories[1].close();
     }
     expect([await schemas(), await readIncarnations()]).toEqual([['current_v1'], before]);
+  });
+
+  it("the application's handles do not show the database's URL", () => {
+    const store = new TypeOrmCheckpointStore(service.app.get(DataSource));
+    const handles = [service.model, service.app.get(EventSubscriptions), store];
+    const text = inspect(handles, { depth: null }) + JSON.stringify(handles);
+    expect(text.includes(database.url)).toBe(false);
   });
 
   it("a model on MemoryMetad refuses the service's schema, also if no instance runs", async () => {

@@ -6,6 +6,7 @@
 
 import type { EntityManager, QueryRunner } from 'typeorm';
 import { createGuardedManager } from '../../typeorm/typeorm-internals.js';
+import { makeOpaque } from '../../opaque.js';
 import { explainRowSecurity } from './database-errors.js';
 import { findMetadata, nameOf } from './entity-checks.js';
 import { RowCache } from './row-cache.js';
@@ -357,6 +358,8 @@ export class TableBuffer implements Tables {
     }
   }
 }
+
+makeOpaque(TableBuffer);
 
 async function writeRows(runner: () => QueryRunner, { table, changes }: Write): Promise<void> {
   // Deleting first frees the unique values that the other rows may have taken over.
