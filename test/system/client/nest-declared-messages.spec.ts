@@ -70,7 +70,7 @@ const PLAN_CASES = [
   ['a check of an item', plan({ ports: [8080, 80] }), 'check', 'the port is reserved'],
   ['a check of a change', plan({ size: 2 }), 'check', 'a plan cannot shrink'],
   ['a check of the kind', plan({ size: 60, limit: 2 }), 'check', 'the plan is over its limit'],
-  ['a check that lacks an input', plan({ size: 60 }), 'check', 'the plan is over its limit'],
+  ['a check that lacks an input', plan({ size: 60 }), 'check', undefined],
   ['a check without a message', plan({ size: 200, limit: 200 }), 'check', undefined],
   ['a requirement', grow(0), 'check', 'a plan must grow'],
   ['a requirement without a message', grow(20), 'check', undefined],
@@ -191,7 +191,8 @@ describe.each(['MemoryMetad', 'a real node'])('the filter on %s', (on) => {
       409,
       () => client.command('PutPlan', plan({}).data, { expect: { version: 7 } }),
     ],
-  ])('answers %s with the code alone', async (code, statusCode, send) => {
-    expect((await replyTo(send)).body).toEqual({ statusCode, code });
+  ])('answers %s without a message', async (code, statusCode, send) => {
+    const { body, rule } = await replyTo(send);
+    expect(body).toEqual({ statusCode, code, rule });
   });
 });

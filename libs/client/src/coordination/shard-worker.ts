@@ -1,5 +1,6 @@
 import type { Shard } from '@metad/kinds';
 import { copyData, extendOptions } from '../copy.js';
+import { makeOpaque } from '../opaque.js';
 import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, id, ttlMsDefault } from './check-options.js';
 import { Contender, type ContenderOptions } from './contender.js';
@@ -321,3 +322,5 @@ class Worker implements ShardWorker {
     reportError(this.shared.subject, error, this.options.onError);
   }
 }
+
+makeOpaque(Worker);

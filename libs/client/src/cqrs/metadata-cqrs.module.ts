@@ -50,13 +50,13 @@ const createQueryHandler = (name: string, type: Type): Type =>
     client.query(name, data, options),
   );
 
-/** A put is sent like that of a handle, except that its computed values are always overrides. */
+/** A put is sent like that of a handle. */
 function createKindCommandHandlers(declaration: KindDeclaration): Type[] {
-  const kind = { ...kindNamesOf(declaration), computedFields: [] };
+  const kind = kindNamesOf(declaration);
   return each(commandsOf(declaration), (name, type) =>
     createHandler<BusRequest>(CommandHandler(type), name, (client, { data: given, options }) => {
       if (options.knownFields !== undefined) return client.command(name, given, options);
-      const { data, knownFields } = preparePut(kind, name, given);
+      const { data, knownFields } = preparePut(kind, name, given, options.expect);
       return client.command(name, data, extendOptions(options, { knownFields }));
     }),
   );
