@@ -141,6 +141,20 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     await handled;
   });
 
+  it('is taken over behind a PgBouncer that has only two connections', async () => {
+    const bouncer = await PgBouncer.before(url, 'default_pool_size = 2', 'min_pool_size = 0');
+    cleanups.push(() => bouncer.close());
+    const proxy = await FailingProxy.before(bouncer.url);
+    await subscribe(proxy.url, 600);
+    cleanups.push(() => proxy.close());
+    await expectEachEventOnce();
+    proxy.cutWithin('INSERT INTO "arrival"');
+    const handled = expectEachEventOnce();
+    await eventually('the statement is cut', () => proxy.isCut);
+    await subscribe(bouncer.url, 600);
+    await handled;
+  });
+
   it.each([
     ['a handler', () => new Promise(() => {})],
     ["a handler's statement", (arrivals) => arrivals.query('SELECT pg_sleep(3600)')],

@@ -3,6 +3,7 @@ import { rejectOnAbort } from '../call/abort.js';
 import { LOCK_NOT_AVAILABLE, LockTimeoutError, LockWatch } from './lock-watch.js';
 import { markQuiet } from './quiet-logger.js';
 import {
+  endSilentPeers,
   selectSession,
   ServerSessions,
   sqlStateOf,
@@ -23,6 +24,9 @@ const heartbeatsPerTimeout = 6;
 const READ_ONLY_SQL_TRANSACTION = '25006';
 /** A rollback that takes longer is waiting behind a statement whose result nobody needs. */
 const rollbackMsMax = 1_000;
+
+/** The pools in which a transaction has timed out. Their next transaction first ends any silent peer. */
+const poolsAfterTimeout = new WeakSet<PgPool>();
 
 const ignore = (): void => {};
 const ignoreErrorEvents = (client: PgClient): void => void client.on('error', ignore);
@@ -114,6 +118,7 @@ export class PostgresTransactions {
       isServerBusy: async () => session !== undefined && (await sessions.isBusy(session)),
       onLost: () => {
         isLost = true;
+        poolsAfterTimeout.add(pool);
         void client.end();
       },
     });
@@ -126,11 +131,13 @@ export class PostgresTransactions {
       [session] = (await runner.query(
         `SELECT ${selectSession(timeoutMs)}, ${all.map(selectSetting).join(', ')}`,
       )) as [Session];
+      if (poolsAfterTimeout.delete(pool)) await endSilentPeers(runner);
       const result = await work(runner.manager);
       await runner.commitTransaction();
       return result;
     } catch (error) {
       const isLockTimeout = 'lock_timeout' in settings && sqlStateOf(error) === LOCK_NOT_AVAILABLE;
+      if (isLockTimeout) poolsAfterTimeout.add(pool);
       const explained = isLockTimeout ? new LockTimeoutError(locks.latestBlockers, error) : error;
       const thrown = isLost ? this.timeoutError('answer', error) : explained;
       // A pooler discards its server connection too if the transaction is still open.

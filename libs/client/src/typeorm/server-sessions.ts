@@ -6,6 +6,7 @@
  * session ends it. Each transaction holds a shared advisory lock that marks it as the client's and carries
  * its `timeoutMs`. A session without that mark, or of another role, is never ended.
  */
+import type { QueryRunner } from 'typeorm';
 import { rejectOnAbort } from '../call/abort.js';
 import type { PgPool } from './typeorm-internals.js';
 
@@ -35,22 +36,35 @@ export const selectSession = (timeoutMs: number): string =>
   `pg_backend_pid() AS pid, ${formatTime('now()')} AS "startedAt",
     pg_advisory_xact_lock_shared(${MARK}, ${timeoutMs})`;
 
+const MARKS = `SELECT pid, objid::bigint * interval '1 ms' AS timeout FROM pg_locks
+  WHERE locktype = 'advisory' AND classid = ${MARK} AND objsubid = 2
+    AND pid IN (SELECT pid FROM pg_stat_activity WHERE usename = session_user)`;
+
 /** Waiters look six times per `timeoutMs`, so five sixths of it end a silent session within that time. */
+const IS_SILENT = `state = 'active' AND wait_event_type = 'Client' AND state_change < now() - timeout * 5 / 6`;
+
 const FIND_BLOCKERS = `WITH RECURSIVE blocking (pid) AS (
     SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity WHERE ${IS_SESSION}
     UNION SELECT unnest(pg_blocking_pids(pid)) FROM blocking
-  ), marks AS (
-    SELECT pid, objid::bigint * interval '1 ms' AS timeout FROM pg_locks
-    WHERE locktype = 'advisory' AND classid = ${MARK} AND objsubid = 2
-      AND pid IN (SELECT pid FROM pg_stat_activity WHERE usename = session_user)
-  )
+  ), marks AS (${MARKS})
   SELECT pid, coalesce(application_name, '') AS application, timeout IS NOT NULL AS "isPeer",
-    CASE WHEN timeout IS NOT NULL AND (
-      xact_start < now() - $3::float8 * interval '1 ms' OR
-      state = 'active' AND wait_event_type = 'Client' AND state_change < now() - timeout * 5 / 6)
+    CASE WHEN timeout IS NOT NULL AND (xact_start < now() - $3::float8 * interval '1 ms' OR ${IS_SILENT})
     THEN pg_terminate_backend(pid) END AS "isEnded"
   FROM blocking LEFT JOIN pg_stat_activity USING (pid) LEFT JOIN marks USING (pid)
   WHERE cardinality(pg_blocking_pids(pid)) = 0 ORDER BY pid`;
+
+/**
+ * Ends the peers that have fallen silent within a statement, from inside the transaction of `runner`. A
+ * pooler may have no connection for `findBlockers`, because the silent peer and its waiters hold them all.
+ */
+export async function endSilentPeers(runner: QueryRunner): Promise<void> {
+  const sql = `SAVEPOINT metad_peers; SET LOCAL ROLE NONE;
+    SELECT pg_terminate_backend(pid) FROM pg_stat_activity JOIN (${MARKS}) marks USING (pid)
+    WHERE datname = current_database() AND ${IS_SILENT}`;
+  // A role that may not look at other sessions must still run its transaction.
+  await runner.query(sql).catch(ignore);
+  await runner.query('ROLLBACK TO SAVEPOINT metad_peers; RELEASE SAVEPOINT metad_peers');
+}
 
 export const describeBlockers = (blockers: readonly Blocker[]): string =>
   blockers

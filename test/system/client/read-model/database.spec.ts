@@ -35,9 +35,13 @@ async function startReady(model = historyModel(), settings = {}) {
   return handle;
 }
 
-async function urlOf(route: string): Promise<string> {
+async function urlOf(route: string, poolSize = 20): Promise<string> {
   if (route === 'directly') return rig.url();
-  const bouncer = await PgBouncer.before(rig.url(), 'default_pool_size = 20');
+  const bouncer = await PgBouncer.before(
+    rig.url(),
+    `default_pool_size = ${poolSize}`,
+    'min_pool_size = 0',
+  );
   cleanups.push(() => bouncer.close());
   return bouncer.url;
 }
@@ -161,20 +165,6 @@ describeWith(missing, 'a read model', () => {
       expect(rig.errors).toEqual([]);
     });
 
-    it('is taken over from a machine that dies in the middle of a statement', async () => {
-      const url = await urlOf(route);
-      const proxy = await FailingProxy.before(url);
-      await startReady(historyModel(), { options, typeOrm: { url: proxy.url } });
-      cleanups.push(() => proxy.close());
-      proxy.cutWithin('INSERT INTO "moves_v1"."assignment"');
-      const position = await rig.assign('a@1');
-      await eventually('the statement is cut', () => proxy.isCut);
-      const successor = await rig.start(historyModel(), { options, typeOrm: { url } });
-      cleanups.push(() => rig.stop(successor));
-      await successor.waitFor(position);
-      expect(await rowsOf(successor)).toEqual(['a@1*1']);
-    });
-
     it('names the record of a job that hangs in another instance, and cancels it', async () => {
       await rig.assign('a@1');
       const settings = { options, typeOrm: { url: await urlOf(route), poolSize: 4 } };
@@ -199,6 +189,27 @@ describeWith(missing, 'a read model', () => {
       expect(await first.verify()).toMatchObject({ differingRows: 0 });
     });
   });
+
+  it.each([
+    ['directly', undefined],
+    ['through PgBouncer', 20],
+    ['through PgBouncer', 2],
+  ])(
+    'is taken over from a machine that dies in the middle of a statement (%s, connections: %s)',
+    async (route, poolSize) => {
+      const url = await urlOf(route, poolSize);
+      const proxy = await FailingProxy.before(url);
+      await startReady(historyModel(), { options, typeOrm: { url: proxy.url } });
+      cleanups.push(() => proxy.close());
+      proxy.cutWithin('INSERT INTO "moves_v1"."assignment"');
+      const position = await rig.assign('a@1');
+      await eventually('the statement is cut', () => proxy.isCut);
+      const successor = await rig.start(historyModel(), { options, typeOrm: { url } });
+      cleanups.push(() => rig.stop(successor));
+      await successor.waitFor(position);
+      expect(await rowsOf(successor)).toEqual(['a@1*1']);
+    },
+  );
 
   describe('that waits for a lock', () => {
     it.each([
