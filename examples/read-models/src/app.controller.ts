@@ -1,5 +1,6 @@
 import { InjectReadModel, type ReadModelHandle } from '@metad/client/read-model';
 import { Controller, Get, Query, ServiceUnavailableException } from '@nestjs/common';
+import { MessagePattern, Payload } from '@nestjs/microservices';
 import { ArrayContains } from 'typeorm';
 import { Billing } from './billing.js';
 import { Inventory, Item, wordsOf } from './inventory.js';
@@ -19,6 +20,11 @@ export class AppController {
     const where = { words: ArrayContains(wordsOf(text)) };
     const order = { namespace: 'ASC', volume: 'ASC' } as const;
     return this.inventory.repository(Item).find({ where, order, take: 100 });
+  }
+
+  @MessagePattern('volumes.search')
+  answerSearch(@Payload() { q, after }: { q?: string; after?: string }) {
+    return this.findVolumes(q, after);
   }
 
   /** The readiness probe keeps requests from an instance that is still building a new version. */

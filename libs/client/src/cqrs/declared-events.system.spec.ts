@@ -12,7 +12,6 @@ import { MetadataClientModule } from '../nest/index.js';
 import { ReadModel } from '../read-model/index.js';
 import { defineModel } from '../read-model/model-definition.js';
 import { ModelCaller } from '../read-model/model-caller.js';
-import { describeIgnoredEvents } from '../read-model/model-warnings.js';
 import { MemoryMetad } from '../testing/index.js';
 import {
   EventSubscriptions,
@@ -171,10 +170,10 @@ it('gives each change once to a history model that lists either class or both', 
   }
 });
 
-it('refuses a declared event in a records model, and does not warn that the model ignores it', () => {
+it('refuses a declared event in a records model, and does not require it', () => {
   expect(() => defineModel(modelOf('records', [BerthChanged, ShipMoved]))).toThrow(
     /cannot handle ShipMoved with needs: 'records'.* or handle BerthChanged and BerthDeleted/,
   );
   const model = defineModel(modelOf('records', [BerthChanged, BerthDeleted]));
-  expect(describeIgnoredEvents(model)).toEqual([]);
+  expect([...model.events.keys()]).toEqual(['BerthChanged', 'BerthDeleted']);
 });

@@ -2,10 +2,12 @@ import type { LoggerService } from '@nestjs/common';
 import type { EntityManager } from 'typeorm';
 import { escapeControlCharacters, invariant } from '@metad/foundation';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
+import { CheckpointMoved } from '../cqrs/event-subscription.js';
 import type { HandlerFailure } from '../cqrs/handler-failure.js';
 import { attemptEntry, type EntryTransaction, type Fault } from './entry-attempt.js';
 import { namedRecordsMax } from './erased-reports.js';
 import type { FeedName, FeedTransaction } from './feed-checkpoints.js';
+import { isAppliedErasure } from './feed-messages.js';
 import { createBuildRow, recordBatch } from './feed-row.js';
 import { recordOf, type ModelCaller, type RecordMessage } from './model-caller.js';
 import type { ModelDefinition } from './model-definition.js';
@@ -34,6 +36,8 @@ const isOfRecord = (message: BatchMessage): message is RecordMessage =>
 export class BatchApplier {
   /** The failure of the latest entry that was repeated alone, or null if no handler failed in it. */
   failure: Failure | null = null;
+  /** The reason why the latest batch must end the job, or null. */
+  fatalError: string | null = null;
   private readonly outsideWrites: OutsideWrites;
 
   constructor(
@@ -52,6 +56,8 @@ export class BatchApplier {
     messages: readonly BatchMessage[],
     isRepeated: boolean,
   ): Promise<void> {
+    if (messages.some((message) => isAppliedErasure(message, transaction.row)))
+      throw new CheckpointMoved();
     const restartAt = messages.findLastIndex(({ event }) => event === 'restart');
     if (restartAt >= 0) await this.emptyTables(transaction);
     const rest = messages.slice(restartAt + 1);
@@ -64,8 +70,10 @@ export class BatchApplier {
     }
     await this.store.namespaces?.record(transaction.manager, this.name, rest);
     transaction.row = recordBatch(transaction.row, rest, this.reporting.model.over);
-    if (this.buffer.handlerStatements !== handlerStatements)
-      await this.outsideWrites.record(transaction);
+    if (this.buffer.handlerStatements === handlerStatements) return;
+    if (this.name === 'live') return this.outsideWrites.record(transaction);
+    this.fatalError = await this.outsideWrites.findJobError(transaction.manager);
+    if (this.fatalError !== null) throw new Error(this.fatalError);
   }
 
   private async emptyTables(transaction: FeedTransaction): Promise<void> {

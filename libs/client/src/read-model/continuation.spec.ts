@@ -84,14 +84,25 @@ describe('after restores', () => {
   it('an abandoned incarnation continues after the first later restore', () => {
     expect(plan([{ ...restore(30, 30), lastIndexes: null }, restore(60, 60)])).toMatchObject({
       position: 'm1.new.1.32,2.32',
-      gap: gap(day(1), day(5), true),
+      gap: gap(null, day(5), true),
     });
+  });
+
+  it('the indexes of an abandoned incarnation hide no erasure', () => {
+    const first = { namespaceErasureIndex: 5 };
+    const abandoned = { ...restore(30, 30), lastIndexes: null };
+    const relaid = {
+      ...layout({ erasureIndexes: [0, 0, 0, 5], namespaceErasureIndexes: [0, 0, 0, 5] }),
+      lastIndexes: null,
+    };
+    for (const found of [plan([abandoned], { first }), plan(null, { first }), plan([relaid])])
+      expect(found).toMatchObject({ isErasedInGap: true, gap: { since: null } });
   });
 
   it('an unrelated cluster is continued at its end', () => {
     expect(plan(null)).toMatchObject({
       position: 'm1.new.1.99,2.99',
-      gap: gap(day(1), day(9), true),
+      gap: gap(null, day(9), true),
     });
   });
 });
@@ -222,5 +233,5 @@ it('finds the namespaces whose erasure a change of the layout or a trim has hidd
   ];
   const find = (known) => findMissedErasures(live, live.checkpoint, known, erased);
   expect(find(lineage)).toEqual(['omitted', 'trimmed']);
-  expect(find({ ...lineage, restores: null })).toEqual([]);
+  expect(find({ ...lineage, restores: null })).toEqual(['trimmed', 'ahead']);
 });

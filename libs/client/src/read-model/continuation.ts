@@ -55,13 +55,18 @@ export function planContinuation(
   lineage: LineageReply,
 ): Continuation {
   const { indexes, times, hasErasures } = receivedBy(live);
+  const restores = lineage.restores ?? [unrelatedRestoreOf(lineage)];
+  // Nobody knows where an abandoned log has left the restored one. Its indexes and times therefore do not
+  // show which of the restored events and erasures the tables contain.
+  const isAbandoned = restores[0]?.lastIndexes === null;
   const cursors = new Map<number, Cursor>();
   for (const [partition, next] of parseLogPosition(position).indexes) {
     const time = times[partition] ?? live.horizon;
-    cursors.set(partition, { next, followed: next, received: indexes[partition] ?? next, time });
+    const cursor = { next, followed: next, received: indexes[partition] ?? next, time };
+    cursors.set(partition, isAbandoned ? UNKNOWN : cursor);
   }
   let result: Translation = { cursors, gap: null, isErasedInGap: false, hasOmittedEvents: false };
-  for (const restore of lineage.restores ?? [unrelatedRestoreOf(lineage)]) {
+  for (const restore of restores) {
     result =
       restore.layoutChange === undefined
         ? passRestore(result, restore)
@@ -77,9 +82,7 @@ export function findMissedErasures(
   lineage: LineageReply,
   erased: readonly ErasedNamespace[],
 ): string[] {
-  const { restores } = lineage;
-  // The indexes of an unrelated cluster do not show whether an erasure precedes the tables' rows.
-  if (restores === null) return [];
+  const restores = lineage.restores ?? [unrelatedRestoreOf(lineage)];
   const lineageOf = ({ indexes, formerIndexes }: ErasedNamespace): LineageReply => ({
     ...lineage,
     restores: restores.map(({ layoutChange, ...restore }, at) => ({
@@ -111,12 +114,9 @@ function passRestore(before: Translation, restore: RestoreDescription): Translat
   let { gap } = before;
   if (lastIndexes === null) {
     // The abandoned incarnation may have had another layout.
-    for (const { time: since } of before.cursors.values()) gap = widenGap(gap, since, time, true);
-    for (const [partition, next = 0] of [...startIndexes.entries()].slice(1)) {
-      const followed = Math.min((before.cursors.get(partition) ?? UNKNOWN).followed, next);
-      cursors.set(partition, { next, followed, received: next, time });
-    }
-    return { ...before, cursors, gap };
+    for (const [partition, next = 0] of [...startIndexes.entries()].slice(1))
+      cursors.set(partition, { next, followed: 0, received: next, time });
+    return { ...before, cursors, gap: widenGap(gap, null, time, true) };
   }
   for (const [partition, cursor] of before.cursors) {
     const [last = 0, start = 0] = [lastIndexes[partition], startIndexes[partition]];
@@ -147,9 +147,13 @@ function passLayoutChange(
       gap = widenGap(gap, cursor.time, time, isLost);
       isComplete = false;
     }
-    const erasure = layout.erasureIndexes[partition] ?? 0;
-    hasOmittedEvents ||= erasure > (hasErasures ? 0 : cursor.followed);
-    isErasedInGap ||= (layout.namespaceErasureIndexes[partition] ?? 0) > cursor.followed;
+  }
+  // An abandoned incarnation may have had other partitions than the layout that has ended.
+  const partitions = lastIndexes === null ? layout.erasureIndexes.keys() : before.cursors.keys();
+  for (const partition of partitions) {
+    const { followed } = before.cursors.get(partition) ?? UNKNOWN;
+    hasOmittedEvents ||= (layout.erasureIndexes[partition] ?? 0) > (hasErasures ? 0 : followed);
+    isErasedInGap ||= (layout.namespaceErasureIndexes[partition] ?? 0) > followed;
   }
   const starts = isComplete && transcript ? transcript.historyIndexes : startIndexes;
   const cursors = new Map<number, Cursor>();

@@ -1,6 +1,6 @@
 /** Turns the watches of a read model into the messages that its live tables and its scratch tables need. */
 import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
-import type { FollowedMessage } from '../cqrs/batch-handler.js';
+import type { BatchMessage, FollowedMessage } from '../cqrs/batch-handler.js';
 import { hasReached, startOfLog } from '../cqrs/checkpoint.js';
 import type { ErasureMessage, SnapshotEndMessage, SnapshotMessage } from '../watch/watch-types.js';
 import type { ModelLog } from './model-log.js';
@@ -37,6 +37,18 @@ export function missedErasuresOf(live: FeedRow): ErasureMessage[] {
     ...place,
   }));
 }
+
+/**
+ * Returns true for a missed erasure that another instance has applied since this one read the row. The
+ * checkpoint cannot show that. An erasure from the log always differs from its `previous` position.
+ */
+export const isAppliedErasure = (
+  message: BatchMessage,
+  { missedErasures = [] }: FeedRow,
+): boolean =>
+  message.event === 'erasure' &&
+  message.position === message.previous &&
+  !missedErasures.includes(message.namespace);
 
 /**
  * The live tables never load a snapshot, because readers would see them being filled. If their watch

@@ -23,4 +23,5 @@ export type {
   ReadModelHandler,
   ReadModelOptions,
 } from './read-model.decorator.js';
+export { ReadModels } from './read-models.js';
 export type { EntityType, RowDifference, Tables } from './tables/index.js';

@@ -240,9 +240,9 @@ export class JobDriver {
     }
     const differences = await applyDifferences(manager, store.live, store.build);
     await store.namespaces?.applyBuild(manager);
-    const { lastEvents, horizon, checkpoint, defaults } = build;
+    const { lastEvents, horizon, checkpoint, defaults, start } = build;
     const received = receivedBy(build);
-    const live = { ...createFeedRow(), checkpoint, lastEvents, horizon, defaults, received };
+    const live = { ...createFeedRow(), checkpoint, lastEvents, horizon, defaults, received, start };
     const report = reportOf(state, differences, findReasonNotToCompare(state));
     const cleared = clearReportsAfterRebuild(state, report);
     return this.end({ ...state, model: cleared.model, live }, manager, { report: cleared.report });

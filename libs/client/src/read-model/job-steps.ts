@@ -78,6 +78,8 @@ export function findNextStep(state: ModelState, facts: StepFacts): JobStep {
   if (plan?.gap === null && !isSameIncarnation(plan.position, positionOf(live) ?? plan.position))
     return { type: 'continue', plan };
   if (model.job === null) return findStepWithoutJob(state, facts);
+  if (build.fatalError !== undefined)
+    return { type: 'end-early', result: { error: build.fatalError } };
   if (isLimitUseless(state, facts)) return { type: 'lift-limit' };
   const conflictStep = findConflictStep(state);
   if (conflictStep !== null) return conflictStep;
@@ -178,5 +180,4 @@ export const reportOf = (
   notCompared,
   skippedEntries: build.skippedEntries,
   firstSkipped: build.firstSkipped,
-  ...(build.outsideTables && { outsideTables: build.outsideTables }),
 });

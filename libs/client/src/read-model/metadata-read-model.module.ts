@@ -13,6 +13,7 @@ import {
   type MetadataReadModelOptions,
 } from './read-model-registry.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
+import { ReadModels } from './read-models.js';
 
 export interface MetadataReadModelAsyncOptions {
   readonly imports?: NonNullable<ModuleMetadata['imports']>;
@@ -56,8 +57,12 @@ export class MetadataReadModelModule {
       module: MetadataReadModelModule,
       global: true,
       imports: [...imports, DiscoveryModule],
-      providers: [{ provide: READ_MODEL_OPTIONS, inject, useFactory }, ReadModelRegistry],
-      exports: [ReadModelRegistry],
+      providers: [
+        { provide: READ_MODEL_OPTIONS, inject, useFactory },
+        ReadModelRegistry,
+        ReadModels,
+      ],
+      exports: [ReadModelRegistry, ReadModels],
     };
   }
 

@@ -68,8 +68,14 @@ export class ModelCaller {
 
   private handle(change: ChangeMessage, tables: Tables, isReplay: boolean): Promise<void> | void {
     const type = this.model.events.get(change.type)?.(change);
-    if (type === undefined) return;
-    return this.handler.handle(new type(...eventArgumentsOf(change, isReplay, type)), tables);
+    if (type !== undefined)
+      return this.handler.handle(new type(...eventArgumentsOf(change, isReplay, type)), tables);
+    if (this.model.needs === 'history') return;
+    throw new Error(
+      `the kind ${change.kind} has the event ${change.type}, which the generated classes lack, so the rows ` +
+        'would differ from the records. Generate the classes again, and list the event in @EventsHandler. ' +
+        'If the kind no longer has the event, rebuild the model',
+    );
   }
 
   private load(message: SnapshotMessage, tables: Tables): Promise<void> | void {

@@ -8,6 +8,7 @@ import { eventClassesOf, hasSkipReplays, READ_MODEL_METADATA } from '../cqrs/eve
 import type { GeneratedDeclaration } from '../watch/watch-types.js';
 import type { ModelIdentity } from './model-state.js';
 import type { ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
+import type { EntityType } from './tables/index.js';
 
 /** The checked declaration of a class with `@ReadModel`. */
 export interface ModelDefinition extends ReadModelOptions {
@@ -45,6 +46,11 @@ export function defineModel(type: Type): ModelDefinition {
     needs: (value) =>
       value === 'records' || value === 'history' ? null : "must be 'records' or 'history'",
     over: optional((value) => (value === ALL_NAMESPACES ? null : `must be '${ALL_NAMESPACES}'`)),
+    shared: optional((value) =>
+      Array.isArray(value) && value.every((entity: EntityType) => options.entities.includes(entity))
+        ? null
+        : 'must be a list of some of the entities',
+    ),
   });
   const classes = eventClassesOf(type);
   if (classes.length === 0) throw new Error(`${className} needs @EventsHandler with its events`);
@@ -52,8 +58,11 @@ export function defineModel(type: Type): ModelDefinition {
     throw new Error(`${className} cannot use @SkipReplays, because a replay builds its tables`);
   }
   const declarations = new Set(classes.map((event) => declarationOf(event, className)));
-  if (options.needs === 'records') refuseDeclaredEvents(classes, className);
   const events = new Map(selectorsOf(classes));
+  if (options.needs === 'records') {
+    refuseDeclaredEvents(classes, className);
+    requireStandardEvents(declarations, events, className);
+  }
   const putEvents = [...declarations].flatMap(({ kind, events: effects = {} }) => {
     // The standard event of a put is the last one.
     const put = Object.keys(effects).findLast(
@@ -77,6 +86,23 @@ function refuseDeclaredEvents(classes: readonly EventConstructor[], className: s
   throw new Error(
     `${className} cannot handle ${event.name} with needs: 'records', because a snapshot does not show ` +
       `which commands changed a record. Use needs: 'history', or handle ${[...event.carriers.keys()].join(' and ')}`,
+  );
+}
+
+/** Every event changes its record, so tables that ignore one would keep a row that is outdated. */
+function requireStandardEvents(
+  declarations: ReadonlySet<GeneratedDeclaration>,
+  handled: ModelDefinition['events'],
+  className: string,
+): void {
+  const missing = [...declarations]
+    .flatMap(({ events = {} }) => Object.keys(events))
+    .filter((name) => !handled.has(name));
+  if (missing.length === 0) return;
+  throw new Error(
+    `${className} must also handle ${missing.join(', ')}, because with needs: 'records' its rows would ` +
+      'otherwise differ from the records. List each event in @EventsHandler, and write the row from ' +
+      'change.record, or delete the row if that is null',
   );
 }
 

@@ -1,12 +1,12 @@
 import { setTimeout as after } from 'node:timers/promises';
-import { parseLogPosition } from '@metad/contract';
+import { MetadError, parseLogPosition } from '@metad/contract';
 import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
 import { ClusterInquiries, type ModelClient } from './cluster-inquiries.js';
 import { isBehindPeer } from '../typeorm/lock-watch.js';
 import { clearReportsIfErased, mustClearReports } from './erased-reports.js';
 import { JobDriver } from './job-driver.js';
 import { measureProgress } from './job-progress.js';
-import { describeWaiting, findJobCause } from './job-rules.js';
+import { describeWaiting, findJobCause, findObstacle } from './job-rules.js';
 import { ModelCaller } from './model-caller.js';
 import { ModelLog } from './model-log.js';
 import { positionOf, type FeedRow, type ModelState } from './model-state.js';
@@ -15,6 +15,7 @@ import { describeOutsideWrites } from './outside-writes.js';
 import { PositionWaits } from './position-waits.js';
 import { isSameIncarnation } from './positions.js';
 import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
+import { RowOrigin } from './row-origin.js';
 import type { SchemaLease } from './schema-lease.js';
 import { deleteOutdatedNotes, findSlowCall } from './slow-call-notes.js';
 import { TableFeed, type FeedDependencies } from './table-feed.js';
@@ -43,6 +44,7 @@ export class ModelRunner {
   isReady = false;
   private resolveReady!: () => void;
   private readonly log: ModelLog;
+  private readonly origin: RowOrigin;
   private live: TableFeed | null = null;
   private build: { readonly jobId: string; readonly feed: TableFeed } | null = null;
   /** Ends the pause between two reads of the state. */
@@ -57,7 +59,7 @@ export class ModelRunner {
 
   constructor(
     private readonly dependencies: RunnerDependencies,
-    private readonly lease: Pick<SchemaLease, 'permits' | 'describeWaiting'>,
+    private readonly lease: SchemaLease,
   ) {
     const { model, client, store, handler, signal } = dependencies;
     this.log = new ModelLog(client, model);
@@ -67,6 +69,7 @@ export class ModelRunner {
       pollMs: this.idlePollMs,
       wake: () => this.wake(),
     });
+    this.origin = new RowOrigin(lease, this.inquiries);
     this.jobs = new JobDriver({
       inquiries: this.inquiries,
       model,
@@ -78,7 +81,7 @@ export class ModelRunner {
     });
     this.waits = new PositionWaits({
       title: model.title,
-      readLiveRow: async () => (await store.read()).live,
+      readState: () => store.read(),
       readLogEnd: () => this.log.readEnd(false, signal),
       forceProgress: () => this.live?.forceProgress(),
     });
@@ -99,6 +102,37 @@ export class ModelRunner {
   /** Moves the live checkpoint past the entries that the model ignores, if this instance advances it. */
   requestProgress(): void {
     this.live?.requestProgress();
+  }
+
+  /** Rejects if the live tables have another cluster's rows. */
+  async checkOrigin(): Promise<void> {
+    if (this.origin.isForeign === false) return;
+    const { store, model, signal } = this.dependencies;
+    const state = await store.read();
+    // An instance that has stopped must not take a lease again.
+    signal.throwIfAborted();
+    await this.lease.permits(state);
+    if (!(await this.origin.examine(state))) return;
+    const remedy = this.describeWaiting(state) ?? 'Await its ready()';
+    const message = `${model.title} does not serve its rows, because they may be another cluster's: ${remedy}`;
+    throw new MetadError('RESTORING', message);
+  }
+
+  /**
+   * Returns the error for a wait that cannot end soon, or null. It omits the cause, which may name a record
+   * of another namespace, because a reconciler stores its errors in its records.
+   */
+  findStandstill(stored: ModelState): MetadError | null {
+    const { state } = this.statusOf(stored, null);
+    if (state !== 'failing' && state !== 'waiting') return null;
+    // The live tables follow the log while only a job fails or waits.
+    const concernsJob =
+      state === 'failing'
+        ? stored.build.failure !== null
+        : this.lease.describeWaiting(stored) === null;
+    if (concernsJob && findObstacle(stored) === null) return null;
+    const message = `${this.dependencies.model.title} is ${state}, so its tables lack the latest changes. Its status has the cause`;
+    return new MetadError('POSITION_NOT_REACHED', message);
   }
 
   async status(): Promise<ReadModelStatus> {
@@ -184,7 +218,9 @@ export class ModelRunner {
     const state = await store.readOrCreate(() => {
       logger.warn(`${model.title} has lost its state and its rows, and builds its tables again`);
     });
-    if (!(await this.mayUseSchema(state))) {
+    const mayUseSchema = await this.mayUseSchema(state);
+    await this.origin.examine(state);
+    if (!mayUseSchema) {
       // A model that stands still is ready without an answer of its cluster.
       const hasNoRival = this.lease.describeWaiting(state) === null;
       if (hasNoRival && this.isStopped(state)) await this.checkReadiness(state);
@@ -270,7 +306,7 @@ export class ModelRunner {
 
   private async checkReadiness(state: ModelState): Promise<void> {
     const position = positionOf(state.live);
-    if (position === null) return;
+    if (position === null || this.origin.isForeign === true) return;
     if (this.isStopped(state) || (await this.containsStart(position))) {
       this.isReady = true;
       this.resolveReady();

@@ -134,6 +134,8 @@ export interface FeedRow {
   readonly start?: { readonly position: string; readonly records: number } | undefined;
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelError[];
+  /** For the scratch tables, the reason why their job must fail. Its transaction was rolled back. */
+  readonly fatalError?: string;
   /** The first tables outside the feed's schema that its handlers have changed. */
   readonly outsideTables?: readonly string[];
 }

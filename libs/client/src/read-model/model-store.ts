@@ -9,7 +9,6 @@ import {
   homeOf,
   STATE_FORMAT,
   type ModelIdentity,
-  type ModelRow,
   type ModelState,
   type RowName,
 } from './model-state.js';
@@ -37,8 +36,8 @@ const parseRows = (rows: Rows): ModelState =>
     rows.map(({ name, state }) => [name, parseJson(state)]),
   ) as unknown as ModelState;
 
-/** Drops the schemas whose model is `stored` if it may, and returns true if it has. */
-type DropSchemas = (manager: EntityManager, stored: ModelRow) => Promise<boolean>;
+/** Drops the schemas whose state is `stored` and returns null, or returns the reason why they must stay. */
+type DropSchemas = (manager: EntityManager, stored: ModelState) => Promise<string | null>;
 
 const isComplete = (state: ModelState): boolean => ROW_NAMES.every((name) => name in state);
 
@@ -88,15 +87,17 @@ export class ModelStore {
   /**
    * Creates the schema unless another instance has. Throws if it belongs to another definition. With
    * `recreate`, an existing schema is first offered to that function, and a new one is disposable.
+   * Returns the reason for which `recreate` has kept the schema, or null.
    */
-  async open(identity: ModelIdentity, recreate?: DropSchemas): Promise<void> {
+  async open(identity: ModelIdentity, recreate?: DropSchemas): Promise<string | null> {
     const { schema } = this.live;
     this.isRecreating = recreate !== undefined;
+    let reasonToKeep = null as string | null;
     const { model } = await this.transaction(async (manager) => {
       await lockSchema(manager, schema);
       const former = recreate && (await this.findState(manager));
-      if (former && (await recreate(manager, former.model)))
-        this.opened = { identity, id: former.model.id };
+      if (former) reasonToKeep = await recreate(manager, former);
+      if (former && reasonToKeep === null) this.opened = { identity, id: former.model.id };
       const [found] = await manager.query<{ hasState: boolean }[]>(
         'SELECT to_regclass($2) IS NOT NULL AS "hasState" FROM pg_namespace WHERE nspname = $1',
         [schema, this.table],
@@ -124,14 +125,15 @@ export class ModelStore {
     if (differences.length === 0) {
       if (model.home === undefined && identity.home !== undefined) await this.adopt(identity.home);
       if (tracksNamespaces(identity)) await this.openNamespaces();
-      return void (this.opened = { identity, id: model.id });
+      this.opened = { identity, id: model.id };
+      return reasonToKeep;
     }
     const isSameService =
       homeOf(model) === homeOf(identity) ||
       (model.namespace === identity.namespace && !hasOtherHome);
     const hint =
-      recreate !== undefined
-        ? 'The option recreateTables keeps this schema, because it was created or used without that option'
+      reasonToKeep !== null
+        ? `The option recreateTables keeps this schema, because ${reasonToKeep}`
         : 'In development, also set the option recreateTables, which builds the tables anew at each start';
     const remedy = isSameService ? `Raise the version. ${hint}` : 'Set schemaPrefix';
     throw new Error(
@@ -151,7 +153,8 @@ export class ModelStore {
       return await this.read();
     } catch (error) {
       if (!(error instanceof MissingStateError) || this.opened === null) throw error;
-      await this.open(this.opened.identity, this.isRecreating ? async () => false : undefined);
+      const keep = async (): Promise<string> => 'another instance has just created it';
+      await this.open(this.opened.identity, this.isRecreating ? keep : undefined);
       onCreated();
       return this.read();
     }

@@ -2,18 +2,6 @@
 import type { ModelDefinition } from './model-definition.js';
 import { quoteName, type TableSet } from './tables/index.js';
 
-/** Every event changes its record, so a snapshot reflects the events that the live tables have ignored. */
-export function describeIgnoredEvents(model: ModelDefinition): string[] {
-  const ignored = [...model.kinds.values()]
-    .flatMap(({ events = {} }) => Object.keys(events))
-    .filter((name) => !model.events.has(name));
-  if (model.needs !== 'records' || ignored.length === 0) return [];
-  return [
-    `${model.title} ignores ${ignored.join(', ')}. A build reads a snapshot, which reflects these ` +
-      `events, so it can give other rows than following the log. Add them to @EventsHandler of ${model.className}`,
-  ];
-}
-
 /** Concerns a `history` model of a spread namespace, whose replay may meet the same conflict again. */
 export function describeUniqueConstraints(model: ModelDefinition, tables: TableSet): string[] {
   const names = tables.definitions

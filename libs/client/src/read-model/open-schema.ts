@@ -1,12 +1,27 @@
-import type { ModelIdentity } from './model-state.js';
+import { setTimeout as after } from 'node:timers/promises';
+import { MetadError, type LineageReply } from '@metad/contract';
+import { mayRetry, WATCH_REQUEST } from '../watch/watch-wire.js';
+import type { ModelClient } from './cluster-inquiries.js';
+import { positionOf, type ModelIdentity, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
-import { dropIfDisposable } from './recreate-tables.js';
+import { incarnationOf } from './positions.js';
+import { dropSchemas, findReasonNotToDrop, findReasonToKeep } from './recreate-tables.js';
 import { describeRealSchema, isOfRealCluster, type SchemaLease } from './schema-lease.js';
 
 export interface OpenSchemaOptions {
   readonly isOnMemoryMetad: boolean;
   readonly recreateTables: boolean;
+  readonly client: ModelClient;
+  /** Aborts when the model stops. */
+  readonly signal: AbortSignal;
   warn(message: string): void;
+}
+
+const retryMs = 1_000;
+
+function incarnationOfRows(state: ModelState | null): string | null {
+  const position = state && positionOf(state.live);
+  return position === null ? null : incarnationOf(position);
 }
 
 /** Opens the schema at the start of an instance. Throws if the instance must not use it. */
@@ -29,12 +44,37 @@ export async function openSchema(
     return;
   }
   await lease.waitUntilPermitted();
-  await store.open(identity, (manager, stored) =>
-    dropIfDisposable(store, manager, stored, identity),
-  );
-  if ((await store.read()).model.isDisposable === true) return;
+  // The cluster is asked outside the transaction, which would keep other instances from starting.
+  const seen = await store.transaction((manager) => store.findState(manager));
+  const asked = seen && findReasonToKeep(seen, identity) === null ? incarnationOfRows(seen) : null;
+  const lineage = asked === null ? null : await readLineage(asked, options);
+  const reasonToKeep = await store.open(identity, async (manager, stored) => {
+    const reason =
+      findReasonToKeep(stored, identity) ??
+      ([null, asked].includes(incarnationOfRows(stored))
+        ? lineage && findReasonNotToDrop(stored, lineage)
+        : 'another instance has just filled it');
+    if (reason === null) await dropSchemas(store, manager);
+    return reason;
+  });
+  if (reasonToKeep === null) return;
   options.warn(
-    `recreateTables keeps the schema ${schema}, because that was created or used without the option. ` +
+    `recreateTables keeps the schema ${schema}, because ${reasonToKeep}. ` +
       'Raise the version once to get a schema that it recreates',
   );
+}
+
+/** Waits until the cluster answers, because only the cluster knows whether the rows may be dropped. */
+async function readLineage(incarnation: string, options: OpenSchemaOptions): Promise<LineageReply> {
+  const { client, signal } = options;
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return (await client[WATCH_REQUEST]({ lineage: incarnation })) as LineageReply;
+    } catch (error) {
+      if (!(error instanceof MetadError) || !mayRetry(error)) throw error;
+      if (attempt === 1)
+        options.warn(`recreateTables waits for the cluster before it drops rows: ${error.message}`);
+    }
+    await after(retryMs, undefined, { signal });
+  }
 }

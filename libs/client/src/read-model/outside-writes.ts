@@ -1,6 +1,6 @@
 /**
- * Finds the tables outside a model's schema that its handlers change. A job repeats such a write, and
- * compares only the model's tables, so nothing else would show it.
+ * Finds the tables outside a model's schema that its handlers change. A job would repeat such a write, so
+ * its transaction is rolled back and the job fails. The live tables write once, and only announce that.
  *
  * The transaction's locks name those tables, also if a function or a view lies in between. PostgreSQL's
  * counters of changed rows would not do, because they include earlier transactions of the connection.
@@ -24,8 +24,11 @@ const WRITTEN_TABLES = `SELECT DISTINCT format('%I.%I', nspname, relname) AS nam
     AND nspname NOT IN ($1, 'pg_catalog')
   ORDER BY 1 LIMIT ${outsideTablesMax}`;
 
-const unite = (...lists: (readonly string[] | undefined)[]): string[] =>
-  [...new Set(lists.flatMap((list) => list ?? []))].slice(0, outsideTablesMax);
+const REMEDY =
+  'Make the table an entity of the model and name it without a schema, or write it from a subscription';
+
+const unite = (known: readonly string[] | undefined, found: readonly string[]): string[] =>
+  [...new Set([...(known ?? []), ...found])].slice(0, outsideTablesMax);
 
 /** Watches the transactions of one feed. */
 export class OutsideWrites {
@@ -39,9 +42,25 @@ export class OutsideWrites {
     private readonly logger: Pick<LoggerService, 'warn'>,
   ) {}
 
-  /** Adds the outside tables that the transaction has changed to the feed's row. */
+  /** Returns why the transaction of a job must not commit, or null. */
+  async findJobError(manager: EntityManager): Promise<string | null> {
+    const found = await this.findTables(manager);
+    if (found === null) {
+      return (
+        "the role of the model may not read pg_locks, so the job cannot check that a handler's SQL " +
+        'writes only to the tables of the model. Grant SELECT on pg_locks and EXECUTE on pg_lock_status()'
+      );
+    }
+    if (found.length === 0) return null;
+    return (
+      `a handler has written to ${found.join(', ')}, outside the schema ${this.schema}. The write was ` +
+      `rolled back, because every job would repeat it. ${REMEDY}`
+    );
+  }
+
+  /** Adds the outside tables that a transaction of the live tables has changed to their row. */
   async record(transaction: FeedTransaction): Promise<void> {
-    const found = await this.findTables(transaction.manager);
+    const found = (await this.findTables(transaction.manager)) ?? [];
     if (found.length === 0) return;
     const { row } = transaction;
     transaction.row = { ...row, outsideTables: unite(row.outsideTables, found) };
@@ -49,30 +68,25 @@ export class OutsideWrites {
     this.logged = unite(this.logged, found);
     for (const table of this.logged.slice(known)) {
       this.logger.warn(
-        `a handler of ${this.title} changes the table ${table}, which is outside the schema ${this.schema}. ` +
-          'Every rebuild and verification repeats such a write, and neither compares that table. Make ' +
-          'it an entity of the model and name it without a schema, or write it from a subscription',
+        `a transaction of ${this.title} has changed the table ${table}, outside the schema ${this.schema}. ` +
+          `Unless a trigger has done so, every rebuild and verification will fail. ${REMEDY}`,
       );
     }
   }
 
-  private async findTables(manager: EntityManager): Promise<string[]> {
+  /** Returns null if the role may not look. */
+  private async findTables(manager: EntityManager): Promise<string[] | null> {
     this.mayReadLocks ??= (
       await manager.query<[{ mayReadLocks: boolean }]>(MAY_READ_LOCKS)
     )[0].mayReadLocks;
-    if (!this.mayReadLocks) return [];
+    if (!this.mayReadLocks) return null;
     const rows = await manager.query<{ name: string }[]>(WRITTEN_TABLES, [this.schema]);
     return rows.map(({ name }) => name);
   }
 }
 
-/** Returns the outside tables that have been changed since the latest rebuild began, if there are any. */
-export function describeOutsideWrites({ model, live, build }: ModelState): {
-  readonly outsideTables?: readonly string[];
-} {
-  const finished = model.outcomes.filter((outcome) => 'report' in outcome);
-  const rebuiltAt = finished.findLastIndex(({ type }) => type === 'rebuild');
-  const reported = finished.slice(Math.max(rebuiltAt, 0)).map(({ report }) => report.outsideTables);
-  const outsideTables = unite(live.outsideTables, build.outsideTables, ...reported);
-  return outsideTables.length === 0 ? {} : { outsideTables };
-}
+/** Returns the outside tables that have been changed with the live tables since their last rebuild, if any. */
+export const describeOutsideWrites = ({
+  live: { outsideTables },
+}: ModelState): { readonly outsideTables?: readonly string[] } =>
+  outsideTables === undefined ? {} : { outsideTables };

@@ -1,17 +1,21 @@
 import { setTimeout as after } from 'node:timers/promises';
 import { MetadError, parseLogPosition, type ClusterLogPosition } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
-import { positionOf, type FeedRow } from './model-state.js';
+import { positionOf, type FeedRow, type ModelState } from './model-state.js';
 
 export interface PositionWaitDependencies {
   readonly title: string;
-  readLiveRow(): Promise<FeedRow>;
+  readState(): Promise<ModelState>;
   readLogEnd(): Promise<string>;
   /** Makes the live feed pass the entries that the model ignores, on whichever instance. */
   forceProgress(): void;
 }
 
+/** Returns the error that ends a wait early in this state, or null. */
+type FindError = (state: ModelState) => Error | null;
+
 interface Wait {
+  readonly findError: FindError | undefined;
   readonly target: ClusterLogPosition;
   readonly startedAt: number;
   /** The number of entries that the tables lacked at the last look. */
@@ -48,12 +52,24 @@ export class PositionWaits {
 
   constructor(private readonly dependencies: PositionWaitDependencies) {}
 
-  async wait(position: string, timeoutMs: number, signal: AbortSignal): Promise<void> {
+  async wait(
+    position: string,
+    timeoutMs: number,
+    signal: AbortSignal,
+    findError?: FindError,
+  ): Promise<void> {
     const target = parseLogPosition(position);
     const now = performance.now();
     let settle!: Pick<Wait, 'resolve' | 'reject'>;
     const reached = new Promise<void>((resolve, reject) => (settle = { resolve, reject }));
-    const wait = { ...settle, target, startedAt: now, missing: Infinity, changedAt: now };
+    const wait = {
+      ...settle,
+      findError,
+      target,
+      startedAt: now,
+      missing: Infinity,
+      changedAt: now,
+    };
     const message = `${this.dependencies.title} has not reached ${position} within ${timeoutMs} ms`;
     const timer = setTimeout(
       () => wait.reject(new MetadError('DEADLINE_EXCEEDED', message)),
@@ -98,8 +114,13 @@ export class PositionWaits {
   }
 
   private async check(waits: readonly Wait[]): Promise<void> {
-    const live = await this.dependencies.readLiveRow();
+    const state = await this.dependencies.readState();
+    const { live } = state;
     this.observe(live, waits);
+    for (const wait of waits) {
+      const error = this.waits.has(wait) && wait.findError?.(state);
+      if (error) wait.reject(error);
+    }
     const now = performance.now();
     const still = waits.filter((wait) => this.waits.has(wait) && now - wait.changedAt >= stillMs);
     if (still.length === 0) return;

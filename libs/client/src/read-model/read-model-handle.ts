@@ -55,7 +55,7 @@ export interface ReadModelStatus {
   /** The running job, or null. */
   readonly progress: ReadModelProgress | null;
   readonly lastError: ReadModelError | null;
-  /** The first ten tables outside the model's schema that its handlers have changed, if there are any. */
+  /** The first ten tables outside the model's schema that were changed with the live tables, if there are any. */
   readonly outsideTables?: readonly string[];
   /** What the model waits for, and what an operator can do about it, or null. */
   readonly waitingReason: string | null;
@@ -79,7 +79,7 @@ export interface ReadModelReport {
   /** The number of skipped entries that the job has passed, and the first of them. */
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelError[];
-  /** The first ten tables outside its schema that the job has changed, if any. They are not compared. */
+  /** Only in a report that release 0.10 has stored. A job that writes outside its schema now fails. */
   readonly outsideTables?: readonly string[];
 }
 
@@ -90,11 +90,14 @@ export interface ReadModelWaitOptions {
 
 /** Reads and controls one read model. Every method works alike on every instance of the application. */
 export interface ReadModelHandle {
-  /** Reads the live tables. Before the first build has ended, its reads reject. */
+  /**
+   * Reads the live tables. Its reads reject before the first build has ended, and while the tables have
+   * another cluster's rows. Within a reconciler's call, they wait for the change that caused the call.
+   */
   repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row>;
   /**
    * Resolves once the tables contain the log as of this process's start, or exist while the model is
-   * `waiting` or `failing`.
+   * `waiting` or `failing`. Tables with another cluster's rows do not count.
    */
   ready(options?: ReadModelWaitOptions): Promise<void>;
   /** Returns true from the moment at which `ready` resolves. */

@@ -1,15 +1,17 @@
 import { setMaxListeners } from 'node:events';
 import type { DataSource } from 'typeorm';
-import { MetadError, type ReadModelGap } from '@metad/contract';
+import { ALL_NAMESPACES, MetadError, type ReadModelGap } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
 import type { BackoffOptions } from '../call/backoff.js';
 import { checkOptions, checks, integer, optional } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { MetadClient } from '../metad-client.js';
+import { currentReconcileCall, type ReconcileCall } from '../reconcile/current-call.js';
 import { ON_MEMORY_METAD } from '../test-marks.js';
 import { AdministratorRequests } from './administrator-requests.js';
 import { findDatabaseWarnings } from './database-warnings.js';
 import { checkHandler, schemasOf, scopeOf, type ModelDefinition } from './model-definition.js';
+import { refuseTwinTables, requireNamespaceInKeys } from './model-entities.js';
 import { stayRegistered } from './model-registration.js';
 import { createModelRepository } from './model-repository.js';
 import { ModelRequests, refusal } from './model-requests.js';
@@ -17,7 +19,6 @@ import { ModelRunner, type RunnerDependencies } from './model-runner.js';
 import { registeredIdOf } from './model-state.js';
 import { ModelStore, UNDEFINED_TABLE } from './model-store.js';
 import { ModelTransactions } from './model-transactions.js';
-import { describeIgnoredEvents } from './model-warnings.js';
 import { openSchema } from './open-schema.js';
 import type {
   ReadModelError,
@@ -29,13 +30,15 @@ import type {
 } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
 import { SchemaLease } from './schema-lease.js';
-import { findSharedEntities, quoteName, TableSet, type EntityType } from './tables/index.js';
+import { quoteName, TableSet, type EntityType } from './tables/index.js';
 
 /** What a read model needs from its application. It is available once all providers exist. */
 export interface ModelSurroundings {
   readonly handler: ReadModelHandler;
   readonly client: RunnerDependencies['client'] & Pick<MetadClient, 'in' | typeof ON_MEMORY_METAD>;
   readonly dataSource: DataSource;
+  /** The data sources that the application provides. */
+  readonly providedDataSources: readonly DataSource[];
   readonly logger: RunnerDependencies['logger'];
   readonly schemaPrefix: string;
   readonly recreateTables: boolean;
@@ -45,6 +48,8 @@ export interface ModelSurroundings {
 }
 
 interface Running {
+  /** The namespace that the model reads, or `_all`. */
+  readonly namespace: string;
   readonly store: ModelStore;
   readonly runner: ModelRunner;
   readonly requests: ModelRequests;
@@ -73,6 +78,8 @@ export class ReadModelInstance implements ReadModelHandle {
   private starting: Promise<Running> | null = null;
   private running: Running | null = null;
   private readonly repositories = new Map<EntityType, object>();
+  /** The calls of reconcilers whose position the tables are known to contain. */
+  private readonly reachedCalls = new WeakSet<ReconcileCall>();
 
   constructor(
     readonly model: ModelDefinition,
@@ -197,16 +204,11 @@ export class ReadModelInstance implements ReadModelHandle {
     checkHandler(model, handler);
     const scope = scopeOf(model, client.namespace);
     const shared = { ...rest, client: model.over === undefined ? client : client.in(model.over) };
-    for (const text of describeIgnoredEvents(model)) shared.logger.warn(text);
     const schemas = schemasOf(schemaPrefix, model);
     const live = await TableSet.open(dataSource, schemas.live, model.entities);
     const build = await TableSet.open(dataSource, schemas.build, model.entities);
-    for (const entity of findSharedEntities(dataSource, model.entities)) {
-      shared.logger.warn(
-        `the application's data source also has ${entity}, an entity of ${model.title}. Its own ` +
-          "repositories do not reach the model's tables, so remove the entity from that data source",
-      );
-    }
+    refuseTwinTables(model, [dataSource, ...rest.providedDataSources]);
+    if (scope.namespace === ALL_NAMESPACES) requireNamespaceInKeys(model, live);
     const warn = (message: string): void => void shared.logger.warn(`${model.title}: ${message}`);
     this.transactions = new ModelTransactions(timeoutMs, warn);
     const store = new ModelStore(live, build, this.transactions);
@@ -216,7 +218,13 @@ export class ReadModelInstance implements ReadModelHandle {
     this.opened = { store, lease };
     const identity = { name, needs, ...scope, tables: live.describe() };
     const isOnMemoryMetad = client[ON_MEMORY_METAD];
-    await openSchema(store, lease, identity, { isOnMemoryMetad, recreateTables, warn });
+    await openSchema(store, lease, identity, {
+      isOnMemoryMetad,
+      recreateTables,
+      client: shared.client,
+      signal,
+      warn,
+    });
     store.checkMayUpdate = (now) => {
       const reason = lease.describeWaiting(now);
       if (reason !== null) throw refusal(`${model.title} is waiting: ${reason}`);
@@ -242,7 +250,7 @@ export class ReadModelInstance implements ReadModelHandle {
       new AdministratorRequests(store, runner, requests, state),
       { ...shared, model, signal },
     );
-    return (this.running = { store, runner, requests, registration });
+    return (this.running = { namespace: scope.namespace, store, runner, requests, registration });
   }
 
   /** Runs `wait` with a signal that the caller's signal and the end of the model both abort. */
@@ -268,10 +276,27 @@ export class ReadModelInstance implements ReadModelHandle {
     }
   }
 
+  /** A reconciler that read a former row would complete the new generation with outdated values. */
+  private async prepareRead(): Promise<void> {
+    const { namespace, runner } = await this.start();
+    await runner.checkOrigin();
+    const call = currentReconcileCall();
+    if (call === null || this.reachedCalls.has(call)) return;
+    if (namespace !== ALL_NAMESPACES && namespace !== call.namespace) return;
+    if (!call.kinds.some((kind) => this.model.kinds.has(kind))) return;
+    await this.waitWith('waitFor', { signal: call.signal }, (_running, signal) =>
+      runner.waits.wait(call.position, waitMsDefault, signal, (state) =>
+        runner.findStandstill(state),
+      ),
+    );
+    this.reachedCalls.add(call);
+  }
+
   /** A provider may ask for a repository in its constructor, before the model's data source exists. */
   private createRepository(entity: EntityType): object {
     return createModelRepository({
-      start: () => this.start(),
+      title: this.model.title,
+      prepare: () => this.prepareRead(),
       open: () => {
         if (this.running === null) throw this.unbuiltError;
         return this.running.store.live.dataSource.getRepository(entity);

@@ -30,8 +30,8 @@ export interface MetadataReadModelOptions {
   readonly schemaPrefix?: string | undefined;
   /**
    * For development: each start drops the models' tables and builds them anew, so entities may change
-   * within a version. It keeps a schema that was created or used without it, and fails the start if
-   * `NODE_ENV` is `production`. Default false.
+   * within a version. It keeps a schema that was created or used without it, and rows of this cluster
+   * that its log cannot reproduce. It fails the start if `NODE_ENV` is `production`. Default false.
    */
   readonly recreateTables?: boolean | undefined;
   /** The memory that each set of tables may use for buffered rows. */
@@ -59,6 +59,7 @@ export class ReadModelRegistry
   private readonly instances = new Map<Type, ReadModelInstance>();
   /** Null until a model has started. */
   private dataSource: DataSource | null = null;
+  private readonly shutdown = new AbortController();
   private droppingTestSchemas: Promise<void> | null = null;
 
   constructor(
@@ -94,6 +95,17 @@ export class ReadModelRegistry
     return instance;
   }
 
+  /** Resolves with true when every model is ready, or with false when the shutdown begins first. */
+  async waitUntilReady(): Promise<boolean> {
+    const { signal } = this.shutdown;
+    try {
+      for (const instance of this.instances.values()) await instance.ready({ signal });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+    return !signal.aborted;
+  }
+
   async onApplicationBootstrap(): Promise<void> {
     try {
       this.checkAllAreListed();
@@ -111,6 +123,7 @@ export class ReadModelRegistry
    * whichever is closed first stops the models before that.
    */
   onModuleDestroy(): void {
+    this.shutdown.abort();
     for (const instance of this.instances.values()) instance.beginShutdown();
     if (this.dataSource === null) return;
     this.stopBefore(this.dataSource, 'destroy');
@@ -171,6 +184,10 @@ export class ReadModelRegistry
       handler,
       client,
       dataSource,
+      providedDataSources: this.discoveryService
+        .getProviders()
+        .map((provider) => describeProvider(provider).instance)
+        .filter((instance) => instance instanceof DataSource),
       logger,
       schemaPrefix: testIsolations.get(client)?.schemaPrefix ?? schemaPrefix,
       recreateTables,

@@ -8,7 +8,7 @@ export interface ReadModelOptions {
   readonly name: string;
   /** Raise it whenever the entities or the meaning of the rows change. Each version has its own tables. */
   readonly version: number;
-  /** TypeORM entities or `EntitySchema`s. The application's own data source must not list them. */
+  /** TypeORM entities or `EntitySchema`s. The application's own data sources must not list them. */
   readonly entities: readonly EntityType[];
   /**
    * What the rows depend on. With `records`, a handler uses only `change.record`, in any order, and a
@@ -20,6 +20,11 @@ export interface ReadModelOptions {
    * erasure of a namespace in `onNamespaceErased`.
    */
   readonly over?: '_all' | undefined;
+  /**
+   * The entities whose rows several namespaces may write, such as a total. In a model that reads all
+   * namespaces, every other entity must have `namespace` in its primary key.
+   */
+  readonly shared?: readonly EntityType[] | undefined;
 }
 
 /** A deleted record whose history an administrator has erased. */

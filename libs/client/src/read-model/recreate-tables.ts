@@ -1,10 +1,25 @@
-/** The option `recreateTables`. Only a schema that was created with it is disposable. */
+/**
+ * The option `recreateTables`. Only a schema that was created with it is disposable, and only while the
+ * log can reproduce its rows, or the rows are those of an unrelated cluster.
+ */
 import type { EntityManager } from 'typeorm';
+import { parseLogPosition, type LineageReply } from '@metad/contract';
+import { planContinuation } from './continuation.js';
 import { dropUnlessNeeded } from './drop-version.js';
-import { homeOf, type ModelIdentity, type ModelRow } from './model-state.js';
+import { describeTrim, findIrreproducible } from './job-rules.js';
+import {
+  homeOf,
+  positionOf,
+  type FeedRow,
+  type ModelIdentity,
+  type ModelRow,
+  type ModelState,
+} from './model-state.js';
 import { stateTableIn, type ModelStore } from './model-store.js';
 import { describeMismatch, quoteName } from './tables/index.js';
 
+/** Only a restore creates an incarnation with an id of this length. */
+const RESTORED_INCARNATION_LENGTH = 24;
 const DEPENDENT_OBJECTS_STILL_EXIST = '2BP01';
 
 export function refuseInProduction(): void {
@@ -15,15 +30,50 @@ export function refuseInProduction(): void {
   );
 }
 
-/** Drops the store's schemas if they are disposable and this model's. Returns true if it has. */
-export async function dropIfDisposable(
-  store: ModelStore,
-  manager: EntityManager,
-  stored: ModelRow,
-  identity: ModelIdentity,
-): Promise<boolean> {
-  const isOwn = stored.name === identity.name && homeOf(stored) === homeOf(identity);
-  if (stored.isDisposable !== true || !isOwn) return false;
+/** Returns why the schema must stay although the option is set, or null. */
+export function findReasonToKeep({ model }: ModelState, identity: ModelIdentity): string | null {
+  if (model.name !== identity.name || homeOf(model) !== homeOf(identity))
+    return 'it belongs to another model';
+  return model.isDisposable === true ? null : 'it was created or used without that option';
+}
+
+/** Returns why the log cannot reproduce the rows, or null. `lineage` begins at their incarnation. */
+export function findReasonNotToDrop(
+  { model, live }: ModelState,
+  lineage: LineageReply,
+): string | null {
+  const position = positionOf(live);
+  if (position === null) return null;
+  if (lineage.restores === null) {
+    // A restore under another cluster id forgets the incarnations of the original.
+    const mayBeCopy = lineage.incarnation.length === RESTORED_INCARNATION_LENGTH;
+    return mayBeCopy
+      ? 'the cluster may have been restored from the one that its rows came from'
+      : null;
+  }
+  const plan = planContinuation(live, position, lineage);
+  if (plan.gap?.hasLostEvents === true)
+    return 'the restored cluster lacks events that its rows contain';
+  if (model.needs === 'records') return null;
+  const trimmed = findTrim(live, lineage);
+  if (trimmed !== null) return describeTrim(trimmed);
+  if (plan.gap !== null) return 'a change of the layout has removed events that its rows contain';
+  return findIrreproducible(live, plan);
+}
+
+/** Returns the time of a horizon that has moved since the tables were built, or null. */
+function findTrim({ start }: FeedRow, { incarnation, partitions }: LineageReply): string | null {
+  const base = start === undefined ? null : parseLogPosition(start.position);
+  const indexes: ReadonlyMap<number, number> | null =
+    base?.incarnation === incarnation ? base.indexes : null;
+  const moved = partitions.find(
+    ({ partition, horizonIndex }) => horizonIndex > (indexes?.get(partition) ?? 0),
+  );
+  return moved?.horizonTime ?? null;
+}
+
+/** The caller holds the lock of the schema. */
+export async function dropSchemas(store: ModelStore, manager: EntityManager): Promise<void> {
   const { schema } = store.live;
   // A running instance locks its state before its tables, and the same order rules out a deadlock.
   await manager.query(`LOCK TABLE ${stateTableIn(schema)}`);
@@ -37,7 +87,6 @@ export async function dropIfDisposable(
       { cause },
     );
   });
-  return true;
 }
 
 /** Returns why a running instance must leave its schema alone since a later one has recreated it, or null. */

@@ -59,6 +59,8 @@ export const describeRealSchema = (schema: string): string =>
 
 /** The right of one instance to change its schema. */
 export class SchemaLease {
+  /** The incarnation of this instance's cluster. Null until the cluster has answered. */
+  incarnation: string | null = null;
   /** The reason why this instance must leave the schema to another cluster, or null. */
   private waitingReason: string | null = null;
   private readonly name = `${ROW_PREFIX}${randomUUID()}`;
@@ -68,8 +70,6 @@ export class SchemaLease {
   private isPermitted = false;
   /** True if the cluster is a `MemoryMetad`, and the schema has become a real cluster's. */
   private isBarred = false;
-  /** Null until the cluster has answered. */
-  private incarnation: string | null = null;
   /** True if the state suggests that the cluster has a new incarnation. */
   private mayBeOutdated = false;
   /** The time at which this waiting instance first found the other leases expired. */
@@ -81,6 +81,11 @@ export class SchemaLease {
 
   constructor(private readonly dependencies: Dependencies) {
     this.table = stateTableIn(dependencies.store.live.schema);
+  }
+
+  /** True while this instance must leave the schema to another cluster. */
+  get isOfOtherCluster(): boolean {
+    return this.waitingReason !== null;
   }
 
   /** Returns true if this instance may change the schema whose present state is `state`. */

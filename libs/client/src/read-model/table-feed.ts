@@ -174,8 +174,9 @@ export class TableFeed {
   }
 
   private async reportFailure(before: FeedRow): Promise<void> {
-    const { failure } = this.applier;
-    this.applier.failure = null;
+    const { failure, fatalError } = this.applier;
+    this.applier.failure = this.applier.fatalError = null;
+    if (fatalError !== null) return void (await this.annotate(before, { fatalError }));
     if (failure === null || this.subscription.calls.isAbandoned) return;
     // A conflict that release 0.9 has stored is not marked as one.
     const known = before.failure?.isConflict === failure.isConflict ? before.failure : null;

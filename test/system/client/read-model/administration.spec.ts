@@ -10,7 +10,6 @@ import { EventsHandler } from '@nestjs/cqrs';
 import { Client } from 'pg';
 import { Column, Entity, PrimaryColumn } from 'typeorm';
 import { MetadClient } from '@metad/client';
-import { ResourceAssigned } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
 import { READER_SWEEP_MS } from '@metad/state-machine';
 import { OpenApiValidator } from '../../../../src/http/openapi/testing/openapi-validator.js';
@@ -22,7 +21,14 @@ import { eventually, patienceMs, pause } from '../../../fixtures/eventually.js';
 import { describeWith, missingPostgres, missingProgram } from '../../../fixtures/needs.js';
 import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
 import { FailingProxy } from '../../../fixtures/projection/failing-proxy.js';
-import { historyModel, recordsModel, rowsOf, untilState, useModelRig } from './model-rig.js';
+import {
+  historyModel,
+  recordsModel,
+  RESOURCE_EVENTS,
+  rowsOf,
+  untilState,
+  useModelRig,
+} from './model-rig.js';
 
 const METACTL = join(import.meta.dirname, '../../../../dist/libs/metactl/src/main.js');
 const GATHERED = 'gathered';
@@ -36,7 +42,7 @@ class Tier {
 /** Returns version 1 of `moves`, with an enum. Its handler throws while `hooks.fails` is set. */
 function modelWithEnum(hooks) {
   @ReadModel({ name: 'moves', version: 1, entities: [Tier], needs: 'records' })
-  @EventsHandler(ResourceAssigned)
+  @EventsHandler(...RESOURCE_EVENTS)
   class Tiers {
     handle({ change: { id } }, tables) {
       if (hooks.fails) throw new Error('not now');

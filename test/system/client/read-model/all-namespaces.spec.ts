@@ -200,6 +200,58 @@ describe('resume of a model over _all', () => {
       ({ feed, namespace }) => `${feed} ${namespace}`,
     );
 
+  const untilResumable = (handle) =>
+    eventually('it can resume', async () => {
+      const { state, gapIfResumed } = await handle.status();
+      return state === 'waiting' && gapIfResumed;
+    });
+
+  it('erases a customer although the tables have followed a backup that was too early', async () => {
+    await use(rig.client, 'n1', 'gone', 'kept');
+    const early = rig.memory.backup();
+    await erase('gone');
+    const right = rig.memory.backup();
+    await rig.memory.restore(early);
+    const bill = await start();
+    // The abandoned log passes the index and the time of the erasure.
+    await rig.memory.advance(60_000);
+    for (const node of ['n2', 'n3', 'n4'])
+      await bill.waitFor(await use(rig.client, node, 'gone', 'kept'));
+    await rig.memory.restore(right);
+    expect(await untilResumable(bill)).toMatchObject({ since: null, hasLostEvents: true });
+    await bill.resume();
+    await bill.waitFor(await use(rig.client, 'n5', 'kept'));
+    expect(await billsOf(bill)).toEqual(['kept*5']);
+  });
+
+  it('delivers a missed erasure once to two instances', async () => {
+    await use(rig.client, 'n1', 'gone', 'kept');
+    const first = await start();
+    await first.ready();
+    await rig.stop(first);
+    await erase('gone');
+    await rig.memory.trim();
+    let calls = 0;
+    // The call lasts until the other instance waits for the same row.
+    const beforeErasure = async () => {
+      if ((calls += 1) > 1) return;
+      await eventually(
+        'the other instance has the erasure too',
+        async () => (await rig.sql('SELECT FROM pg_locks WHERE NOT granted')).length > 0,
+      );
+    };
+    const both = [
+      await start({ hooks: { beforeErasure } }),
+      await start({ hooks: { beforeErasure } }),
+    ];
+    await untilResumable(both[0]);
+    await both[0].resume();
+    await eventually('the rows are erased', async () => (await billsOf(both[0])).length === 1);
+    for (const [at, bill] of both.entries())
+      await bill.waitFor(await use(rig.client, `m${at}`, 'kept'));
+    expect([calls, await billsOf(both[1]), rig.errors]).toEqual([1, ['kept*3'], []]);
+  });
+
   it('delivers the erasures of namespaces within the gap, and no others', async () => {
     await use(rig.client, 'n1', 'built', 'kept', 'reused', 'later');
     const first = await start();
@@ -219,10 +271,7 @@ describe('resume of a model over _all', () => {
       erased.push(one);
     };
     const second = await start({ hooks: { beforeErasure } });
-    await eventually('it can resume', async () => {
-      const { state, gapIfResumed } = await second.status();
-      return state === 'waiting' && gapIfResumed;
-    });
+    await untilResumable(second);
     isFailing = true;
     await second.resume();
     const { lastError } = await untilState(second, 'failing');

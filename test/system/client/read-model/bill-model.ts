@@ -2,13 +2,13 @@
 import 'reflect-metadata';
 import { EventsHandler } from '@nestjs/cqrs';
 import { Column, Entity, PrimaryColumn } from 'typeorm';
-import { ResourceAssigned, ResourceReleased } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
+import { RESOURCE_EVENTS } from './model-rig.js';
 
 /** How often a customer's resource has been assigned. */
 @Entity()
 export class Line {
-  @PrimaryColumn('text') customer: string;
+  @PrimaryColumn('text', { name: 'namespace' }) customer: string;
   @PrimaryColumn('text') id: string;
   @Column('integer') count: number;
 }
@@ -26,7 +26,7 @@ export function billModel({ hooks = {}, without = [], ...options }: any = {}) {
   if (declared.over === undefined) delete declared.over;
 
   @ReadModel(declared)
-  @EventsHandler(ResourceAssigned, ResourceReleased)
+  @EventsHandler(...RESOURCE_EVENTS)
   class Bill {
     async handle({ change: { namespace: customer, id, record } }, tables) {
       await hooks.before?.(customer);

@@ -25,26 +25,38 @@ describe("a handler's SQL", () => {
     after: async (_record, tables) => (await tables.manager()).query(sql()),
   });
 
-  it('that changes an outside table is named until a rebuild does without it', async () => {
+  it('that changes an outside table is rolled back in a job, which fails', async () => {
     await rig.sql('CREATE TABLE mail (id serial)');
     let sql = 'INSERT INTO mail DEFAULT VALUES';
     const handle = await sites.start(running(() => sql));
     await handle.waitFor(await sites.put('a@x', 'b@y'));
+    expect(rig.warnings).toEqual([
+      expect.stringMatching(/read model sites .* public\.mail.*will fail/),
+    ]);
     const outsideTables = ['public.mail'];
-    expect(rig.warnings).toEqual([expect.stringMatching(/read model sites .* public\.mail/)]);
     expect(await handle.status()).toMatchObject({ state: 'following', outsideTables });
-    expect(await handle.verify()).toMatchObject({ ...equal, outsideTables });
-    expect(await handle.rebuild()).toMatchObject({ outsideTables });
-    expect(await handle.status()).toMatchObject({ outsideTables });
+    for (const job of ['verify', 'rebuild'])
+      await expect(handle[job]()).rejects.toThrow(/written to public\.mail.*rolled back/);
+    expect(await rig.sql('SELECT FROM mail')).toHaveLength(2);
+    await untilState(handle, 'following');
     sql = 'SELECT 1';
-    expect(await handle.rebuild()).not.toHaveProperty('outsideTables');
+    expect(await handle.rebuild()).toMatchObject(equal);
     expect(await handle.status()).not.toHaveProperty('outsideTables');
   });
 
-  it('that changes the live tables during a job is named', async () => {
-    const handle = await sites.start(running(() => 'UPDATE sites_v1.site SET pages = 1'));
+  it('that changes an outside table ends the first build', async () => {
+    await rig.sql('CREATE TABLE mail (id serial)');
+    await sites.put('a@x');
+    const handle = await rig.start(siteModel(running(() => 'INSERT INTO mail DEFAULT VALUES')));
+    expect((await untilState(handle, 'waiting')).waitingReason).toContain('written to public.mail');
+    expect(await rig.sql('SELECT FROM mail')).toEqual([]);
+  });
+
+  it('that changes the live tables fails a job', async () => {
+    const handle = await sites.start(running(() => 'UPDATE sites_v1.site SET pages = pages + 1'));
     await handle.waitFor(await sites.put('a@x'));
-    expect(await handle.verify()).toMatchObject({ outsideTables: ['sites_v1.site'] });
+    await expect(handle.verify()).rejects.toThrow('written to sites_v1.site');
+    expect(await rig.sql('SELECT pages FROM sites_v1.site')).toEqual([{ pages: 2 }]);
   });
 
   it('may read outside tables, and change its own and temporary ones', async () => {
@@ -53,7 +65,7 @@ describe("a handler's SQL", () => {
       INSERT INTO work SELECT id FROM price; UPDATE site SET pages = 2`;
     const handle = await sites.start(running(() => sql));
     await handle.waitFor(await sites.put('a@x'));
-    expect(await handle.verify()).not.toHaveProperty('outsideTables');
+    expect(await handle.verify()).toMatchObject(equal);
     expect(rig.warnings).toEqual([]);
   });
 });
@@ -137,14 +149,15 @@ describeWith(isPglite ?? (await missingPostgres()), 'on PostgreSQL', () => {
       await rig.stop(handle);
     }));
 
-  it("a handler's SQL runs although its role may not read pg_locks", () =>
+  it("a handler's SQL runs without the right to read pg_locks, but not in a job", () =>
     withRole(async (options) => {
       await rig.sql('REVOKE SELECT ON pg_locks FROM PUBLIC');
       const after = async (_record, tables) => (await tables.manager()).query('SELECT 1');
       const handle = await sites.start({ after }, options);
       await handle.waitFor(await sites.put('a@x'));
+      expect(rig.errors).toEqual([]);
+      await expect(handle.verify()).rejects.toThrow('Grant SELECT on pg_locks');
       await rig.stop(handle);
       await rig.sql('GRANT SELECT ON pg_locks TO PUBLIC');
-      expect(rig.errors).toEqual([]);
     }));
 });

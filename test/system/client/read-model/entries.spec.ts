@@ -2,11 +2,8 @@
 // @covers node_modules/typeorm
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { EventsHandler } from '@nestjs/cqrs';
-import { ResourceAssigned } from '@metad/client/cqrs';
-import { ReadModel } from '@metad/client/read-model';
 import { eventually } from '../../../fixtures/eventually.js';
-import { Assignment, untilState, useModelRig } from './model-rig.js';
+import { untilState, useModelRig } from './model-rig.js';
 import { siteKind, siteModel, useSites } from './site-model.js';
 
 const rig = useModelRig({ gathered: 'prod', kinds: [siteKind] });
@@ -197,15 +194,14 @@ describe('in a spread namespace', () => {
   });
 });
 
-it('a records model warns of the events that it ignores', async () => {
-  @ReadModel({ name: 'current', version: 1, entities: [Assignment], needs: 'records' })
-  @EventsHandler(ResourceAssigned)
-  class Current {
-    handle() {}
-  }
-  await rig.start(Current);
-  await sites.start({});
-  expect(rig.warnings).toEqual([
-    expect.stringMatching(/read model current ignores ResourceReleased, OwnershipClaimed/),
-  ]);
+it('a records model fails at an event that its kind has gained since its classes were generated', async () => {
+  await rig.memory.applyKind({ ...siteKind, ttl: 'optional' });
+  await sites.put('a@x');
+  const handle = await sites.start({});
+  await rig.client.command('PutSite', { site: 'b', domain: 'y', pages: 1, ttlMs: 5_000 });
+  await rig.memory.advance(60_000);
+  const { lastError } = await untilFailingAt(handle, 'b');
+  expect(lastError.message).toMatch(
+    /event SiteExpired, which the generated classes lack.*Generate/,
+  );
 });

@@ -3,14 +3,13 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
-import { ResourceAssigned } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
 import { startMetactl } from '../../../fixtures/cli/metactl.js';
 import { expectMetactl } from '../../../fixtures/cluster/layout-change.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { billModel, billsOf, leave, use } from './bill-model.js';
-import { Assignment, historyModel, untilState, useModelRig } from './model-rig.js';
+import { Assignment, historyModel, RESOURCE_EVENTS, untilState, useModelRig } from './model-rig.js';
 
 const rig = useModelRig();
 let cluster: TestCluster;
@@ -164,7 +163,7 @@ async function progressAfter(calls: number, needs: 'records' | 'history', namesp
     if (id === stopsAt) throw new Error('stop');
   };
   @ReadModel({ name: needs, version: 1, entities: [Assignment], needs })
-  @EventsHandler(ResourceAssigned)
+  @EventsHandler(...RESOURCE_EVENTS)
   class Stopping {
     handle = ({ change }) => count(change.id);
     onBase = ({ id }) => count(id);

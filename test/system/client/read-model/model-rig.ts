@@ -59,17 +59,19 @@ export function historyModel({
   return Moves;
 }
 
+export const RESOURCE_EVENTS = [
+  ResourceAssigned,
+  ResourceReleased,
+  OwnershipClaimed,
+  OwnershipRenewed,
+  OwnershipTransferred,
+  OwnershipReleased,
+  OwnershipExpired,
+];
+
 export function recordsModel() {
   @ReadModel({ name: 'current', version: 1, entities: [Assignment], needs: 'records' })
-  @EventsHandler(
-    ResourceAssigned,
-    ResourceReleased,
-    OwnershipClaimed,
-    OwnershipRenewed,
-    OwnershipTransferred,
-    OwnershipReleased,
-    OwnershipExpired,
-  )
+  @EventsHandler(...RESOURCE_EVENTS)
   class Current {
     handle({ change: { id, record } }, tables) {
       if (record === null) tables.delete(Assignment, { id });

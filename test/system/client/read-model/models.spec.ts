@@ -2,6 +2,7 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
+import { TypeOrmModule } from '@nestjs/typeorm';
 import { Client } from 'pg';
 import { EntitySchema } from 'typeorm';
 import {
@@ -10,14 +11,16 @@ import {
   MemoryCheckpointStore,
   MetadataEventsModule,
   ResourceAssigned,
-  ShardMoved,
+  RoutePut,
+  RouteRemoved,
 } from '@metad/client/cqrs';
-import { ReadModel } from '@metad/client/read-model';
+import { ReadModel, ReadModels } from '@metad/client/read-model';
 import { eventually } from '../../../fixtures/eventually.js';
 import {
   Assignment,
   historyModel,
   recordsModel,
+  RESOURCE_EVENTS,
   rowsOf,
   untilState,
   useModelRig,
@@ -83,6 +86,46 @@ describe('a read model', () => {
       code: '42P01',
     });
     expect(await rowsOf(moves)).toEqual(['a@1*1']);
+  });
+
+  it('cannot be written through its query builder', async () => {
+    await rig.assign('a@1');
+    const moves = await startReady(historyModel());
+    const query = () => moves.repository(Assignment).createQueryBuilder('a');
+    for (const method of ['insert', 'update', 'delete', 'softDelete', 'restore', 'relation'])
+      expect(() => query().clone()[method]()).toThrow(`only reads, so it refuses ${method}`);
+    const deletion = 'DELETE FROM moves_v1.assignment RETURNING id';
+    await expect(query().addCommonTableExpression(deletion, 'gone').getMany()).rejects.toThrow(
+      'read-only transaction',
+    );
+    const shared = query().take(5);
+    expect(await Promise.all([shared.getMany(), shared.getCount()])).toMatchObject([
+      [{ id: 'a/a' }],
+      1,
+    ]);
+    // The connections of those reads can write again.
+    await moves.waitFor(await rig.assign('a@2'));
+    expect([await rowsOf(moves), rig.errors]).toEqual([['a@2*2'], []]);
+  });
+
+  it('lets the application serve only once it is ready, and not after a shutdown', async () => {
+    await rig.assign('a@1');
+    const hooks = createGate();
+    const [kept, stopped] = [
+      await rig.start(historyModel({ hooks })),
+      await rig.start(historyModel({ hooks })),
+    ];
+    const served = [];
+    const [serving, givenUp] = [kept, stopped].map((handle) =>
+      handle.app.get(ReadModels).whenReady(async () => served.push(await rowsOf(handle))),
+    );
+    await eventually('the build has begun', () => hooks.isHolding);
+    const stopping = rig.stop(stopped);
+    await givenUp;
+    expect(served).toEqual([]);
+    hooks.open();
+    await Promise.all([stopping, serving]);
+    expect(served).toEqual([['a@1*1']]);
   });
 
   it('handles each event once with two instances, each of which can wait for any write', async () => {
@@ -505,7 +548,7 @@ describe('an erasure', () => {
 });
 
 describe('the start of an application', () => {
-  function modelWith(options, events: any[] = [ResourceAssigned]) {
+  function modelWith(options, events: any[] = RESOURCE_EVENTS) {
     @ReadModel({ name: 'moves', version: 1, entities: [Assignment], needs: 'records', ...options })
     @EventsHandler(...events)
     class Model {
@@ -520,9 +563,38 @@ describe('the start of an application', () => {
     [{ name: 'm'.repeat(55) }, undefined, 'needs a shorter name'],
     [{ version: 0 }, undefined, 'version must be an integer'],
     [{}, [HistoryLost], 'cannot handle HistoryLost'],
-    [{}, [ShardMoved], 'needs the method onBase'],
+    [{}, [RoutePut, RouteRemoved], 'needs the method onBase'],
+    [{}, [ResourceAssigned], 'must also handle ResourceReleased, OwnershipClaimed'],
+    [{ over: '_all' }, undefined, 'the primary key of Assignment has no column namespace'],
+    [
+      { over: '_all', shared: [Object] },
+      undefined,
+      'shared must be a list of some of the entities',
+    ],
   ])('fails for the options %j and the events %p', async (options, events, message) => {
     await expect(rig.start(modelWith(options, events))).rejects.toThrow(message);
+  });
+
+  it('needs namespace in each key with a client of _all too, unless the entity is shared', async () => {
+    const settings = { namespace: '_all' };
+    await expect(rig.start(modelWith({}), settings)).rejects.toThrow('has no column namespace');
+    expect(await rig.sql(`SELECT FROM pg_namespace WHERE nspname = 'moves_v1'`)).toEqual([]);
+    await startReady(modelWith({ over: '_all', shared: [Assignment] }));
+  });
+
+  it('fails if any data source of the application also has an entity of the model', async () => {
+    const entities = [Assignment];
+    const other = TypeOrmModule.forRoot({
+      name: 'other',
+      type: 'postgres',
+      url: rig.url(),
+      entities,
+    });
+    for (const settings of [{ typeOrm: { entities } }, { imports: [other] }]) {
+      await expect(rig.start(modelWith({}), settings)).rejects.toThrow(
+        /also has Assignment of read model moves.*Remove/,
+      );
+    }
   });
 
   it('fails for a model that is no provider, or that no module lists', async () => {

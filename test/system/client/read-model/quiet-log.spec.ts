@@ -60,7 +60,7 @@ it("has a handler's statements, with their transaction", async () => {
   await leave(rig.client, 'c0');
   await rig.memory.erase({ namespace: 'c0' });
   await eventually('the SQL of the manager is logged', () =>
-    statements.some((sql) => sql.startsWith('DELETE FROM "bill_v1"."line" WHERE "customer"')),
+    statements.some((sql) => sql.startsWith('DELETE FROM "bill_v1"."line" WHERE "namespace"')),
   );
 });
 

@@ -7,7 +7,14 @@ import { ResourceAssigned } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
 import { MemoryMetad } from '@metad/client/testing';
 import { eventually } from '../../../fixtures/eventually.js';
-import { historyModel, recordsModel, rowsOf, untilState, useModelRig } from './model-rig.js';
+import {
+  Assignment,
+  historyModel,
+  recordsModel,
+  rowsOf,
+  untilState,
+  useModelRig,
+} from './model-rig.js';
 
 const rig = useModelRig({ gathered: 'prod' });
 const others: MemoryMetad[] = [];
@@ -62,7 +69,32 @@ const leaveLease = (schema: string, incarnation: string, expiresInMs: number) =>
   rig.sql(`INSERT INTO ${schema}.metad_state VALUES ('lease-crashed', json_build_object(
     'incarnation', '${incarnation}', 'expiresAt', extract(epoch FROM now()) * 1000 + ${expiresInMs}))`);
 
+async function expectRefusedReads(handle, remedy: RegExp): Promise<void> {
+  const query = handle.repository(Assignment).createQueryBuilder();
+  for (const read of [() => rowsOf(handle), () => query.getRawMany(), () => query.stream()]) {
+    const error = await read().catch((thrown) => thrown);
+    expect([error.code, error.message]).toEqual([
+      'RESTORING',
+      expect.stringContaining("another cluster's"),
+    ]);
+    expect(error.message).toMatch(remedy);
+  }
+}
+
 describe('instances of two clusters', () => {
+  it("do not serve each other's history, even after the earlier one has stopped", async () => {
+    await rig.assign('a@1');
+    await rig.stop(await startReady(historyModel()));
+    const later = await rig.start(historyModel(), { connection: await otherCluster() });
+    await expect(rowsOf(later)).rejects.toMatchObject({ code: 'RESTORING' });
+    await untilState(later, 'waiting');
+    await expectRefusedReads(later, /Use activate/);
+    expect(later.isReady()).toBe(false);
+    await later.activate();
+    expect(await rowsOf(later)).toEqual(['z@9*1']);
+    await later.ready();
+  });
+
   it('make the later one wait until the earlier one stops', async () => {
     await rig.assign('a@1');
     const earlier = await startReady(recordsModel());
@@ -74,6 +106,7 @@ describe('instances of two clusters', () => {
     expect(await rowsOf(earlier)).toEqual(['a@1*1', 'b@1*1']);
     expect(await earlier.status()).toMatchObject({ state: 'following', progress: null });
     expect(later.isReady()).toBe(false);
+    await expectRefusedReads(later, /Set schemaPrefix/);
     expect(rig.warnings).toEqual([`read model current is waiting: ${waitingReason}`]);
 
     await rig.stop(earlier);
@@ -182,6 +215,50 @@ describe('recreateTables', () => {
       await rig.sql(`UPDATE moves_v1.assignment SET node = 'outdated'`);
     }
     expect([await readId(), rig.warnings, rig.errors]).toEqual([id, [], []]);
+  });
+
+  it.each([
+    ['a trim', /the log is trimmed/, () => rig.memory.trim()],
+    [
+      'a trim and a restore',
+      /the log is trimmed/,
+      async () => (await rig.memory.trim(), rig.memory.restore()),
+    ],
+    ['the restore of an earlier backup', /lacks events/, (backup) => rig.memory.restore(backup)],
+  ])('keeps the rows that the log cannot reproduce after %s', async (_, reason, lose) => {
+    await rig.assign('a@1');
+    const backup = rig.memory.backup();
+    await rig.assign('a@2');
+    await rig.stop(await startReady(historyModel(), { options }));
+    await lose(backup);
+    await expect(rig.start(widerModel(), { options })).rejects.toThrow(reason);
+    expect(await rowsOf(await startReady(historyModel(), { options }))).toEqual(['a@2*2']);
+    expect(rig.warnings[0]).toMatch(reason);
+  });
+
+  it.each([
+    ['history', historyModel, 'moves_v1', 'a@1*0'],
+    ['records', recordsModel, 'current_v1', 'a@1*1'],
+  ])(
+    'drops the rows of a %s model that a trimmed log reproduces',
+    async (_, model, schema, row) => {
+      await rig.assign('a@1');
+      await rig.memory.trim();
+      await rig.stop(await startReady(model(), { options }));
+      await rig.sql(`UPDATE ${schema}.assignment SET count = 7`);
+      expect([await rowsOf(await startReady(model(), { options })), rig.warnings]).toEqual([
+        [row],
+        [],
+      ]);
+    },
+  );
+
+  it('drops the rows of a cluster that was reset, although its log was trimmed', async () => {
+    await rig.assign('a@1');
+    await rig.stop(await startReady(historyModel(), { options }));
+    await rig.memory.trim();
+    const moves = await startReady(historyModel(), { options, connection: await otherCluster() });
+    expect([await rowsOf(moves), rig.warnings]).toEqual([['z@9*1'], []]);
   });
 
   it('is named by the error of a mismatch', async () => {

@@ -21,13 +21,14 @@ class Site {
 
 /** `hooks.before` runs before each event, and may throw. */
 export function pricesModel(hooks = {} as any) {
-  const { SiteChanged }: any = eventsOf(parseKindDeclaration(siteKind(), []));
+  const { SiteChanged, SiteDeleted }: any = eventsOf(parseKindDeclaration(siteKind(), []));
   @ReadModel({ name: 'prices', version: 1, entities: [Site], needs: 'records' })
-  @EventsHandler(SiteChanged)
+  @EventsHandler(SiteChanged, SiteDeleted)
   class Prices {
     async handle({ change: { id, record } }, tables) {
       await hooks.before?.();
-      tables.put(Site, { id, data: record.data });
+      if (record === null) tables.delete(Site, { id });
+      else tables.put(Site, { id, data: record.data });
     }
   }
   return Prices;

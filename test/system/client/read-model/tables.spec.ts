@@ -10,7 +10,6 @@ import {
   applyDifferences,
   compareTables,
   describeMismatch,
-  findSharedEntities,
   OutsideForeignKeyError,
   TableBuffer,
   TableSet,
@@ -137,12 +136,9 @@ describe('a table set', () => {
     await expect(TableSet.open(source, 'none', [entity])).rejects.toThrow(cause);
   });
 
-  it('rejects another database, and names the entities that the source also has', async () => {
+  it('rejects another database', async () => {
     const other = { options: { type: 'mysql' } } as DataSource;
     await expect(TableSet.open(other, 'none', entities)).rejects.toThrow('not mysql');
-    const Thing = schemaOf({});
-    const { dataSource } = await TableSet.open(source, 'none', [Customer, Thing]);
-    expect(findSharedEntities(dataSource, [...entities, Thing])).toEqual(['Customer', 'thing']);
   });
 
   it('has a description that later releases must also produce', async () => {

@@ -1,6 +1,6 @@
 // A service with two read models. The argument is the version of `billing`.
 import 'reflect-metadata';
-import { ResourceAssigned } from '@metad/client/cqrs';
+import * as events from '@metad/client/cqrs';
 import { MetadataClientModule } from '@metad/client/nest';
 import { getReadModelToken, MetadataReadModelModule, ReadModel } from '@metad/client/read-model';
 import { Module } from '@nestjs/common';
@@ -17,7 +17,8 @@ const Bill = new EntitySchema({ name: 'bill', columns: { id, moves: { type: 'int
 
 class Search {
   handle({ change: { id, record } }, tables) {
-    tables.put(Place, { id, node: record.data.node });
+    if (record === null) tables.delete(Place, { id });
+    else tables.put(Place, { id, node: record.data.node });
   }
 }
 ReadModel({ name: 'search', version: 1, entities: [Place], needs: 'records' })(Search);
@@ -35,7 +36,16 @@ const version = Number(process.argv[2]);
 ReadModel({ name: 'billing', version, entities: [Bill], needs: 'history' })(Billing);
 
 const models = [Search, Billing];
-for (const model of models) EventsHandler(ResourceAssigned)(model);
+EventsHandler(
+  ...[
+    events.ResourceAssigned,
+    events.ResourceReleased,
+    events.OwnershipClaimed,
+    events.OwnershipRenewed,
+  ],
+  ...[events.OwnershipTransferred, events.OwnershipReleased, events.OwnershipExpired],
+)(Search);
+EventsHandler(events.ResourceAssigned)(Billing);
 
 const dataSource = new DataSource({ type: 'postgres', url: process.env.DATABASE_URL });
 class Service {

@@ -22,11 +22,6 @@ export const nameOf = (entity: EntityType): string =>
 export const findMetadata = (source: DataSource, entity: EntityType): EntityMetadata | undefined =>
   source.entityMetadatas.find(({ target }) => target === targetOf(entity));
 
-/** Returns the names of the entities that `source` also has. */
-export function findSharedEntities(source: DataSource, entities: readonly EntityType[]): string[] {
-  return entities.filter((entity) => findMetadata(source, entity) !== undefined).map(nameOf);
-}
-
 export const unfitEntityError = (name: string, cause: string): Error =>
   new Error(`the entity ${name} cannot belong to a read model: ${cause}`);
 

@@ -6,7 +6,7 @@ export {
   type RowDifference,
   type TableDifferences,
 } from './differences.js';
-export { findSharedEntities } from './entity-checks.js';
+export { findMetadata, nameOf } from './entity-checks.js';
 export { TableBuffer, type WriteMode } from './table-buffer.js';
 export { describeMismatch, type TablesDescription } from './table-description.js';
 export { TableSet } from './table-set.js';
