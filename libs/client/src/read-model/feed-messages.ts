@@ -73,6 +73,29 @@ export class LiveMessages implements MessageSource {
   }
 }
 
+/** A model with `over` handles the erasure of a namespace itself, so its replay omits nothing. */
+export class CompleteMessages implements MessageSource {
+  constructor(
+    private readonly log: ModelLog,
+    private readonly needs: ReadModelOptions['needs'],
+  ) {}
+
+  async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {
+    const beginning = this.needs === 'history' ? 'base' : 'snapshot';
+    let next: string | null = from === 'snapshot' ? beginning : from;
+    while (next !== null) {
+      const messages: AsyncIterable<FollowedMessage> = this.log.watch(next, signal);
+      next = null;
+      for await (const message of messages) {
+        yield message;
+        if (message.event !== 'restart') continue;
+        next = beginning;
+        break;
+      }
+    }
+  }
+}
+
 const isOfTrimmedBase = (
   message: FollowedMessage,
 ): message is SnapshotMessage | SnapshotEndMessage =>

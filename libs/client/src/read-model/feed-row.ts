@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import type { ChangeMessage, SnapshotEndMessage } from '../watch/watch-types.js';
-import type { OmittingBaseEnd } from './all-namespace-messages.js';
 import { mayConcern } from './erased-reports.js';
 import { namespaceOf, recordOf, type RecordMessage } from './model-caller.js';
 import { createFeedRow, type FeedRow } from './model-state.js';
@@ -48,7 +47,7 @@ export function recordBatch(
   const sought = { ...row.sought };
   const isSeeking = Object.values(sought).includes(false);
   const lastChanges = new Map<string, ChangeMessage>();
-  let { horizon, defaults, omitsErasedThrough, isErased, hasBaseRecords, handled, start } = row;
+  let { horizon, defaults, isErased, hasBaseRecords, handled, start } = row;
   let { missedErasures, lastErasure, firstSkipped } = row;
   for (const message of messages) {
     if (message.event === 'change') {
@@ -62,7 +61,7 @@ export function recordBatch(
     } else if (message.event === 'snapshot-end') {
       horizon = latestHorizonOf(message);
       start = { position: message.position, records: handled };
-      ({ defaults, omitsErasedThrough } = message as OmittingBaseEnd);
+      ({ defaults } = message);
       for (const { position } of message.horizons ?? [])
         lastEvents[partitionOf(position)] = BASE_KEY;
     } else if (message.event === 'erasure') {
@@ -76,7 +75,7 @@ export function recordBatch(
   for (const [partition, change] of lastChanges) lastEvents[partition] = eventKeyOf(change);
   const contents = { lastEvents, horizon, defaults, received: addReceived(row, messages) };
   const counts = { hasBaseRecords, handled, start, firstSkipped };
-  const erasures = { omitsErasedThrough, isErased, missedErasures, lastErasure };
+  const erasures = { isErased, missedErasures, lastErasure };
   return { ...row, ...contents, ...counts, ...erasures, sought };
 }
 

@@ -135,9 +135,17 @@ export function checkHandler(model: ModelDefinition, handler: Partial<ReadModelH
 
 /** Returns the namespace that the model reads and, with `over`, the one in which it registers. */
 export function scopeOf(
-  { over, className }: ModelDefinition,
+  { over, needs, className }: ModelDefinition,
   own: string,
 ): Pick<ModelIdentity, 'namespace' | 'home'> {
+  // Such a model could remove an erased namespace only by a rebuild, which a trimmed log prevents.
+  if (over === undefined && own === ALL_NAMESPACES && needs === 'history') {
+    throw new Error(
+      `${className} needs the history, so with a client of ${own} it could keep the rows of an erased namespace. ` +
+        `Give the client a home namespace, and the model over: '${own}' and the method onNamespaceErased. ` +
+        'The model keeps its version and its rows',
+    );
+  }
   if (over === undefined) return { namespace: own };
   if (own !== ALL_NAMESPACES) return { namespace: over, home: own };
   throw new Error(

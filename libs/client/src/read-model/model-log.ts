@@ -1,5 +1,4 @@
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
-import { hasReached } from '../cqrs/checkpoint.js';
 import type { MetadClient } from '../metad-client.js';
 import type { ModelDefinition } from './model-definition.js';
 import { furthestOf } from './positions.js';
@@ -10,13 +9,6 @@ const PROGRESS_TOKEN = 'progress';
 
 interface OpenWatch extends AsyncIterable<FollowedMessage> {
   requestConfirmation(token: string): Promise<unknown> | null;
-}
-
-/** The erasures of whole namespaces in the log, up to the position `end`. */
-export interface ErasureSearch {
-  /** By namespace, the position of its last erasure in each partition that has one. */
-  readonly erasures: ReadonlyMap<string, string>;
-  readonly end: string;
 }
 
 /** Asks for a progress message that follows every write which has taken effect. The caller repeats a lost request. */
@@ -73,26 +65,27 @@ export class ModelLog {
     throw new Error(`no node reported the end of the log within ${logEndWaitMsMax} ms`);
   }
 
-  /** Returns the position of the last erasure of the whole namespace in each partition, beginning with `first`. */
-  async findNamespaceErasures(first: string, signal: AbortSignal): Promise<string> {
-    const { erasures } = await this.searchErasures(signal);
-    return [...erasures.values()].reduce(furthestOf, first);
+  /** Returns true unless the log after `position` is known to have no erasure for the model. */
+  async mayHaveErasureAfter(position: string, signal: AbortSignal): Promise<boolean> {
+    for await (const message of this.watch(position, signal)) {
+      if (message.event === 'erasure' || message.event === 'restart') return true;
+      if (message.event !== 'progress') continue;
+      if (message.confirmed !== undefined) return false;
+      this.requestProgress();
+    }
+    return true;
   }
 
-  /** Searches the log up to `end`, or else up to every write that has taken effect. */
-  async searchErasures(signal: AbortSignal, end?: string): Promise<ErasureSearch> {
+  /** Returns the position of the last erasure of the whole namespace in each partition, beginning with `first`. */
+  async findNamespaceErasures(first: string, signal: AbortSignal): Promise<string> {
     const options = { from: 'base', kinds: [], erasures: true, progress: true, signal } as const;
     const watch = this.client.watch({}, options);
-    const erasures = new Map<string, string>();
+    let last = first;
     for await (const message of watch) {
-      if (message.event === 'progress' && message.confirmed !== undefined)
-        return { erasures, end: end ?? message.position };
-      if (message.event === 'restart') erasures.clear();
-      if (message.event !== 'erasure') requestConfirmation(watch);
-      else if (end === undefined || hasReached(end, message.position)) {
-        const { namespace, position } = message;
-        erasures.set(namespace, furthestOf(position, erasures.get(namespace) ?? null));
-      }
+      if (message.event === 'progress' && message.confirmed !== undefined) return last;
+      if (message.event === 'restart') last = first;
+      if (message.event === 'erasure') last = furthestOf(last, message.position);
+      else requestConfirmation(watch);
     }
     signal.throwIfAborted();
     throw new Error('the client was closed during the search for erasures');

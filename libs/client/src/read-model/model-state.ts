@@ -125,8 +125,6 @@ export interface FeedRow {
 
   /** For the scratch tables, the live tables' last events when the build began, and those it has met. */
   readonly sought: Readonly<Record<string, boolean>>;
-  /** The scratch tables lack the namespaces that were erased up to this position. See `OmittingMessages`. */
-  readonly omitsErasedThrough?: string | undefined;
   /** True if the snapshot or the base had any record. */
   readonly hasBaseRecords: boolean;
   readonly handled: number;

@@ -2,6 +2,8 @@ import { setTimeout as after } from 'node:timers/promises';
 import { MetadError, type LineageReply } from '@metad/contract';
 import { mayRetry, WATCH_REQUEST } from '../watch/watch-wire.js';
 import type { ModelClient } from './cluster-inquiries.js';
+import type { ModelDefinition } from './model-definition.js';
+import { ModelLog } from './model-log.js';
 import { positionOf, type ModelIdentity, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import { incarnationOf } from './positions.js';
@@ -11,6 +13,7 @@ import { describeRealSchema, isOfRealCluster, type SchemaLease } from './schema-
 export interface OpenSchemaOptions {
   readonly isOnMemoryMetad: boolean;
   readonly recreateTables: boolean;
+  readonly model: ModelDefinition;
   readonly client: ModelClient;
   /** Aborts when the model stops. */
   readonly signal: AbortSignal;
@@ -47,13 +50,17 @@ export async function openSchema(
   // The cluster is asked outside the transaction, which would keep other instances from starting.
   const seen = await store.transaction((manager) => store.findState(manager));
   const asked = seen && findReasonToKeep(seen, identity) === null ? incarnationOfRows(seen) : null;
-  const lineage = asked === null ? null : await readLineage(asked, options);
+  const reasonNotToDrop =
+    seen === null || asked === null
+      ? null
+      : await findReasonNotToDrop(seen, await readLineage(asked, options), (position) =>
+          new ModelLog(options.client, options.model).mayHaveErasureAfter(position, options.signal),
+        );
   const reasonToKeep = await store.open(identity, async (manager, stored) => {
+    const isExamined = [null, asked].includes(incarnationOfRows(stored));
     const reason =
       findReasonToKeep(stored, identity) ??
-      ([null, asked].includes(incarnationOfRows(stored))
-        ? lineage && findReasonNotToDrop(stored, lineage)
-        : 'another instance has just filled it');
+      (isExamined ? reasonNotToDrop : 'another instance has just filled it');
     if (reason === null) await dropSchemas(store, manager);
     return reason;
   });

@@ -221,6 +221,7 @@ export class ReadModelInstance implements ReadModelHandle {
     await openSchema(store, lease, identity, {
       isOnMemoryMetad,
       recreateTables,
+      model,
       client: shared.client,
       signal,
       warn,

@@ -78,6 +78,10 @@ export class ReadModelRegistry
       backoff: () => null,
       timeoutMs: optional(integer(timeoutMsMin, timerMsMax)),
     });
+    checkOptions('the backoff of MetadataReadModelModule', options.backoff ?? backoffDefault, {
+      baseMs: integer(0, timerMsMax),
+      capMs: integer(1, timerMsMax),
+    });
     if (options.recreateTables === true) refuseInProduction();
   }
 

@@ -8,7 +8,7 @@ const state = {
 };
 const reasonIn = (incarnation) => findReasonNotToDrop(state, { incarnation, restores: null });
 
-it('drops the rows in a cluster that was reset, but not in one that may be a copy of theirs', () => {
-  expect(reasonIn('ba9876543210')).toBeNull();
-  expect(reasonIn('01a0b1c2d3e4aaaaaa000000')).toContain('may have been restored');
+it('drops the rows in a cluster that was reset, but not in one that may be a copy of theirs', async () => {
+  expect(await reasonIn('ba9876543210')).toBeNull();
+  expect(await reasonIn('01a0b1c2d3e4aaaaaa000000')).toContain('may have been restored');
 });

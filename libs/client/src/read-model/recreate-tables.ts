@@ -16,6 +16,7 @@ import {
   type ModelState,
 } from './model-state.js';
 import { stateTableIn, type ModelStore } from './model-store.js';
+import { receivedBy } from './received.js';
 import { describeMismatch, quoteName } from './tables/index.js';
 
 /** Only a restore creates an incarnation with an id of this length. */
@@ -38,10 +39,11 @@ export function findReasonToKeep({ model }: ModelState, identity: ModelIdentity)
 }
 
 /** Returns why the log cannot reproduce the rows, or null. `lineage` begins at their incarnation. */
-export function findReasonNotToDrop(
+export async function findReasonNotToDrop(
   { model, live }: ModelState,
   lineage: LineageReply,
-): string | null {
+  mayHaveErasureAfter: (position: string) => Promise<boolean>,
+): Promise<string | null> {
   const position = positionOf(live);
   if (position === null) return null;
   if (lineage.restores === null) {
@@ -58,7 +60,14 @@ export function findReasonNotToDrop(
   const trimmed = findTrim(live, lineage);
   if (trimmed !== null) return describeTrim(trimmed);
   if (plan.gap !== null) return 'a change of the layout has removed events that its rows contain';
-  return findIrreproducible(live, plan);
+  const irreproducible = findIrreproducible(live, plan);
+  if (irreproducible !== null) return irreproducible;
+  // Tables with a `start` were built by a replay that has omitted the events of the earlier erasures too.
+  const hasErasure =
+    live.start === undefined ? receivedBy(live).hasErasures : live.lastErasure !== undefined;
+  return hasErasure || (await mayHaveErasureAfter(plan.position))
+    ? 'a replay omits the events of erased records, which may have contributed to its rows'
+    : null;
 }
 
 /** Returns the time of a horizon that has moved since the tables were built, or null. */

@@ -5,11 +5,11 @@ import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { batchSizeMax, EventSubscription } from '../cqrs/event-subscription.js';
 import type { HandlerLimits, SlowCall } from '../cqrs/handler-calls.js';
 import type { MetadClient } from '../metad-client.js';
-import { CompleteMessages, OmittingMessages } from './all-namespace-messages.js';
 import { BatchApplier } from './batch-applier.js';
 import { FeedCheckpoints, type FeedName } from './feed-checkpoints.js';
 import {
   BuildMessages,
+  CompleteMessages,
   limitMessage,
   LiveMessages,
   missedErasuresOf,
@@ -17,7 +17,7 @@ import {
 } from './feed-messages.js';
 import type { ModelDefinition } from './model-definition.js';
 import { ModelLog } from './model-log.js';
-import { hasHistoryOfAllNamespaces, type FeedRow, type ModelState } from './model-state.js';
+import type { FeedRow, ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import type { ReadModelError } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
@@ -68,7 +68,7 @@ export class TableFeed {
     this.log = new ModelLog(client, model);
     this.source = isLive
       ? new LiveMessages(this.log, (reason, signal) => this.reportLost(reason, signal))
-      : this.createBuildSource();
+      : new (model.over === undefined ? BuildMessages : CompleteMessages)(this.log, model.needs);
     this.checkpoints = new FeedCheckpoints(name, store, buffer, {
       onSaved: (row, before) => this.onSaved(row, before),
       onFailed: (before) => this.reportFailure(before),
@@ -130,14 +130,6 @@ export class TableFeed {
   forceProgress(): void {
     this.requestProgress();
     this.subscription.endDelay('standby');
-  }
-
-  private createBuildSource(): MessageSource {
-    const { model, client } = this.dependencies;
-    if (model.over !== undefined) return new CompleteMessages(this.log, model.needs);
-    return hasHistoryOfAllNamespaces({ namespace: client.namespace, needs: model.needs })
-      ? new OmittingMessages(this.log, () => this.checkpoints.latest)
-      : new BuildMessages(this.log, model.needs);
   }
 
   private async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {

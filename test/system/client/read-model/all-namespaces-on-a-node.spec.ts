@@ -86,16 +86,6 @@ describe.each([
     expect(rig.errors.splice(0)[0]).toContain('namespace c0, record resource db/db');
   });
 
-  it('keeps the other customers of a model without over whose client has _all', async () => {
-    const model = billModel({ over: undefined, without: ['onNamespaceErased'] });
-    const bill = await rig.start(model, { namespace: '_all', connection: connectionOf(cluster) });
-    await bill.ready();
-    await bill.waitFor(await use(cluster.client, 'n1', 'gone'));
-    await erase('gone');
-    await untilBills(bill, billed(1));
-    expect(rig.warnings).toContainEqual(expect.stringMatching(/cannot see.*the option over/));
-  });
-
   it('follows an undo and an erasure of one customer, and a rebuild gives the same rows', async () => {
     const erased = [];
     const bill = await startAtNewHome({ hooks: { beforeErasure: (one) => erased.push(one) } });

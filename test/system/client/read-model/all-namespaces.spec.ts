@@ -13,10 +13,6 @@ const OTHERS = CUSTOMERS.slice(1);
 const billed = (count: number, customers = OTHERS) => customers.map((one) => `${one}*${count}`);
 
 const start = (options = {}) => rig.start(billModel(options), { namespace: 'fleet' });
-const startReleased = (options = {}) =>
-  rig.start(billModel({ over: undefined, without: ['onNamespaceErased'], ...options }), {
-    namespace: '_all',
-  });
 
 async function erase(namespace: string): Promise<void> {
   await leave(rig.client, namespace);
@@ -29,61 +25,21 @@ const untilBills = (handle, bills: string[]) =>
     return !(await billsOf(handle)).includes('c00*1');
   }).then(async () => expect(await billsOf(handle)).toEqual(bills));
 
-describe('a model of 0.9 whose client has _all', () => {
-  it('omits only the earlier events of an erased namespace', async () => {
-    await use(rig.client, 'n1', ...CUSTOMERS);
-    const bill = await startReleased();
-    await bill.ready();
-    await erase('c00');
-    await untilBills(bill, billed(1));
-
-    await use(rig.client, 'n2', 'c00');
-    await bill.waitFor(await use(rig.client, 'n3', 'c00'));
-    expect(await bill.rebuild()).toMatchObject({ differingRows: 0 });
-    expect([await billsOf(bill), rig.errors]).toEqual([['c00*2', ...billed(1)], []]);
+describe('a history model whose client has _all', () => {
+  it('is refused', async () => {
+    await expect(rig.start(billModel({ over: undefined }), { namespace: '_all' })).rejects.toThrow(
+      /could keep the rows of an erased namespace.*home namespace/,
+    );
   });
 
-  it('waits for activate on a trimmed log', async () => {
+  it('of an earlier release keeps its version and its rows when it gains over', async () => {
     await use(rig.client, 'n1', ...CUSTOMERS);
-    const bill = await startReleased();
-    await bill.ready();
-    await rig.memory.trim();
-    await erase('c00');
-    expect((await untilState(bill, 'waiting')).waitingReason).toMatch(/trimmed.*Use activate/);
-    expect(await billsOf(bill)).toEqual(billed(1, CUSTOMERS));
-    await bill.activate();
-    expect(await billsOf(bill)).toEqual(billed(0));
-  });
-
-  it('keeps its rows on a trimmed log without onBase', async () => {
-    await use(rig.client, 'n1', 'c00', 'c01');
-    await leave(rig.client, 'c01');
-    await leave(rig.client, 'c00');
-    const bill = await startReleased({ without: ['onBase'] });
-    await bill.ready();
-    await rig.memory.trim();
-    await rig.memory.erase({ namespace: 'c00' });
-    expect((await untilState(bill, 'waiting')).waitingReason).toContain('onBase');
-    expect(await billsOf(bill)).toEqual(['c00*1', 'c01*1']);
-  });
-
-  it('omits a namespace that was erased while no instance ran its job', async () => {
-    await use(rig.client, 'n1', ...CUSTOMERS);
-    const hooks = { before: (customer) => customer === 'c19' && Promise.reject(new Error('no')) };
-    const first = await startReleased({ hooks });
-    await untilState(first, 'failing');
-    await rig.stop(first);
-    for (const customer of CUSTOMERS.slice(0, -1)) await erase(customer);
-    const second = await startReleased();
-    await second.ready();
-    expect(await billsOf(second)).toEqual(['c19*1']);
-  });
-
-  it('keeps its version and its rows when it gains over', async () => {
-    await use(rig.client, 'n1', ...CUSTOMERS);
-    const released = await startReleased();
+    const released = await start();
     await released.ready();
     await rig.stop(released);
+    // Such a model has stored neither a home nor the names of its namespaces.
+    await rig.sql(`DROP TABLE bill_v1.metad_namespaces;
+      UPDATE bill_v1.metad_state SET state = (state::jsonb - 'home')::text WHERE name = 'model'`);
     await rig.memory.trim();
     await erase('c00');
     await untilBills(await start(), billed(1));

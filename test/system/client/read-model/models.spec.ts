@@ -597,6 +597,11 @@ describe('the start of an application', () => {
     }
   });
 
+  it('fails for a misspelt backoff', async () => {
+    const options = { backoff: { baseMs: 5, maxMs: 500 } };
+    await expect(rig.start(modelWith({}), { options })).rejects.toThrow('maxMs is not an option');
+  });
+
   it('fails for a model that is no provider, or that no module lists', async () => {
     const model = modelWith({});
     await expect(rig.start(model, { providers: [] })).rejects.toThrow('add Model to the providers');

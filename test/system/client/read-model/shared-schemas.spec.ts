@@ -253,6 +253,20 @@ describe('recreateTables', () => {
     },
   );
 
+  it('keeps rows to which an erased record may have contributed, until they are rebuilt', async () => {
+    await rig.assign('a@1', 'gone@1');
+    await rig.release('gone');
+    await rig.stop(await startReady(historyModel(), { options }));
+    await rig.memory.erase({ namespace: 'prod', kind: 'resource', id: 'gone/gone' });
+    // The erasure is in the log at the first start, and the tables have received it at the second.
+    await rig.stop(await startReady(historyModel(), { options }));
+    const moves = await startReady(historyModel(), { options });
+    await moves.rebuild();
+    await rig.stop(moves);
+    await startReady(widerModel(), { options });
+    expect(rig.warnings).toEqual(Array(2).fill(expect.stringContaining('erased records')));
+  });
+
   it('drops the rows of a cluster that was reset, although its log was trimmed', async () => {
     await rig.assign('a@1');
     await rig.stop(await startReady(historyModel(), { options }));
