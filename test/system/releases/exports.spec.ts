@@ -139,6 +139,7 @@ const CATALOGS = /type (Commands|Queries|Events|KindRecords|AdminOperations)$/;
 /** The changelog tells the authors of mocks to add these members. */
 const ANNOUNCED_MEMBERS = [
   '@metad/client: type ReconcileContext.client',
+  '@metad/client: type ReconcileContext.position',
   '@metad/client/read-model: type ReadModelHandle.resume',
   '@metad/client/read-model: type Erasure.namespace',
 ];

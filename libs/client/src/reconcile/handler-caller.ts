@@ -3,6 +3,7 @@ import type { Clock } from '@metad/foundation';
 import { checkOptions, optional } from '../coordination/check-options.js';
 import { checkBeforeReading } from '../coordination/lease.js';
 import { copyData, copyOptions } from '../copy.js';
+import { runAsCall } from './current-call.js';
 import type { ReconcileContext, ReconcileHandler, ReconcileResult } from './reconciler-types.js';
 
 const resultChecks = {
@@ -33,6 +34,7 @@ export class HandlerCaller {
     method: keyof ReconcileHandler,
     record: RecordBody,
     context: Omit<ReconcileContext, 'signal'>,
+    kinds: readonly string[],
     onTimeout: (error: Error) => void,
   ): Promise<ReconcileResult | null> {
     const { clock, timeoutMs, stopSignal } = this;
@@ -46,7 +48,10 @@ export class HandlerCaller {
     const cancelTimer = timeoutMs === undefined ? null : clock.after(timeoutMs, timeOut);
     this.controllers.add(controller);
     try {
-      const result = (await this.handler[method]?.(copyData(record), { ...context, signal })) ?? {};
+      const call = { namespace: record.namespace, kinds, position: context.position, signal };
+      const handle = (): ReturnType<ReconcileHandler['reconcile']> =>
+        this.handler[method]?.(copyData(record), { ...context, signal });
+      const result = (await runAsCall(call, handle)) ?? {};
       if (signal.aborted) return null;
       checkOptions(`the result of ${method}`, result, resultChecks);
       return copyOptions(result);

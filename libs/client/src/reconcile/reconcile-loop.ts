@@ -323,12 +323,19 @@ export class ReconcileLoop {
     const context = {
       client,
       fence: this.leadership.fence,
+      position: this.caches.position,
       unchanged: kind.unchangedStep(this.keys.idOf(key), record),
       cache: this.caches.createViews(client.namespace) as ReconcileContext['cache'],
     };
     const method = kind.methodFor(record) as keyof ReconcileHandler;
     const onTimeout = (error: Error): void => this.markOverdue(key, error);
-    const result = await this.handlerCaller.call(method, record, context, onTimeout);
+    const result = await this.handlerCaller.call(
+      method,
+      record,
+      context,
+      this.caches.kinds,
+      onTimeout,
+    );
     const current = this.findUnchanged(key, record);
     if (result === null || current === null) return null;
     this.resultWriter.add(key, kind.generationOf(current), kind.writesFor(current, result));

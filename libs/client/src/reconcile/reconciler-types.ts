@@ -111,6 +111,8 @@ export interface ReconcileContext<
   readonly signal: AbortSignal;
   /** A number that is higher than the fence of every earlier leader. */
   readonly fence: number;
+  /** A log position that includes the change that caused the call. Reads of a read model wait for it. */
+  readonly position: string;
   /** A step that fails its transaction unless the record still has the generation of this call. */
   readonly unchanged: CheckStep;
   /** Returns the cache of the reconciled kind or of a watched kind. Its records are copied or frozen. */

@@ -200,8 +200,7 @@ it('a records model fails at an event that its kind has gained since its classes
   const handle = await sites.start({});
   await rig.client.command('PutSite', { site: 'b', domain: 'y', pages: 1, ttlMs: 5_000 });
   await rig.memory.advance(60_000);
-  const { lastError } = await untilFailingAt(handle, 'b');
-  expect(lastError.message).toMatch(
+  expect((await untilFailingAt(handle, 'b')).message).toMatch(
     /event SiteExpired, which the generated classes lack.*Generate/,
   );
 });
