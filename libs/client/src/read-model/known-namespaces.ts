@@ -4,18 +4,42 @@
  * A partition remembers an erasure only by a hash. To learn which namespaces were erased within a gap,
  * `resume` must therefore ask about each name. The names have a table of their own, because every batch
  * writes its feed's row and every poll reads it. The holder of a feed's row may change that feed's names.
+ *
+ * The table also has a receipt for each erasure of a namespace that the tables have received. After an
+ * abandoned incarnation, only that receipt keeps `resume` from erasing a later owner of the same name.
  */
+import { createHash } from 'node:crypto';
 import type { EntityManager } from 'typeorm';
+import type { ErasedNamespace } from '@metad/contract';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
 import type { FeedName } from './feed-checkpoints.js';
 import { namespaceOf } from './model-caller.js';
 import type { ModelIdentity } from './model-state.js';
+import { indexOf, partitionOf } from './positions.js';
 import { quoteName, type TableSet } from './tables/index.js';
 
 const TABLE = 'metad_namespaces';
 
 export const tracksNamespaces = ({ home, needs }: ModelIdentity): boolean =>
   home !== undefined && needs === 'history';
+
+/** A receipt has the form of a name, because release 0.10 asks the cluster about every row. */
+const receiptOf = (namespace: string, partition: string, index: number): string =>
+  `erased-${createHash('sha256').update(`${namespace} ${partition} ${index}`).digest('hex').slice(0, 32)}`;
+
+/** Removes the erasures for which `rows`, the result of `readLive`, has a receipt. */
+export function withoutReceived(
+  erased: readonly ErasedNamespace[],
+  rows: readonly string[],
+): ErasedNamespace[] {
+  const known = new Set(rows);
+  return erased.map((one) => {
+    const missed = Object.entries(one.indexes).filter(
+      ([partition, index]) => !known.has(receiptOf(one.namespace, partition, index)),
+    );
+    return { ...one, indexes: Object.fromEntries(missed) };
+  });
+}
 
 export class KnownNamespaces {
   private readonly table: string;
@@ -50,8 +74,11 @@ export class KnownNamespaces {
     for (const message of messages) {
       if (message.event === 'change' || message.event === 'snapshot')
         isPresent.set(namespaceOf(message), true);
-      else if (message.event === 'erasure' && message.kind === null)
-        isPresent.set(message.namespace, false);
+      else if (message.event === 'erasure' && message.kind === null) {
+        const { namespace, position } = message;
+        isPresent.set(namespace, false);
+        isPresent.set(receiptOf(namespace, partitionOf(position), indexOf(position)), true);
+      }
     }
     if (isPresent.size === 0) return;
     const names = [...isPresent.keys()];

@@ -2,6 +2,7 @@ import { setTimeout as after } from 'node:timers/promises';
 import { JOB_CANCELLED_ERROR, MetadError, type ReadModelGap } from '@metad/contract';
 import { findMissedErasures, planContinuation, type Continuation } from './continuation.js';
 import { findReasonNotToResume, findWaiting } from './job-rules.js';
+import { withoutReceived } from './known-namespaces.js';
 import type { ModelRunner } from './model-runner.js';
 import { positionOf, type Job, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
@@ -85,9 +86,16 @@ export class ModelRequests {
     const lineage = await runner.inquiries.readLineage(position);
     const plan = planContinuation(seen.live, position, lineage);
     check(seen, plan);
-    const names = await store.transaction(async (manager) => store.namespaces?.readLive(manager));
-    const erased = await runner.inquiries.readErasedNamespaces(position, names ?? [], lineage);
-    const missedErasures = findMissedErasures(seen.live, position, lineage, erased);
+    const names = await store.transaction(
+      async (manager) => store.namespaces?.readLive(manager) ?? [],
+    );
+    const erased = await runner.inquiries.readErasedNamespaces(position, names, lineage);
+    const missedErasures = findMissedErasures(
+      seen.live,
+      position,
+      lineage,
+      withoutReceived(erased, names),
+    );
     // Resuming ends the job, whose handler may never return.
     await store.updateWithoutWaiting(undefined, (now, manager) => {
       check(now, plan);

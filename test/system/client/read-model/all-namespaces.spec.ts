@@ -152,9 +152,11 @@ describe('a model over _all', () => {
 
 describe('resume of a model over _all', () => {
   const namesInSchema = async () =>
-    (await rig.sql('SELECT * FROM bill_v1.metad_namespaces ORDER BY 1, 2')).map(
-      ({ feed, namespace }) => `${feed} ${namespace}`,
-    );
+    (
+      await rig.sql(
+        "SELECT * FROM bill_v1.metad_namespaces WHERE namespace !~ '^erased-' ORDER BY 1, 2",
+      )
+    ).map(({ feed, namespace }) => `${feed} ${namespace}`);
 
   const untilResumable = (handle) =>
     eventually('it can resume', async () => {
@@ -163,6 +165,9 @@ describe('resume of a model over _all', () => {
     });
 
   it('erases a customer although the tables have followed a backup that was too early', async () => {
+    await use(rig.client, 'n0', 'kept');
+    // This erasure is in both backups, and concerns an earlier owner of the name.
+    await erase('kept');
     await use(rig.client, 'n1', 'gone', 'kept');
     const early = rig.memory.backup();
     await erase('gone');

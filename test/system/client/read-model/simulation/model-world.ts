@@ -107,6 +107,7 @@ export class ModelWorld extends DiskCluster {
       handler: new model((event) => this.afterEvent(event)),
       client,
       dataSource: pool.dataSource,
+      providedDataSources: [],
       logger: { warn: (text) => this.warnings.push(text), error: (text) => this.errors.push(text) },
       schemaPrefix: '',
       backoff: { baseMs: 2, capMs: this.options.capMs ?? 200 },
