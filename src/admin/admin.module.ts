@@ -59,7 +59,7 @@ import { VerificationMetricsProvider } from './projections/verification-metrics.
 import { QuotaOperations } from './quota.operations.js';
 import { RecordOperations } from './record.operations.js';
 import { ReplicaOperations } from './replica.operations.js';
-import { ChildHistorySearch } from './retention/child-history-search.js';
+import { DescendantSearch } from './retention/descendant-search.js';
 import { ErasureTargetSearch } from './retention/erasure-target-search.js';
 import { ErasureService } from './retention/erasure.service.js';
 import { HistoryInspector } from './retention/history-inspector.js';
@@ -149,7 +149,7 @@ import { TransactionOperations } from './transaction.operations.js';
     RetentionStatusService,
     HistoryInspector,
     HistoryRowCounter,
-    ChildHistorySearch,
+    DescendantSearch,
     HistoryTrimService,
     ErasureService,
     ErasureTargetSearch,

@@ -321,6 +321,10 @@ export const ADMIN_REPLY_SCHEMAS: {
       .optional()
       .describe('Set if only read models may have the target'),
     buckets: z.array(text).optional().describe('KV buckets that the erasure does not change'),
+    descendants: z
+      .object({ count, items: z.array(z.object({ kind: text, id: text })) })
+      .optional()
+      .describe("The record's deleted descendants, which are erased with it"),
     children: z
       .object({
         items: z.array(z.object({ kind: text, id: text })),
@@ -328,7 +332,7 @@ export const ADMIN_REPLY_SCHEMAS: {
         unsearchedKinds: z.array(text),
       })
       .optional()
-      .describe("The record's children whose history remains"),
+      .describe('The descendants whose history may remain after an incomplete search'),
     targets: retentionTargets,
   }),
   'retention.set': retentionPolicy,

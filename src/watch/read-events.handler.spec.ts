@@ -98,3 +98,40 @@ describe('Catchup', () => {
     expect((await ask({ params: { after: 'm1.aa.1.3,2.6' } })).ids).toEqual(['a4', 'a5', 'a6']);
   });
 });
+
+describe('an erasure', () => {
+  const erase = (key: string) => {
+    log.append(1, { key, value: null, reason: 'secret' });
+    log.erase(1, { namespace: 'prod', kind: 'resource', key });
+  };
+  const idsAfter = async (after: string) => (await ask({ params: { after } })).ids;
+
+  it('hides the events of its target, also if the partition has forgotten it', async () => {
+    for (const key of ['a1', 'a2', 'a3']) erase(key);
+    expect(await idsAfter('m1.aa.1.0,2.0')).toEqual(['a4', 'a5', 'a6']);
+    const { reads } = log;
+    expect(await idsAfter('m1.aa.1.0,2.0')).toEqual(['a4', 'a5', 'a6']);
+    expect(log.reads - reads).toBe(2);
+    for (const key of ['a4', 'a5', 'a6']) erase(key);
+    log.append(1, { key: 'a1', value: { node: 'n0' } });
+    expect(await idsAfter('m1.aa.1.0,2.0')).toEqual(['a1']);
+  });
+
+  it('leaves only the key of a deletion, if the reader may have the record', async () => {
+    log.append(1, { key: 'acme/db', value: { node: 'secret' } });
+    erase('acme/db');
+    const request = { params: { after: 'm1.aa.1.7,2.6' } };
+    const { items } = await node.catchup.execute(new ReadEventsQuery('prod', request));
+    const key = { tenantId: 'acme', resourceId: 'db' };
+    expect(items).toMatchObject([{ erased: true, record: null, data: key, before: { data: key } }]);
+    expect(JSON.stringify(items)).not.toMatch(/secret|tester/);
+  });
+
+  it('of a namespace hides no other namespace', async () => {
+    log.append(2, { key: 'kept', value: { node: 'n0' } });
+    for (let at = 1; at <= 6; at += 1)
+      log.append(2, { key: `b${at}`, value: null, namespace: 'test' });
+    log.erase(2, { namespace: 'test' });
+    expect((await ask({ params: { after: 'm1.aa.1.6,2.0' } }, '_all')).ids).toEqual(['kept']);
+  });
+});

@@ -7,13 +7,18 @@ import { EntriesModule } from '../consensus/entries/entries.module.js';
 import { KindsModule } from '../consensus/kinds/kinds.module.js';
 import { ProposersModule } from '../consensus/proposers/proposers.module.js';
 import { QuotasModule } from '../consensus/quotas/quotas.module.js';
+import { readErasures } from '../consensus/replicas/read-erasures.js';
+import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';
 import { ReplicasModule } from '../consensus/replicas/replicas.module.js';
 import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
+import { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
 import { TransactionsModule } from '../consensus/transactions/transactions.module.js';
+import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { NatsModule } from '../transport/nats/nats.module.js';
 import { EventConsumersLifecycle } from './channel/event-consumers-lifecycle.js';
 import { EventFeed } from './channel/event-feed.js';
 import { WatchHub } from './channel/watch-hub.js';
+import { ErasureTracker } from './erasure-tracker.js';
 import { InboxDelivery } from './inbox-delivery.js';
 import { KindChangeOperations } from './kind-change.operations.js';
 import { LocalRecordReader } from './local-record-reader.js';
@@ -38,6 +43,7 @@ import { WatchService } from './watch.service.js';
  * Invariants:
  * - A watch receives each partition's matching events in log order, without gaps or duplicates, or
  *   it ends with a `reset` message.
+ * - The changes of an erased target are omitted, except for a deletion without values.
  * - No messages are queued for a slow watcher. It falls behind and later reads from the log, so it
  *   never delays other watchers.
  * - The watches of one client connection share a window, so a frozen client cannot fill the broker.
@@ -59,6 +65,21 @@ import { WatchService } from './watch.service.js';
   controllers: [WatchController],
   providers: [
     ReadEventsHandler,
+    {
+      provide: ErasureTracker,
+      inject: [ClusterEntrySource, LocalRecordReader, ReplicaLocator, PartitionStateMachines],
+      useFactory: (
+        source: ClusterEntrySource,
+        records: LocalRecordReader,
+        locator: ReplicaLocator,
+        machines: PartitionStateMachines,
+      ) =>
+        new ErasureTracker({
+          source,
+          incarnation: () => records.incarnation(),
+          readRemembered: (partition) => readErasures(locator, machines, partition),
+        }),
+    },
     EventFeed,
     EventConsumersLifecycle,
     InboxDelivery,

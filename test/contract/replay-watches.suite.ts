@@ -169,7 +169,7 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
       await erase('site', 'a');
       await put('Site', 'a');
       const lines = ['put site a', 'delete site a', 'erasure site a', 'put site a'];
-      for (const watch of [...covering, await open({ ...wanted, from })]) {
+      for (const watch of covering) {
         expect(await watch.lines()).toEqual(lines);
         expect(watch.of('erasure')).toEqual([
           {
@@ -183,9 +183,52 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
           },
         ]);
       }
-      expect(await read({ ...wanted, from: 'base' })).toEqual(['snapshot-end', ...lines]);
+      expect(await read({ ...wanted, from })).toEqual(lines.slice(2));
+      expect(await read({ ...wanted, from: 'base' })).toEqual(['snapshot-end', ...lines.slice(2)]);
       for (const watch of unaware) expect(await watch.lines()).toEqual(lines.toSpliced(2, 1));
       for (const watch of others) expect(await watch.lines()).toEqual([]);
+    });
+
+    it('sends no erased value to a watch that resumes, but the deletion and the erasure', async () => {
+      await put('Site', 'a', 4_711);
+      const from = await currentPosition();
+      await put('Site', 'a', 4_712);
+      await metad.command('DeleteSite', { name: 'a' }, { meta: { reason: 'size 4712' } });
+      await put('Site', 'b');
+      await erase('site', 'a');
+      const watch = await open({ kinds: ['site'], erasures: true, from });
+      const lines = await watch.lines();
+      expect(lines).toContain('put site b');
+      expect(lines.filter((line) => line !== 'put site b')).toEqual([
+        'delete site a',
+        'erasure site a',
+      ]);
+      const deletion = watch.of('change').find(({ id }) => id === 'a');
+      expect(deletion).toMatchObject({ erased: true, type: 'SiteDeleted', commandId: null });
+      expect([deletion.data, deletion.before.data, deletion.reason]).toEqual([
+        { name: 'a' },
+        { name: 'a' },
+        undefined,
+      ]);
+      // A condition on an erased value must neither reveal it nor hide the deletion.
+      for (const size of [4_711, 5])
+        expect(await read({ from }, { kind: 'site', size })).toEqual(['delete site a']);
+      expect(await read({ from }, { kind: 'site', name: 'b' })).toEqual(['put site b']);
+    });
+
+    it('erases the deleted descendants of a record, and rejects an unknown target', async () => {
+      const parent = { kind: 'site', by: ['name'] };
+      await way().applyKind({ ...kindNamed('door'), key: ['name', 'door'], parent });
+      for (const name of ['a', 'b']) await metad.command('PutDoor', { name, door: 'd', size: 1 });
+      await expect(erase('site', 'a')).rejects.toMatchObject({
+        message: expect.stringContaining('door a/d still exists'),
+        details: { rule: 'erased-is-deleted' },
+      });
+      await metad.command('DeleteDoor', { name: 'a', door: 'd' });
+      await erase('site', 'a');
+      const lines = await read({ kinds: ['door'], erasures: true, from: 'base' });
+      expect(lines.sort()).toEqual(['erasure door a/d', 'put door b/d', 'snapshot-end']);
+      await expect(erase('site', 'misspelt')).rejects.toMatchObject({ code: 'NOT_FOUND' });
     });
 
     it('sends the erasure of the namespace once for each watched partition', async () => {
@@ -231,6 +274,18 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
         ]);
       },
     );
+
+    it('omits an erased record from the base', async () => {
+      for (const name of ['a', 'b']) await put('Site', name);
+      await way().trim();
+      await remove('Site', 'a');
+      await erase('site', 'a');
+      expect(await read({ kinds: ['site'], erasures: true, from: 'base' })).toEqual([
+        'snapshot site b',
+        'snapshot-end',
+        'erasure site a',
+      ]);
+    });
 
     it('restarts behind the horizon', async () => {
       const from = await currentPosition();

@@ -1037,14 +1037,14 @@ function clusterRows(): Row[] {
       'Further transactions follow',
     ],
     [
-      'Search of the logs for the target of an erasure',
+      'Search of the logs for the target of an erasure, or for its descendants',
       seconds(sourceConstant('src/admin/retention/erasure-target-search.ts', 'searchMs')),
-      `${error('NOT_FOUND')} with \`--now\``,
+      'The search is incomplete',
     ],
     [
-      'Children that the erasure of a record names',
-      count(sourceConstant('src/admin/retention/child-history-search.ts', 'namedChildrenMax')),
-      'The reply has `hasMore`',
+      'Descendants that one request erases with a record',
+      count(sourceConstant('src/admin/retention/descendant-search.ts', 'erasedDescendantsMax')),
+      `${error('OUTCOME_UNKNOWN')}; a repetition erases the others`,
     ],
     [
       'Erasures that a partition remembers',

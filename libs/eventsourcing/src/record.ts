@@ -92,6 +92,8 @@ export interface RecordChange {
   readonly commandId?: string;
   /** Absent if it would be empty, and in every entry below feature level 10. */
   readonly origin?: ChangeOrigin;
+  /** Set on the deletion that a watch receives in place of an erased one. It holds only the record's key. */
+  readonly isErased?: true;
 }
 
 /**

@@ -83,7 +83,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'erase [kind] [id]',
-    'permanently erase history; applies to a deleted record, or to a namespace without records',
+    'permanently erase history; applies to a deleted record with its descendants, or to a namespace without records',
     from(() => import('./retention/erase.js'), 'eraseHistory'),
   ],
   [

@@ -360,6 +360,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     return this.state.remembered.find(commandId, namespace)?.outcome ?? null;
   }
 
+  /** Returns true if the results that are kept for retries have values of a namespace from before the horizon. */
+  hasTrimmedOutcomes(namespace: string): boolean {
+    return this.state.remembered.hasFullOutcomeUpTo(namespace, this.horizonIndex());
+  }
+
   /**
    * Computes what `request` would do if it were the next log entry, without changing the state. The
    * result reports the last applied log index instead of the next one. The next index may never be

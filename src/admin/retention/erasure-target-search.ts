@@ -1,6 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { ErasureScope } from '@metad/eventsourcing';
+import type { AppliedEntry, ErasureScope } from '@metad/eventsourcing';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
+import { isInErasureScope } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import { PositionCompacted, type LogReader } from '../../events/event-source.js';
@@ -39,10 +40,34 @@ export class ErasureTargetSearch {
   ): Promise<SearchResult> {
     const isInTables = await this.projectionService?.hasCopiesOf(scope).catch(() => null);
     if (isInTables === true) return 'found';
-    let isComplete = isInTables !== null;
+    const hasTarget = ({ changes }: AppliedEntry): boolean =>
+      changes.some((change) => isInErasureScope(scope, change));
+    const inLogs = await this.findInLogs(ends, hasTarget, entriesMax);
+    return inLogs === 'absent' && isInTables === null ? 'unknown' : inLogs;
+  }
+
+  /** Returns true if tables that cannot be searched may hold records from before a partition's horizon. */
+  async mayTablesHoldTrimmed(
+    { kind }: ErasureScope,
+    partition: PartitionId,
+    horizon: LogIndex,
+  ): Promise<boolean> {
+    if (horizon === 0 || this.projectionService === null) return false;
+    return this.projectionService
+      .mayHoldTrimmed(kind ?? null, partition, horizon)
+      .catch(() => true);
+  }
+
+  /** Passes the entries of each partition to `isWanted` in log order, until it returns true. */
+  async findInLogs(
+    ends: ReadonlyMap<PartitionId, LogIndex>,
+    isWanted: (entry: AppliedEntry) => boolean,
+    entriesMax = Infinity,
+  ): Promise<SearchResult> {
+    let isComplete = true;
     const budget = { endsAt: this.clock.monotonic() + searchMs, entries: entriesMax };
     for (const [partition, end] of ends) {
-      const result = await this.findInLog(scope, partition, end, budget);
+      const result = await this.findInLog(isWanted, partition, end, budget);
       if (result === 'found') return result;
       isComplete &&= result === 'absent';
     }
@@ -50,23 +75,20 @@ export class ErasureTargetSearch {
   }
 
   private async findInLog(
-    scope: ErasureScope,
+    isWanted: (entry: AppliedEntry) => boolean,
     partition: PartitionId,
     end: LogIndex,
     budget: SearchBudget,
   ): Promise<SearchResult> {
     const source = this.clusterEntrySource;
     const reader: LogReader = { readerType: 'other' };
-    const isInScope = ({ namespace, kind, key }: ErasureScope): boolean =>
-      namespace === scope.namespace &&
-      (scope.kind === undefined || (kind === scope.kind && key === scope.key));
     try {
       await source.refresh([partition]);
       const start = await source.lowestCursor(partition);
       for (let at = start; at < end;) {
         if (budget.entries <= 0 || this.clock.monotonic() > budget.endsAt) return 'unknown';
         const entries = await source.read(partition, at, entriesPerRead, reader);
-        if (entries.some(({ changes }) => changes.some(isInScope))) return 'found';
+        if (entries.some(isWanted)) return 'found';
         const last = entries.at(-1);
         if (last === undefined) return 'unknown';
         budget.entries -= entries.length;

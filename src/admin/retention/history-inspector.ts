@@ -48,6 +48,8 @@ export interface ErasurePlan extends HorizonMove {
   readonly hasReadModels?: true;
   /** Set if the partition has the registration of a read model that reads all namespaces. */
   readonly hasModelOverAll?: true;
+  /** Set if the results that are kept for retries may have values whose history has been trimmed. */
+  readonly hasTrimmedOutcomes?: true;
 }
 
 /** Reads the horizon of a partition and plans trims and erasures, on any replica of the partition. */
@@ -124,6 +126,7 @@ export class HistoryInspector {
       erasedAt: machine.erasures().items.find((erasure) => erasure.hash === hash)?.index,
       ...(machine.readers.models.list(scope.namespace).length > 0 && { hasReadModels: true }),
       ...(machine.readers.models.hasModelOverAll() && { hasModelOverAll: true }),
+      ...(machine.hasTrimmedOutcomes(scope.namespace) && { hasTrimmedOutcomes: true }),
       applied: machine.appliedIndex(),
       existingRecords: countRecordsInScope(machine.records, scope),
       horizonBefore: machine.horizon(),

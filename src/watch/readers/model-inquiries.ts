@@ -28,7 +28,7 @@ import {
 import { CLOCK } from '../../common/tokens.js';
 import { PartitionDirectory } from '../../consensus/state/partition-directory.js';
 import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
-import { requireLocalMachine } from '../../consensus/replicas/local-machine.js';
+import { readErasures } from '../../consensus/replicas/read-erasures.js';
 import { ReplicaLocator } from '../../consensus/replicas/replica-locator.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import type { IncomingRequest } from '../../transport/incoming-request.js';
@@ -114,11 +114,7 @@ export class ModelInquiries {
     const horizon = source.horizon(partition);
     const endIndex = source.head(partition);
     // The erasures are read last, so that none up to these indexes is missing.
-    const erasures = await this.replicaLocator.runOnReplica(
-      partition,
-      ['retention', 'erasures', { partition }],
-      () => requireLocalMachine(this.machines, partition).erasures(),
-    );
+    const erasures = await readErasures(this.replicaLocator, this.machines, partition);
     // The time is unknown if the archive ends after the retention horizon.
     const horizonTime = formatIsoTime(horizonIndex > horizon.index ? this.clock.now() : horizon.at);
     const namespaceErasureIndex = findErasureIndex(erasures, { namespace });

@@ -2,9 +2,9 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
 import { coversSelection } from '../../events/change-selection.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
-import { changeMatchesFilter, erasureMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
+import { erasureMatchesFilter, type ErasedHistory } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
-import type { EncodedChange } from '../encoded-change.js';
+import type { ErasureTracker } from '../erasure-tracker.js';
 import type { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
 import { ReplayScheduler } from './replay-scheduler.js';
@@ -13,6 +13,14 @@ import type { CatchUpPosition, Watcher } from './watcher.js';
 const entriesPerRead = 128;
 /** Maximum number of lagging watchers that read the log at the same time. The others wait. */
 const readersMax = 16;
+
+/** The entries of a partition that follow the index `after`. */
+interface ReadEntries {
+  readonly partition: PartitionId;
+  readonly after: number;
+  readonly entries: readonly AppliedEntry[];
+  readonly erased: ErasedHistory;
+}
 
 /**
  * Sends missed events to watchers that have fallen behind, by reading the log from each watcher's
@@ -32,6 +40,7 @@ export class CatchUpReader {
   constructor(
     private readonly hub: WatchHub,
     private readonly source: AllPartitionsEntrySource,
+    private readonly erasures: ErasureTracker,
     private readonly messages: WatchMessageEncoder,
     now: () => number,
     replayLimiter: ConcurrencyLimiter,
@@ -146,44 +155,37 @@ export class CatchUpReader {
     if (from === undefined) return;
     const after = asLogIndex(from.cursor);
     const entries = await this.source.read(partition, after, entriesPerRead, watcher);
+    const erased = await this.erasures.erasedOf(entries);
     if (watcher.ended) return;
-    this.deliverAll(watcher, partition, after, entries);
-    if (isShared) this.share(watcher, partition, after, entries);
+    const read = { partition, after, entries, erased };
+    this.deliverAll(watcher, read);
+    if (isShared) this.share(watcher, read);
   }
 
   /**
    * Passes the entries that `reader` has read to the watchers that wait for a replay. The watches of
    * a failed node resume from nearly the same position, so a few replays serve them all.
    */
-  private share(
-    reader: Watcher,
-    partition: PartitionId,
-    after: number,
-    entries: readonly AppliedEntry[],
-  ): void {
+  private share(reader: Watcher, read: ReadEntries): void {
+    const { partition, after, entries } = read;
     const last = entries.at(-1)?.index ?? after;
     for (const watcher of this.turns.queued()) {
       const cursor = watcher.behind.get(partition)?.cursor;
       if (cursor === undefined || cursor < after || cursor >= last) continue;
       // Entries from another node have only the changes that their reader has selected.
       if (!coversSelection(reader.selection, watcher.selection)) continue;
-      this.deliverAll(watcher, partition, after, entries);
+      this.deliverAll(watcher, read);
       if (!this.replays(watcher, partition)) this.turns.wake(watcher);
     }
   }
 
   /** Sends the events of the entries that follow `after`, except those that were already sent. */
-  private deliverAll(
-    watcher: Watcher,
-    partition: PartitionId,
-    after: number,
-    entries: readonly AppliedEntry[],
-  ): void {
+  private deliverAll(watcher: Watcher, { partition, after, entries, erased }: ReadEntries): void {
     let at = watcher.behind.get(partition);
     if (at === undefined || at.cursor < after) return;
     for (const entry of entries) {
       if (!watcher.hasRoom) break;
-      if (entry.index > at.cursor) at = this.deliver(watcher, entry, at);
+      if (entry.index > at.cursor) at = this.deliver(watcher, entry, erased, at);
     }
     watcher.flush();
     watcher.behind.set(partition, at);
@@ -196,20 +198,17 @@ export class CatchUpReader {
   private deliver(
     watcher: Watcher,
     entry: AppliedEntry,
+    erased: ErasedHistory,
     { previous }: CatchUpPosition,
   ): CatchUpPosition {
-    const passed = this.passing(watcher.filter, entry);
+    const passed = watcher.selector
+      .select(entry, erased)
+      .map((change) => this.messages.cachedText(entry, change));
     const isErasure =
       entry.erased !== undefined && erasureMatchesFilter(watcher.filter, entry.erased);
     if (passed.length === 0 && !isErasure) return { cursor: entry.index, previous };
     watcher.sendEntry(this.messages.entry(entry, passed, watcher.filter, previous));
     return { cursor: entry.index, previous: entry.index };
-  }
-
-  private passing(filter: WatchFilter, entry: AppliedEntry): EncodedChange[] {
-    return entry.changes
-      .filter((change) => changeMatchesFilter(filter, change))
-      .map((change) => this.messages.cachedText(entry, change));
   }
 
   private enter(): Promise<void> {

@@ -16,6 +16,7 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import { WatchHub } from '../channel/watch-hub.js';
+import { ErasureTracker } from '../erasure-tracker.js';
 import { LocalRecordReader } from '../local-record-reader.js';
 import {
   WatchMessageEncoder,
@@ -77,6 +78,7 @@ export class WatchSessions {
     @Inject(ClusterEntrySource) private readonly source: AllPartitionsEntrySource,
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     @Inject(LocalRecordReader) private readonly records: WatchRecordSource,
+    private readonly erasures: ErasureTracker,
     private readonly messages: WatchMessageEncoder,
     private readonly concurrencyLimits: WatchConcurrencyLimits,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
@@ -87,6 +89,7 @@ export class WatchSessions {
     this.catchUp = new CatchUpReader(
       hub,
       source,
+      erasures,
       messages,
       now,
       concurrencyLimits.replays,
@@ -320,11 +323,11 @@ export class WatchSessions {
   }
 
   private async beginWithSnapshot(watcher: Watcher, from: 'snapshot' | 'base'): Promise<void> {
-    const { hub, partitions, records, messages } = this;
+    const { hub, partitions, records, erasures, messages } = this;
     try {
       const send = from === 'base' ? sendWatchBase : sendWatchSnapshot;
       watcher.isInSnapshot = true;
-      await send(watcher, partitions, records, messages, (partition) =>
+      await send(watcher, { partitions, records, erasures, messages }, (partition) =>
         this.catchUp.keepMissed(watcher, partition),
       );
       watcher.isInSnapshot = false;

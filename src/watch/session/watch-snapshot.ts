@@ -1,6 +1,7 @@
 import { formatIsoTime, type StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { partitionsForFilter, recordMatchesFilter } from '@metad/kinds/queries';
+import type { ErasureTracker } from '../erasure-tracker.js';
 import type { BaseHorizon, WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 import type { Watcher } from './watcher.js';
@@ -20,6 +21,13 @@ const baseEnvelopeBytes = 64;
 /** The UTF-8 encoding of one UTF-16 code unit has at most three bytes. */
 const bytesPerCharMax = 3;
 
+interface SnapshotSources {
+  readonly partitions: WatchPartitionStatusSource;
+  readonly records: WatchRecordSource;
+  readonly erasures: ErasureTracker;
+  readonly messages: WatchMessageEncoder;
+}
+
 /**
  * Sends every record that matches the filter, and then the position from which the watch continues.
  * Each partition is captured at one index, and its records stay in memory until they are sent.
@@ -27,9 +35,7 @@ const bytesPerCharMax = 3;
  */
 export async function sendWatchSnapshot(
   watcher: Watcher,
-  partitions: WatchPartitionStatusSource,
-  records: WatchRecordSource,
-  messages: WatchMessageEncoder,
+  { partitions, records, messages }: SnapshotSources,
   onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
@@ -82,9 +88,7 @@ export async function sendWatchSnapshot(
  */
 export async function sendWatchBase(
   watcher: Watcher,
-  partitions: WatchPartitionStatusSource,
-  records: WatchRecordSource,
-  messages: WatchMessageEncoder,
+  { partitions, records, erasures, messages }: SnapshotSources,
   onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
@@ -103,11 +107,15 @@ export async function sendWatchBase(
     const position = messages.position(partition, index);
     const time = formatIsoTime(image.time);
     horizons.push({ position, time });
+    const erased = await erasures.erasedAfter(partition, index).catch((error: unknown) => {
+      image.close?.();
+      throw error;
+    });
     sender.beginPartition(position, time);
     for await (const record of image.records) {
       if (sender.mustPause) await sender.pause();
       if (watcher.ended) return;
-      if ((filter.id ?? record.key) === record.key && recordMatchesFilter(filter, record)) {
+      if (watcher.selector.selectsBaseRecord(record, index, erased)) {
         const { text, computed } = records.encodeEventRecord(record);
         sender.add(text, text.length, JSON.stringify(computed ? { record: computed } : null));
       } else sender.add(null, 0);

@@ -1,6 +1,6 @@
 import { ALL_NAMESPACES } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import type { WatchFilter } from '@metad/kinds/queries';
+import { ChangeSelector, type WatchFilter } from '@metad/kinds/queries';
 import type { ModelWatch, NamedWatch } from '@metad/state-machine';
 import type { ChangeSelection } from '../../events/change-selection.js';
 import type { ChangeBatch } from '../change-batch.js';
@@ -34,6 +34,8 @@ export class Watcher {
   /** A watcher that has fallen behind reads the log as a reader of its own. */
   readonly readerType = 'watch';
   readonly selection: ChangeSelection;
+  /** Selects the records of the base, and the changes that the watcher has missed. */
+  readonly selector: ChangeSelector;
   readonly behind = new Map<PartitionId, CatchUpPosition>();
   /**
    * The last log index that this watcher has read, for each partition in which it is ahead of the
@@ -89,6 +91,7 @@ export class Watcher {
     now: () => number,
     limits?: FlowControlLimits,
   ) {
+    this.selector = new ChangeSelector(filter);
     this.selection = selectionOfFilter(filter);
     this.connection = sink.connectionWindow ?? new ConnectionWindow();
     this.window = new FlowControlWindow(now, this.connection, limits);

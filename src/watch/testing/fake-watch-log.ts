@@ -1,8 +1,12 @@
 import type { KindDefaults } from '@metad/contract';
-import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
+import type { AppliedEntry, ErasureScope, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
-import type { UnparsedRecord } from '@metad/state-machine';
+import {
+  hashErasureScope,
+  type RememberedErasures,
+  type UnparsedRecord,
+} from '@metad/state-machine';
 import {
   PositionCompacted,
   type AllPartitionsEntrySource,
@@ -83,6 +87,20 @@ export class FakeWatchLog
     for (const witness of this.witnesses) witness(entry);
     for (const listener of this.advanced) listener(id);
     return index;
+  }
+
+  /** Appends the erasure of a record or a namespace. */
+  erase(partition: number, erased: ErasureScope): void {
+    const index = this.append(partition);
+    Object.assign(this.logs.get(asPartitionId(partition))?.[index - 1] ?? {}, { erased });
+  }
+
+  /** A partition of this log remembers only its last two erasures. */
+  rememberedErasures(partition: PartitionId): RememberedErasures {
+    const all = (this.logs.get(partition) ?? []).flatMap(({ erased, index }) =>
+      erased ? { hash: hashErasureScope(erased), index } : [],
+    );
+    return { items: all.slice(-2), forgottenThrough: all.at(-3)?.index ?? 0 };
   }
 
   addPartition(partition: number): void {

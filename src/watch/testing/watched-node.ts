@@ -7,6 +7,7 @@ import { NodeLoad } from '../../limits/node-load.js';
 import { systemClock } from '@metad/client/wire/system-clock.js';
 import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
+import { ErasureTracker } from '../erasure-tracker.js';
 import { ReadEventsHandler } from '../read-events.handler.js';
 import { EventFeed } from '../channel/event-feed.js';
 import { WatchHub } from '../channel/watch-hub.js';
@@ -96,7 +97,19 @@ export class WatchTestNode {
     const consensus = { serves: () => this.leads };
     const subjects = createNatsSubjectBuilders('metad.v1');
     const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
-    this.catchup = new ReadEventsHandler(source, log, messages, this.kinds, concurrencyLimits);
+    const erasures = new ErasureTracker({
+      source,
+      incarnation: () => log.incarnation(),
+      readRemembered: async (partition) => log.rememberedErasures(partition),
+    });
+    this.catchup = new ReadEventsHandler(
+      source,
+      log,
+      erasures,
+      messages,
+      this.kinds,
+      concurrencyLimits,
+    );
     this.hub = new WatchHub(source, log, messages, logger);
     const clock = { monotonic: () => this.now };
     this.sessions = new WatchSessions(
@@ -104,6 +117,7 @@ export class WatchTestNode {
       source,
       log,
       log,
+      erasures,
       messages,
       concurrencyLimits,
       clock,

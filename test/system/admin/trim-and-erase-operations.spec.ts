@@ -61,36 +61,31 @@ async function eraseWithoutHistoryRows(history: boolean) {
   for (const name of ['PutLoad', 'DeleteLoad']) await command('hosts', name, { host: 'a' });
   await previews({ ...record, now: true }, { found: true });
   await previews({ namespace: 'hosts', now: true }, { found: true });
-  await previews({ ...record, kind: 'laod' }, { found: false, unknownKind: true });
+  await previews({ ...record, kind: 'laod' }, rejected);
   for (const unused of [{ ...record, namespace: 'hotss' }, { namespace: 'hotss' }]) {
-    await previews(unused, { found: false, items: [] });
+    await previews(unused, rejected);
     await previews({ ...unused, now: true }, rejected);
   }
-  for (const [flags, out] of [
-    ['--yes --wait', /Nothing was erased/],
-    ['--yes -o json', /"targets": ?\[]/],
-    ['--wait', /Nothing was erased/],
-  ]) {
-    // An incomplete search records the erasure, so each attempt needs another namespace.
-    await eventually(`erase ${flags} ignores an unused namespace`, async () => {
-      expect(await cluster.metactl(`erase -n n${randomUUID()} ${flags}`.split(' '))).toMatchObject({
-        code: 0,
-        out: expect.stringMatching(out),
-        err: expect.stringMatching(/warning: namespace \S+ has no records and no history/),
-      });
+  for (const flags of ['--yes --wait', '--yes -o json', '--wait']) {
+    // An incomplete search records the erasure, so each attempt needs another record.
+    await eventually(`erase ${flags} rejects a misspelled id`, async () => {
+      const run = await cluster.metactl(`erase load n${randomUUID()} -n hosts ${flags}`.split(' '));
+      expect([run.code, run.out + run.err]).toEqual([4, expect.stringContaining('NOT_FOUND')]);
       return true;
     });
   }
   await command('hosts', 'PutLoad', { host: 'b' });
   await completed(await admin<TrimReply>('retention.trim', { before: 'now' }));
-  await previews(record, { found: false });
+  // The results that are kept for retries still have the record, and cannot be searched.
+  await previews(record, { found: null });
   expect(await cluster.metactl('erase load a -n hosts --yes --wait'.split(' '))).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/(No history of load hosts\/a|Nothing) was found/),
+    out: expect.stringMatching(/Nothing was found, but not all history was searched/),
   });
-  // An erasure that found nothing is no evidence for the next one.
-  await admin('record.erase', misspelled);
-  await previews({ ...misspelled, now: true }, rejected);
+  await previews(record, { found: false });
+  await previews(misspelled, rejected);
+  // An erasure that found nothing is no evidence for one that ends the history of other records.
+  await previews({ ...record, now: true }, rejected);
 }
 
 describe('the operations for retention and erasure', () => {

@@ -248,36 +248,34 @@ describe('metactl delete --all', () => {
 
 describe('metactl erase', () => {
   it.each(['gathered-family', 'spread-family'])(
-    'names the children of a record in the namespace %s',
+    'erases the descendants of a record in the namespace %s',
     async (name) => {
       await addProject(name, 'p');
       await addProject(name, 'pp');
       await send(name, 'PutSeat', { seat: 'one', project: 'p', holder: 'ann' });
       await send(name, 'PutSeat', { seat: 'p', project: 'pp', holder: 'ann' });
+      const login = { project: 'p', login: 'l' };
+      await send(name, 'PutLogin', { ...login, password: 'x', ttlMs: 600_000 });
+      await send(name, 'DeleteLogin', login);
       await json(`delete slice p/d/s -n ${name}`);
       await json(`delete project p -n ${name}`);
-      const { code, err } = await metactl(`erase project p -n ${name} --yes`);
+      const { code, out } = await metactl(`erase project p -n ${name} --yes --wait`);
       expect(code).toBe(0);
-      expect(err).toMatch(
-        /history of these children remains.*\n {2}disk p\/d\n {2}slice p\/d\/s\n {2}seat one\/p\n/,
-      );
-      expect(err).toContain('children of the kind login are not erased');
-
-      await json(`erase slice p/d/s -n ${name} --yes`);
-      expect(await json(`erase disk p/d -n ${name} --yes`)).not.toHaveProperty('children');
-      expect((await json(`erase project p -n ${name} --dry-run`)).children).toEqual({
-        items: [{ kind: 'seat', id: 'one/p' }],
-        hasMore: false,
-        unsearchedKinds: ['login'],
-      });
+      for (const record of ['disk p/d', 'slice p/d/s', 'seat one/p', 'login p/l'])
+        expect(out).toContain(`\n  ${record}\n`);
+      expect(out).toContain(`Erased project ${name}/p and 4 deleted descendants`);
+      const sql = `SELECT DISTINCT record_id FROM change WHERE namespace = '${name}'`;
+      const ids = (await cluster.rows('n1', sql)).map((row) => row['record_id']);
+      expect(ids.sort()).toEqual(['gold', 'p/pp', 'pp', 'pp/d', 'pp/d/s']);
+      expect(await json(`erase project p -n ${name} --dry-run`)).not.toHaveProperty('descendants');
     },
   );
 
-  it('names at most 100 children', async () => {
-    await cluster.settled();
-    const { children } = await json('erase project p -n large --dry-run');
-    expect(children.items).toHaveLength(100);
-    expect(children.hasMore).toBe(true);
+  it('erases thousands of descendants, and names 100', async () => {
+    const { descendants } = await json('erase project p -n large --yes --wait');
+    expect([descendants.count, descendants.items.length]).toEqual([2_000, 100]);
+    const sql = `SELECT DISTINCT kind FROM change WHERE namespace = 'large'`;
+    expect(await cluster.rows('n1', sql)).toEqual([{ kind: 'plan' }]);
   });
 });
 

@@ -105,7 +105,7 @@ describe('a gathered namespace', () => {
     for (const command of ['PutCell', 'DeleteCell'])
       await cluster.client.in('trial').command(command, { name: 'a' });
     await cluster.settled();
-    for (const target of [{ kind: 'removed', id: 'a' }, { now: true }]) {
+    for (const target of [{ kind: 'cell', id: 'a' }, { now: true }]) {
       const { items } = await cluster.admin('_any', 'record.erase', {
         namespace: 'trial',
         ...target,

@@ -58,7 +58,7 @@ function connectThrough(node: string): Promise<MetadClient> {
 
 const options = { kinds: ['site'], erasures: true, from: 'base' };
 const kept = ['put site kept', 'put site kept'];
-const erased = ['put site erased', 'delete site erased', 'erasure site erased'];
+const erased = ['erasure site erased'];
 
 /** Returns what a watch has delivered since its last base, which must be the start of the log. */
 async function replayOf(watch: Collector) {

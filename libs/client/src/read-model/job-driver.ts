@@ -15,6 +15,7 @@ import {
   findReasonNotToResume,
   findReasonToWait,
   hasMoreHistory,
+  lacksErasedEvents,
   type RebuildFacts,
 } from './job-rules.js';
 import {
@@ -255,6 +256,10 @@ export class JobDriver {
     return {
       richerVersion: older.find((version) => hasMoreHistory(version.state, state))?.schema ?? null,
       plan: this.planOf(state),
+      differsAfterErasure:
+        !isFirst &&
+        lacksErasedEvents(state) &&
+        (await compareTables(manager, store.live, store.build)).differingRows > 0,
       wouldEmpty: (await store.build.isEmpty(manager)) && !(await store.live.isEmpty(manager)),
     };
   }

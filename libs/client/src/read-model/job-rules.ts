@@ -110,6 +110,10 @@ export function findObstacle({ live, build }: ModelState): string | null {
   return live.failure === null ? null : 'the model is failing';
 }
 
+/** Returns true if the replay of a `history` model has read an erasure, whose target's events it has not received. */
+export const lacksErasedEvents = ({ model, build }: ModelState): boolean =>
+  model.needs === 'history' && build.lastErasure !== undefined;
+
 /** Returns true if `older` may have events that the scratch tables lack. Null stands for an unreadable version. */
 export function hasMoreHistory(older: ModelState | null, { model, build }: ModelState): boolean {
   if (older === null) return build.horizon !== null;
@@ -126,6 +130,8 @@ export interface RebuildFacts {
   readonly richerVersion: string | null;
   /** True if the scratch tables are empty, and the live ones are not. */
   readonly wouldEmpty: boolean;
+  /** True if the scratch tables lack erased events, and differ from the live ones. */
+  readonly differsAfterErasure: boolean;
   /** How the live tables would continue, if they cannot follow the log. */
   readonly plan?: Continuation | undefined;
 }
@@ -152,6 +158,8 @@ function findLostHistory({ live, build }: ModelState, facts: RebuildFacts): stri
     return `the log lacks events that may be in ${facts.richerVersion}`;
   const irreproducible = findIrreproducible(live, facts.plan);
   if (irreproducible !== null) return irreproducible;
+  if (facts.differsAfterErasure)
+    return 'the new tables lack the events of erased records, and differ from the live tables, which may have kept what those events contributed';
   if (from === null || to === null || isSameIncarnation(from, to)) return null;
   const hasMetAll = Object.values(live.lastEvents).every((key) => build.sought[key] === true);
   return hasMetAll ? null : 'the restored cluster lacks events that the live tables contain';

@@ -35,6 +35,8 @@ export class ModelCaller {
   call(message: RecordMessage, tables: Tables, isReplay: boolean): Promise<void> | void {
     switch (message.event) {
       case 'change':
+        // A replay of the history has omitted the other events of an erased record.
+        if (message.erased && isReplay && this.model.needs === 'history') return;
         return this.handle(message, tables, isReplay);
       case 'snapshot':
         return this.load(message, tables);

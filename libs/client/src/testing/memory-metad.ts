@@ -210,7 +210,8 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
 
   /**
    * Erases a deleted record, or an empty namespace if `kind` and `id` are omitted, like `metactl erase`.
-   * Throws RULE_VIOLATED with the rule `erased-is-deleted` if the target still has a record.
+   * Throws RULE_VIOLATED with the rule `erased-is-deleted` if the target or a descendant still exists, and
+   * NOT_FOUND if the target has never existed and no read model is registered.
    */
   async erase(target: {
     readonly namespace: string;

@@ -82,16 +82,25 @@ export interface EraseReply {
   readonly onlyReadModels?: true | undefined;
   /** The KV buckets of the target, which an erasure does not change. Absent if there are none. */
   readonly buckets?: readonly string[] | undefined;
-  /** The record's children whose history the erasure leaves. Absent if there are none. */
+  /** The record's deleted descendants, which are erased with it. Absent if there are none. */
+  readonly descendants?: ErasedDescendants | undefined;
+  /** Present if the search for descendants was incomplete, so that the history of some may remain. */
   readonly children?: ChildHistory | undefined;
 }
 
-/** The children of an erased record, and their descendants, that have rows in the history table. */
+export interface ErasedDescendants {
+  readonly count: number;
+  /** The first 100 descendants. */
+  readonly items: readonly { readonly kind: string; readonly id: string }[];
+}
+
+/** The descendants of an erased record whose history may remain. */
 export interface ChildHistory {
+  /** Only a node of 0.10, which erases no descendants, lists any. */
   readonly items: readonly { readonly kind: string; readonly id: string }[];
   /** True if there are more such records than a reply lists. */
   readonly hasMore: boolean;
-  /** The kinds of children that have no SQL history, or whose search has failed. */
+  /** The kinds of descendants whose history could not be searched to its end. */
   readonly unsearchedKinds: readonly string[];
 }
 

@@ -35,6 +35,7 @@ export {
   watchedKindsMax,
   WatchFilter,
 } from './watch-filter.js';
+export { ChangeSelector, type ErasedHistory } from './change-selector.js';
 export type { WatchConsistency, WatchFilterOptions } from './watch-filter.js';
 export { defaultsHashOf, describeDefaults, requireKindForDefaults } from './defaults-hash.js';
 export { databaseTimeToIsoString, toRecordMetadataColumn } from './record-columns.js';

@@ -83,7 +83,8 @@ export class WatchFilter {
    * A string that identifies the filter. Equal filters have the same string, in any field order.
    */
   readonly key: string;
-  private readonly fields: Wanted;
+  /** The conditions on fields. */
+  readonly fields: Wanted;
   private readonly testOf: Map<string, RecordPredicate> | null;
   /** The declaration from which each predicate in `testOf` was built. */
   private readonly testedDeclarations = new Map<string, KindDeclaration>();
@@ -156,6 +157,11 @@ export class WatchFilter {
       ),
     );
     return { error, hasLostField };
+  }
+
+  /** Returns a kind's declaration, or null if the kind has been removed. */
+  declarationOf(kind: string): KindDeclaration | null {
+    return this.latest.registry.kind(kind)?.declaration ?? null;
   }
 
   private get latest(): ActiveKinds {

@@ -4,7 +4,12 @@ import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
 import { formatTableCell } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
-import { describeChildHistory } from './child-history.js';
+import {
+  countDescendants,
+  describeUnsearchedKinds,
+  printDescendants,
+  requireErasedDescendants,
+} from './descendants.js';
 import { describeModelsBehindErasure } from './erased-models.js';
 import {
   describeHistoryRows,
@@ -44,53 +49,56 @@ export const eraseHistory = subcommandWithRequestTimeout(
       });
     await runRemoval<EraseReply>(session, flags, {
       async send(dryRun, preview) {
-        // The user has confirmed nothing, so history that has appeared since the preview must stay.
-        if (preview?.items.length === 0) return { ...preview, dryRun };
         if (now && preview?.onlyReadModels && !(await erase(true)).onlyReadModels)
           throw new UsageError(
             `${subject} has gained history since the preview; repeat the command`,
           );
         const reply = await erase(dryRun);
-        if (reply.items.length === 0) {
-          session.printer.note(
-            `warning: namespace ${namespace} has no records and no history; check the spelling`,
+        // A node of 0.10 answers like this instead of NOT_FOUND.
+        if (reply.items.length === 0)
+          throw new MetadError(
+            'NOT_FOUND',
+            `no history of ${subject} was found; check the spelling`,
           );
-        } else if (reply.onlyReadModels) {
+        if (!dryRun) requireErasedDescendants(reply);
+        if (reply.onlyReadModels) {
           session.printer.note(
             `warning: metad has nothing left of ${subject}, so the erasure concerns only read models; check the spelling`,
           );
         }
-        // The reply that follows a preview would repeat its warnings.
-        for (const line of preview === undefined ? describeChildHistory(reply, namespace) : [])
-          session.printer.note(line);
         return reply;
       },
       trimmed: ({ trimmed }) => trimmed,
-      print(printer, { items, trimmed, found, onlyReadModels }) {
+      print(printer, reply) {
+        const { items, trimmed, found, onlyReadModels } = reply;
         if (found === false) printer.text(`No history of ${subject} was found.`);
         else printErasedHistory(printer, items);
         if (found === null) printer.text('Nothing was found, but not all history was searched.');
+        printDescendants(printer, reply);
         if (!now || onlyReadModels) return;
         printer.text('\n--now also removes this history of all records:');
         printTrimmedHistory(printer, trimmed);
       },
-      question({ items, trimmed, onlyReadModels }) {
-        if (items.length === 0) return null;
+      question(preview) {
+        const { items, trimmed, onlyReadModels } = preview;
         if (onlyReadModels) return `Permanently erase ${subject} from the read models?`;
         const others = now ? `, and remove ${describeTrimmedHistory(trimmed)}` : '';
-        return `Permanently erase ${subject} (${describeHistoryRows(items)})${others}?`;
+        return `Permanently erase ${subject} (${describeHistoryRows(items)})${countDescendants(preview)}${others}?`;
       },
-      findRemains: async ({ items }) =>
-        items.length === 0 ? [] : describeModelsBehindErasure(session),
-      conclusion({ items, found, buckets = [] }, isChecked) {
-        if (items.length === 0) return 'Nothing was erased.';
-        if (found === false) {
-          return 'The erasure is recorded. Check the spelling, unless the history was already trimmed or erased.';
-        }
+      findRemains: async (reply) => [
+        ...describeUnsearchedKinds(reply),
+        ...(await describeModelsBehindErasure(session)),
+      ],
+      conclusion(reply, isChecked) {
+        const { found, onlyReadModels, buckets = [] } = reply;
+        if (onlyReadModels) return 'The erasure is recorded for the read models.';
+        if (found === null)
+          return 'The erasure is recorded, although nothing was found. Check the spelling.';
+        const erased = `${subject}${countDescendants(reply)}`;
         const places = now ? 'files and tables' : 'tables';
         const outcome = isChecked
-          ? `Erased ${subject} from the ${places} of every node.`
-          : `The nodes are erasing ${subject} from their ${places} in the background.`;
+          ? `Erased ${erased} from the ${places} of every node.`
+          : `The nodes are erasing ${erased} from their ${places} in the background.`;
         const files =
           "The values stay in the nodes' files until the horizon passes the erasure; see metactl retention show.";
         const elsewhere = "Backups, the audit log and PostgreSQL's own files are not changed.";

@@ -226,6 +226,15 @@ export class DeduplicationQueue {
     }
   }
 
+  /** Returns true if a namespace has a full outcome of a log entry up to `index`. */
+  hasFullOutcomeUpTo(namespace: number, index: number): boolean {
+    for (let number = this.brief; number < this.next; number += 1) {
+      const row = number & ROW_NUMBER_WRAP_MASK;
+      if (this.rows.namespaceOf(row) === namespace) return this.rows.outcomeOf(row).index <= index;
+    }
+    return false;
+  }
+
   private addRow(
     command: DeduplicationEntry,
     namespace: number,

@@ -120,6 +120,14 @@ export class DeduplicationTable {
     }
   }
 
+  /** Returns true if a stored result of a namespace still has the records of a log entry up to `index`. */
+  hasFullOutcomeUpTo(namespace: string, index: number): boolean {
+    const number = this.forgotten.knownNumberOf(namespace);
+    return [0, queueNumberOf(number)].some((at) =>
+      this.queues[at]?.hasFullOutcomeUpTo(number, index),
+    );
+  }
+
   /** Like `shortenOutcomesOf`, for all namespaces. */
   shortenAllOutcomes(): void {
     for (const queue of this.queues) while (queue.full > 0) queue.shorten();

@@ -1,8 +1,14 @@
 import { MetadError } from '@metad/contract';
-import { sha256Hex, type ErasureScope } from '@metad/eventsourcing';
+import { sha256Hex, type AppliedEntry, type ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { ErasedHistory } from '@metad/kinds/queries';
 import type { RecordStore } from '../records/record-store.js';
-import type { Horizon, PartitionRetention, RememberedErasures } from './partition-retention.js';
+import type {
+  Horizon,
+  PartitionRetention,
+  RememberedErasure,
+  RememberedErasures,
+} from './partition-retention.js';
 
 /** Payload of an `erase` entry. */
 export interface EraseEntryPayload {
@@ -50,6 +56,21 @@ export function requireNoRecords(
   throw new MetadError('RULE_VIOLATED', message, { rule: 'erased-is-deleted', count });
 }
 
+/** Returns the error for a target of which a search has found nothing. */
+export function unknownTargetError(
+  { namespace, kind, key }: ErasureScope,
+  advice = 'check the spelling',
+): MetadError {
+  const record = kind === undefined ? '' : `${kind} ${key} in `;
+  const message = `no history of ${record}namespace ${namespace} was found, so nothing was erased; ${advice}`;
+  return new MetadError('NOT_FOUND', message);
+}
+
+/** Returns true if `inner` is the target of `scope`, or a record in the namespace that `scope` erases. */
+export const isInErasureScope = (scope: ErasureScope, inner: ErasureScope): boolean =>
+  inner.namespace === scope.namespace &&
+  (scope.kind === undefined || (inner.kind === scope.kind && inner.key === scope.key));
+
 /** Maximum number of erasures that a partition remembers. The oldest is forgotten first. */
 export const REMEMBERED_ERASURES_MAX = 1_000;
 
@@ -77,4 +98,29 @@ export function rememberErasure(
   const forgotten = items.length > REMEMBERED_ERASURES_MAX ? items.shift() : undefined;
   const forgottenThrough = forgotten?.index ?? before.forgottenThrough;
   return { ...retention, erasures: { items, forgottenThrough } };
+}
+
+/** The log index of the latest erasure of each target in one partition. */
+export class ErasureIndexes implements ErasedHistory {
+  /** The index of the latest of all erasures, or 0. */
+  latest = 0;
+  private readonly byHash = new Map<string, number>();
+
+  add({ hash, index }: RememberedErasure): void {
+    this.byHash.set(hash, Math.max(index, this.byHash.get(hash) ?? 0));
+    this.latest = Math.max(index, this.latest);
+  }
+
+  /** Adds the erasures among applied entries. */
+  addEntries(entries: readonly AppliedEntry[]): this {
+    for (const { erased, index } of entries)
+      if (erased && !erased.onlyReadModels) this.add({ hash: hashErasureScope(erased), index });
+    return this;
+  }
+
+  covers(record: Required<ErasureScope>, index: number): boolean {
+    const isErased = (scope: ErasureScope): boolean =>
+      (this.byHash.get(hashErasureScope(scope)) ?? 0) > index;
+    return index < this.latest && (isErased(record) || isErased({ namespace: record.namespace }));
+  }
 }

@@ -457,6 +457,20 @@ describe('an erasure', () => {
     expect(await moves.rebuild()).toMatchObject(equal);
   });
 
+  it('makes a rebuild wait if the tables have kept more than a replay gives', async () => {
+    const moves = await startReady(historyModel());
+    await rig.assign('a@1', 'b@1');
+    await moves.waitFor(await rig.release('a'));
+    await rig.memory.erase({ namespace: 'prod', kind: 'resource', id: 'a/a' });
+    await moves.waitFor(await rig.assign('b@2'));
+    await rig.sql('UPDATE moves_v1.assignment SET count = 7');
+    expect(await moves.verify()).toMatchObject({ differingRows: 1, notCompared: null });
+    await expect(moves.rebuild()).rejects.toThrow('lack the events of erased records');
+    expect(await rowsOf(moves)).toEqual(['b@2*7']);
+    await moves.activate();
+    expect(await rowsOf(moves)).toEqual(['b@2*2']);
+  });
+
   describe('leaves no id in the state', () => {
     const readState = async (schema = 'moves_v1') =>
       JSON.stringify(await rig.sql(`SELECT state FROM ${schema}.metad_state`));
@@ -489,14 +503,14 @@ describe('an erasure', () => {
       expect((await handle.verify()).firstDifferences).toMatchObject([{ key: { id: 'b/b' } }]);
     });
 
-    it('after a skip, although a replay skips the same entry', async () => {
+    it('after a skip, whose entry a replay omits', async () => {
       const moves = await startReady(historyModel({ hooks: { before: failAt('gone/gone') } }));
       await rig.assign('gone@1');
       await moves.skip((await untilState(moves, 'failing')).lastError);
       expect((await moves.verify()).firstSkipped).toHaveLength(1);
       await eraseRecord();
       await untilForgotten();
-      expect(await moves.rebuild()).toMatchObject({ skippedEntries: 1, firstSkipped: [] });
+      expect(await moves.rebuild()).toMatchObject({ skippedEntries: 0, firstSkipped: [] });
       expect(await readState()).not.toContain('gone');
     });
 
@@ -507,7 +521,8 @@ describe('an erasure', () => {
       await rig.assign('b@1');
       await untilState(moves, 'failing');
       await eraseRecord();
-      const report = await moves.rebuild();
+      await expect(moves.rebuild()).rejects.toThrow('activate');
+      const report = await moves.activate();
       expect(report).toMatchObject({ differingRows: 2, firstDifferences: [{ type: 'missing' }] });
       expect(await readState()).not.toContain('gone');
     });

@@ -72,7 +72,7 @@ describeWith(await missingPostgres(), 'retention with read models', () => {
     expect(await cluster.rows('n1', 'SELECT index FROM erasure__log')).toEqual([]);
     expect(await previousVersions()).toEqual(previous);
     expect(await horizons()).toEqual(before);
-    expect((await metactl('erase -n misspelled --yes')).out).toContain('Nothing was erased.');
+    expect((await metactl('erase -n misspelled --yes')).err).toContain('NOT_FOUND');
     expect((await metactl('erase -n misspelled --yes --now')).err).toContain('NOT_FOUND');
   });
 

@@ -3,9 +3,12 @@ import type { ErasureScope } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
   countRecordsInScope,
+  Descendants,
   encodeJsonLogEntry,
+  isInErasureScope,
   lockKeyOfRecord,
   requireNoRecords,
+  unknownTargetError,
 } from '@metad/state-machine';
 import { requireNamespace } from '../../namespace-name.js';
 import type { MemoryPartitions } from './memory-partitions.js';
@@ -15,7 +18,7 @@ export function trimHistory(state: MemoryPartitions): void {
     state.apply(partition, encodeJsonLogEntry('retain', state.stamp(), { through: 'now' }));
 }
 
-/** Appends an `erase` entry to each partition that can hold the target. No part may be open. */
+/** Appends `erase` entries for the target and its descendants to each partition that can hold them. No part may be open. */
 export function eraseHistory(
   state: MemoryPartitions,
   { namespace, kind, id }: { namespace: string; kind?: string; id?: string },
@@ -28,8 +31,46 @@ export function eraseHistory(
   const partitions = partitionsInScope(state, scope);
   const counts = partitions.map((one) => countRecordsInScope(state.machine(one).records, scope));
   requireNoRecords(scope, counts, []);
-  for (const partition of partitions)
-    state.apply(partition, encodeJsonLogEntry('erase', state.stamp(), { scope, now: false }));
+  const erasures = partitions.map(
+    (partition) => [partition, findDescendants(state, partition, scope)] as const,
+  );
+  const isKnown = erasures.some(
+    ([partition, descendants]) => descendants.length > 0 || hasHistory(state, partition, scope),
+  );
+  if (!isKnown && !hasReadModels(state, namespace)) throw unknownTargetError(scope);
+  for (const [partition, descendants] of erasures) {
+    for (const target of [...descendants, scope]) {
+      const payload = { scope: target, now: false };
+      state.apply(partition, encodeJsonLogEntry('erase', state.stamp(), payload));
+    }
+  }
+}
+
+const hasHistory = (
+  state: MemoryPartitions,
+  partition: PartitionId,
+  scope: ErasureScope,
+): boolean =>
+  state.after(partition).some(({ changes }) => changes.some((one) => isInErasureScope(scope, one)));
+
+const hasReadModels = (state: MemoryPartitions, namespace: string): boolean =>
+  state.partitions().some((partition) => {
+    const { models } = state.machine(partition).readers;
+    return models.list(namespace).length > 0 || models.hasModelOverAll();
+  });
+
+/** Returns the deleted descendants of a record. Throws RULE_VIOLATED if one still exists. */
+function findDescendants(
+  state: MemoryPartitions,
+  partition: PartitionId,
+  { namespace, kind, key }: ErasureScope,
+): readonly ErasureScope[] {
+  if (kind === undefined || key === undefined) return [];
+  const descendants = new Descendants(state.now.declarations, { namespace, kind, key });
+  for (const record of state.machine(partition).records.records(null, namespace))
+    descendants.rejectExisting(record);
+  for (const entry of state.after(partition)) descendants.addEntry(entry);
+  return descendants.list();
 }
 
 /** The records of a removed kind may have been in any partition of their namespace. */

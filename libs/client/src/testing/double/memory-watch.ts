@@ -7,21 +7,23 @@ import {
   commandIdOf,
   formatIsoTime,
   type AppliedEntry,
+  type RecordChange,
   type StoredRecord,
 } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
   changeLeavesFilter,
-  changeMatchesFilter,
+  ChangeSelector,
   defaultsHashOf,
   describeDefaults,
   erasureMatchesFilter,
   partitionsForFilter,
   recordMatchesFilter,
+  type ErasedHistory,
   type WatchFilter,
 } from '@metad/kinds/queries';
 import { presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
-import { toApiRecordBody, type PartitionStateMachine } from '@metad/state-machine';
+import { ErasureIndexes, toApiRecordBody, type PartitionStateMachine } from '@metad/state-machine';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 /**
@@ -38,12 +40,14 @@ export class MemoryWatch {
   private isProgressDue = false;
   /** The number of messages sent, by which the client detects a lost one. */
   private messages = 0;
+  private readonly selector: ChangeSelector;
 
   constructor(
     private readonly partitions: MemoryPartitions,
     readonly filter: WatchFilter,
     private readonly deliver: (message: object) => void,
   ) {
+    this.selector = new ChangeSelector(filter);
     for (const partition of partitionsForFilter(filter, partitions)) {
       this.previous.set(partition, partitions.machine(partition).appliedIndex());
     }
@@ -83,7 +87,9 @@ export class MemoryWatch {
       const position = formatLogPosition(state.incarnation, partition, index);
       const horizon = formatIsoTime(replay.logTime());
       horizons.push({ position, time: horizon });
-      for (const stored of this.matchingRecords(replay)) {
+      const erased = new ErasureIndexes().addEntries(state.after(partition, index));
+      for (const stored of replay.records.records(this.filter.kind, this.filter.namespace)) {
+        if (!this.selector.selectsBaseRecord(stored, index, erased)) continue;
         const { record, computed } = presentEventRecord(stored, state.now.registry);
         const fields = { position, horizon, ...(computed && { computed: { record: computed } }) };
         this.send({ event: 'snapshot', record: toApiRecordBody(record), ...fields });
@@ -111,15 +117,18 @@ export class MemoryWatch {
       const horizon = { index, at: formatIsoTime(at) };
       return this.reset('POSITION_COMPACTED', { partition, horizon });
     }
-    for (const [partition, from] of this.previous)
-      for (const entry of state.after(partition, from)) this.sendEntry(entry);
+    for (const [partition, from] of this.previous) {
+      const entries = state.after(partition, from);
+      const erasedLater = new ErasureIndexes().addEntries(entries);
+      for (const entry of entries) this.sendEntry(entry, erasedLater);
+    }
   }
 
-  sendEntry(entry: AppliedEntry): void {
+  sendEntry(entry: AppliedEntry, erasedLater: ErasedHistory = new ErasureIndexes()): void {
     const { partition, index, time, erased } = entry;
     const previous = this.previous.get(partition);
     if (!erased || previous === undefined || !erasureMatchesFilter(this.filter, erased))
-      return this.sendChanges(entry);
+      return this.sendChanges(entry, this.selector.select(entry, erasedLater));
     const { incarnation } = this.partitions;
     this.previous.set(partition, index);
     this.send({
@@ -141,16 +150,19 @@ export class MemoryWatch {
     }
   }
 
-  private sendChanges(entry: AppliedEntry): void {
-    const { partition, index, time, actor, provedBy, reason } = entry;
+  private sendChanges(entry: AppliedEntry, passing: readonly RecordChange[]): void {
+    const { partition, index, time } = entry;
     const { incarnation } = this.partitions;
-    const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
     if (passing.length === 0 && this.previous.has(partition)) this.scheduleProgress();
     for (const [at, change] of passing.entries()) {
       const { type, data, kind, namespace, key } = change;
       const { registry } = this.partitions.machine(partition).kinds;
       const [before, after] = [change.before, change.after].map(
-        (record) => record && presentEventRecord(record, registry),
+        (record) =>
+          record &&
+          (change.isErased
+            ? { record, computed: undefined }
+            : presentEventRecord(record, registry)),
       );
       const computed = { record: after?.computed, before: before?.computed };
       const previous = this.previous.get(partition) ?? 0;
@@ -167,10 +179,7 @@ export class MemoryWatch {
         ...((computed.record ?? computed.before) && { computed }),
         position: formatLogPosition(incarnation, partition, index),
         time: formatIsoTime(time),
-        commandId: commandIdOf(change, entry),
-        actor,
-        ...(provedBy !== null && { provedBy }),
-        ...(reason !== null && { reason }),
+        ...describeSender(change, entry),
         ...change.origin,
         previous: formatLogPosition(incarnation, partition, previous),
         ...(at > 0 && { ordinal: at }),
@@ -224,4 +233,15 @@ export class MemoryWatch {
     this.messages += 1;
     this.deliver(message);
   }
+}
+
+function describeSender(change: RecordChange, entry: AppliedEntry): object {
+  if (change.isErased) return { commandId: null, actor: null, erased: true };
+  const { actor, provedBy, reason } = entry;
+  return {
+    commandId: commandIdOf(change, entry),
+    actor,
+    ...(provedBy !== null && { provedBy }),
+    ...(reason !== null && { reason }),
+  };
 }

@@ -1,0 +1,32 @@
+import type { EraseReply } from '@metad/contract';
+import { CheckFailedError } from '@metad/terminal/errors.js';
+import type { Printer } from '../output/printer.js';
+import { formatTableCell } from '../output/table.js';
+import { formatCount } from './history-tables.js';
+
+/** Returns the words that add a record's descendants to its name, such as ` and 3 deleted descendants`. */
+export const countDescendants = ({ descendants }: EraseReply): string =>
+  descendants ? ` and ${formatCount(descendants.count, 'deleted descendant')}` : '';
+
+export function printDescendants(printer: Printer, { descendants }: EraseReply): void {
+  if (descendants === undefined) return;
+  const { count, items } = descendants;
+  printer.text('\nThe erasure includes these deleted descendants:');
+  for (const { kind, id } of items) printer.text(`  ${kind} ${formatTableCell(id)}`);
+  if (count > items.length) printer.text(`  and ${formatCount(count - items.length, 'other')}`);
+}
+
+/** Returns a warning for each kind of descendants that the erasure may have missed. */
+export const describeUnsearchedKinds = ({ children }: EraseReply): string[] =>
+  (children?.unsearchedKinds ?? []).map(
+    (kind) =>
+      `not all history of the kind ${kind} could be searched, so descendants of that kind may remain; repeat the command later, or erase them by name`,
+  );
+
+/** Throws if the node has listed descendants instead of erasing them, as one of release 0.10 does. */
+export function requireErasedDescendants({ children }: EraseReply): void {
+  if (children === undefined || children.items.length === 0) return;
+  throw new CheckFailedError(
+    'the history of descendants remains, because a node of release 0.10 has answered; repeat the command when all nodes are upgraded',
+  );
+}

@@ -1,0 +1,123 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { Inject, Injectable } from '@nestjs/common';
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import { Descendants, type DescendantKind, type ErasedRecord } from '@metad/state-machine';
+import type { Logger } from '../../common/logger.js';
+import { LOGGER } from '../../common/tokens.js';
+import { KnownKinds } from '../../consensus/state/known-kinds.js';
+import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
+import { ProjectionTableReader } from '../../projection/projection-table-reader.js';
+import { ErasureTargetSearch } from './erasure-target-search.js';
+
+/** Maximum number of descendants that one request erases. */
+export const erasedDescendantsMax = 10_000;
+/** Time for which the search waits until the history table has caught up with the log. */
+const catchUpMs = 1_000;
+const recordsPerSlice = 4_096;
+
+export interface FoundDescendants {
+  /** The descendants that have history. The list may be cut off beyond `erasedDescendantsMax`. */
+  readonly records: readonly ErasedRecord[];
+  /** The kinds whose history could not be searched to its end. */
+  readonly unsearchedKinds: readonly string[];
+}
+
+export const NO_DESCENDANTS: FoundDescendants = { records: [], unsearchedKinds: [] };
+
+/** Finds the descendants of a deleted record, which are erased with it. */
+@Injectable()
+export class DescendantSearch {
+  constructor(
+    @Inject(ProjectionTableReader) private readonly tables: ProjectionTableReader | null,
+    private readonly source: ClusterEntrySource,
+    private readonly targetSearch: ErasureTargetSearch,
+    private readonly kinds: KnownKinds,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {}
+
+  /**
+   * Searches the record's partition up to the index `end`. Throws RULE_VIOLATED if a descendant exists.
+   * An erasure needs no database, so the log is searched for the kinds that the history table lacks.
+   */
+  async find(
+    ancestor: ErasedRecord,
+    partition: PartitionId,
+    end: LogIndex,
+  ): Promise<FoundDescendants> {
+    const descendants = new Descendants(this.kinds.declarations, ancestor);
+    await this.rejectExisting(descendants, partition);
+    const inTable: (readonly [kind: string, key: string])[] = [];
+    const notInTable: string[] = [];
+    for (const descendant of descendants.kinds) {
+      const { kind } = descendant.declaration;
+      const keys = await this.findInTable(descendants, descendant, partition, end);
+      if (keys === null) notInTable.push(kind);
+      else inTable.push(...keys.map((key) => [kind, key] as const));
+    }
+    const isComplete =
+      notInTable.length === 0 || (await this.addFromLog(descendants, partition, end));
+    for (const [kind, key] of inTable) descendants.add(kind, key);
+    return { records: descendants.list(), unsearchedKinds: isComplete ? [] : notInTable };
+  }
+
+  private async rejectExisting(descendants: Descendants, partition: PartitionId): Promise<void> {
+    const kinds = descendants.kinds.flatMap(({ declaration, mayBeOrphan }) =>
+      mayBeOrphan ? declaration.kind : [],
+    );
+    for (const kind of kinds) {
+      await this.source.refresh([partition]);
+      const image = await this.source.currentRecords(
+        partition,
+        descendants.ancestor.namespace,
+        kind,
+      );
+      let examined = 0;
+      for await (const record of image.unparsedRecords ?? image.records) {
+        descendants.rejectExisting(record);
+        examined += 1;
+        if (examined % recordsPerSlice === 0) await yieldToEventLoop();
+      }
+    }
+  }
+
+  /** Returns false if the log could not be read to its end. */
+  private async addFromLog(
+    descendants: Descendants,
+    partition: PartitionId,
+    end: LogIndex,
+  ): Promise<boolean> {
+    const result = await this.targetSearch.findInLogs(new Map([[partition, end]]), (entry) => {
+      descendants.addEntry(entry);
+      return false;
+    });
+    return result === 'absent';
+  }
+
+  /** Returns null if the history table cannot answer. */
+  private async findInTable(
+    { ancestor, keyValues }: Descendants,
+    { declaration, positions }: DescendantKind,
+    partition: PartitionId,
+    end: LogIndex,
+  ): Promise<string[] | null> {
+    if (this.tables === null || declaration.history === false) return null;
+    const matches = positions.map(
+      (position, at) => `split_part(c.record_id, '/', ${position + 1}) = $${at + 3}`,
+    );
+    const text = `SELECT DISTINCT c.record_id FROM change c
+      WHERE c.namespace = $1 AND c.kind = $2 AND ${matches.join(' AND ')}
+      ORDER BY c.record_id LIMIT ${erasedDescendantsMax + 1}`;
+    try {
+      await this.tables.awaitAbsorbed('history', partition, end, catchUpMs);
+      const values = [ancestor.namespace, declaration.kind, ...keyValues];
+      const { rows } = await this.tables.select('history', text, values);
+      return rows.map((row) => String(row['record_id']));
+    } catch (error) {
+      this.logger.warn(
+        { err: error },
+        "failed to search the history table for an erased record's descendants",
+      );
+      return null;
+    }
+  }
+}
