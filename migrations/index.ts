@@ -9,6 +9,7 @@ import { LetReadViews1790000000130 } from './1790000000130-let-read-views.js';
 import { ReplacedViews1790000000140 } from './1790000000140-replaced-views.js';
 import { WholeLists1790000000141 } from './1790000000141-whole-lists.js';
 import { RoundTrips1790000000142 } from './1790000000142-round-trips.js';
+import { SnapshotCheck1790000000150 } from './1790000000150-snapshot-check.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -31,4 +32,5 @@ export const MIGRATIONS = [
   ReplacedViews1790000000140,
   WholeLists1790000000141,
   RoundTrips1790000000142,
+  SnapshotCheck1790000000150,
 ] as const;

@@ -345,7 +345,7 @@ export class ProjectionSupervisor {
       const failedAt = this.wideningFailedAt.get(version) ?? -Infinity;
       if (clock.monotonic() - failedAt < trialIntervalMaxMs) continue;
       const reported = version.wideningFailure;
-      await widenViews(this.database, version).catch(() => {
+      await widenViews(this.database, version, { mayWait: true }).catch(() => {
         this.wideningFailedAt.set(version, clock.monotonic());
         if (version.wideningFailure !== reported && !this.isStopped)
           this.ports.onTrouble(`projection ${version.name}: ${version.wideningFailure}`, null);

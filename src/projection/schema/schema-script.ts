@@ -7,6 +7,8 @@ import {
   openLiveProjectionVersions,
   quoteIdentifier,
   SCHEMA_LOCK_TIMEOUT,
+  viewNamesOf,
+  WIDENING_LOCK_TIMEOUT_MS,
   type ProjectionDefinition,
   type SqlDatabase,
   type SqlResult,
@@ -126,7 +128,7 @@ END IF;`);
   }
   const tables = definitions.flatMap((definition) => definition.tables);
   return [
-    `DO $migration$ BEGIN
+    `DO $migration$ DECLARE readers text[]; earlier text[]; BEGIN
 FOR attempt IN 0..2147483647 LOOP
 BEGIN
 ${SCHEMA_LOCK_TIMEOUT};
@@ -147,7 +149,8 @@ END $migration$`,
 
 /**
  * Returns a PL/pgSQL block that gives a projection's live tables their wide views. Its statements are
- * recorded for version 0, which no table has, and the block substitutes the live version.
+ * recorded for version 0, which no table has, and the block substitutes the live version. Like
+ * `widenViews`, it waits longer for the views if their readers at the previous attempt have ended.
  */
 async function wideningBlock(definition: ProjectionDefinition, schema: string): Promise<string> {
   const steps: string[] = [];
@@ -159,6 +162,7 @@ async function wideningBlock(definition: ProjectionDefinition, schema: string): 
       ...recorder.statements.map((one) => `EXECUTE replace($step$${one}$step$, ${names});`),
     );
   }
+  const views = definition.tables.flatMap(viewNamesOf).map((view) => `to_regclass('${view}')`);
   return `DECLARE live integer; BEGIN
 ${LOCK_VERSION_CATALOG};
 SELECT version INTO live FROM projection_version WHERE projection = '${definition.name}' AND state = 'live'
@@ -166,6 +170,10 @@ AND shape = $shape$${serializeTableDefinitions(definition)}$shape$;
 IF live IS NULL THEN
 RAISE 'the table of ${definition.name} has another declaration than this script expects; run the script after the nodes have been upgraded and have rebuilt the table';
 END IF;
+earlier := readers;
+readers := ARRAY(SELECT virtualtransaction FROM pg_locks
+WHERE granted AND pid IS DISTINCT FROM pg_backend_pid() AND relation IN (${views.join(', ')}));
+IF NOT earlier && readers THEN SET LOCAL lock_timeout = ${WIDENING_LOCK_TIMEOUT_MS}; END IF;
 ${steps.join('\n')}
 END;`;
 }

@@ -1,4 +1,5 @@
 // @covers libs/projection/src/rebuild src/projection/history
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import pg from 'pg';
@@ -63,17 +64,61 @@ const rebuild = async () =>
     await node.finished(await node.projections.jobs.rebuild('history', fromLog)),
   ).toMatchObject({ state: 'done' });
 
+const addBarriers = () =>
+  execute(
+    postgres.url,
+    ['change', 'history']
+      .map((view) => `ALTER VIEW ${node.schema}.${view} SET (security_barrier)`)
+      .join(';'),
+  );
+
+const listBarriers = async () =>
+  (
+    await node.sql(`SELECT relname FROM pg_class WHERE 'security_barrier=true' = ANY (reloptions)
+      AND relnamespace = current_schema()::regnamespace ORDER BY 1`)
+  ).map(({ relname }) => relname);
+
+/** Keeps the view `change` in use by queries of which one always has over half a second left. */
+async function duringOverlappingQueries(work: () => Promise<unknown>): Promise<void> {
+  let isDone = false;
+  const read = `SELECT pg_sleep(1.2) FROM (SELECT count(*) FROM ${node.schema}.change) c`;
+  const readers = [0, 400, 800].map(async (delayMs) => {
+    await sleep(delayMs);
+    // Queries that have waited for a lock together must not stay in step.
+    while (!isDone) await execute(postgres.url, read.replace('1.2', `${1.2 + delayMs / 2_000}`));
+  });
+  try {
+    await sleep(800);
+    await work();
+  } finally {
+    isDone = true;
+    await Promise.all(readers);
+  }
+}
+
 describe('the views of the history', () => {
   it('stay narrow below level 10, and widen at that level under a view of a user', async () => {
     await begin();
     await node.sql('CREATE VIEW report AS SELECT * FROM change');
+    await addBarriers();
     await rebuild();
     expect(await isWide()).toBe(false);
     const [before, rows] = [await historyOf(), await node.sql('TABLE report')];
     level = 10;
     await eventually('the views are wide', isWide);
     expect([await historyOf(), await node.sql('TABLE report')]).toEqual([before, rows]);
+    expect(await listBarriers()).toEqual(['change', 'history']);
     await node.proven();
+  });
+
+  it('widen although short queries on them overlap', async () => {
+    await begin();
+    await duringOverlappingQueries(async () => {
+      append(moved());
+      await eventually('the views are wide', isWide);
+    });
+    await node.proven();
+    expect((await historyOf())[1]).toMatchObject(origin);
   });
 
   it('widen before the first origin, even if the node has not learnt of the level', async () => {
@@ -151,7 +196,8 @@ describe('the views of the history', () => {
       await reader.query(`BEGIN; SELECT FROM ${node.schema}.change`);
       append(moved());
       const { reason } = await node.becomes('history', { state: 'waiting' });
-      expect(reason).toContain('must gain columns, but an open transaction has read them');
+      expect(reason).toContain(
+`must gain columns, but an open transaction has read them in database session ${reader.processID} `);
       const { items } = await node.query('ListTenants', linearizable);
       expect(items).toMatchObject([{ data: { cell: 'eu-2' } }]);
       expect(await node.sql('SELECT FROM change')).toHaveLength(1);
@@ -225,8 +271,10 @@ it("names the owner's script if the role owns no views, and continues after it",
     tables: definition.tables.map((table) => ({ ...table, revision: 99 })),
   }));
   await expect(upgrade(revised)).rejects.toThrow('has another declaration');
+  await addBarriers();
+  await duringOverlappingQueries(() => upgrade(allDefinitions()));
   await upgrade(allDefinitions());
-  await upgrade(allDefinitions());
+  expect(await listBarriers()).toEqual(['change', 'history']);
   await node.proven();
   expect(node.status('history').viewWait).toBeUndefined();
   expect((await historyOf())[1]).toMatchObject(origin);

@@ -198,18 +198,30 @@ describe('a REPEATABLE READ report', () => {
   it.each([
     ['resource', 'resource'],
     ['change', 'history'],
-  ])('is not whole in %s if the table was replaced after its snapshot', async (view, name) => {
+  ])('fails in %s if the table was replaced after its snapshot', async (view, name) => {
     await rebuild(name);
-    expect(await readView(view)).toEqual({ whole: false, found: false });
-    expect(await ask(`SELECT is_whole('tenant') AS whole`)).toEqual({ whole: true });
-    await report.query('COMMIT');
+    expect(await ask(`SELECT is_whole('${view}') AS whole`)).toEqual({ whole: false });
+    expect(await readView('tenant')).toEqual({ whole: true, found: true });
+    await expect(ask(`SELECT count(*) FROM ${view}`)).rejects.toMatchObject({ code: '40001' });
+    await report.query('ROLLBACK; BEGIN ISOLATION LEVEL REPEATABLE READ');
     expect(await readView(view)).toEqual({ whole: true, found: true });
   });
 
-  it('is not whole in a view that was dropped and created again', async () => {
+  it.each(['history', `resource_as_of('infinity')`])(
+    'fails in %s after a rebuild of the history, also with a plan from before',
+    async (from) => {
+      const count = { name: 'count', text: `SELECT count(*) FROM ${from}` };
+      await report.query(count);
+      await report.query('COMMIT; BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT FROM tenant');
+      await rebuild('history');
+      await expect(report.query(count)).rejects.toMatchObject({ code: '40001' });
+    },
+  );
+
+  it('fails in a view that was dropped and created again', async () => {
     await node.sql('DROP VIEW resource CASCADE');
     await rebuild('resource');
-    expect(await readView('resource')).toEqual({ whole: false, found: false });
+    await expect(readView('resource')).rejects.toMatchObject({ code: '40001' });
   });
 
   it('keeps a view from being replaced once is_whole has answered', async () => {

@@ -464,13 +464,15 @@ export class ProjectionProcessor {
   /** Widens a projection's views before a batch writes to it. A failure stops only that projection. */
   private async widenViewsFor(batch: ProjectionBatch, version: ProjectionVersion): Promise<void> {
     if (!batch.tables().some(({ table }) => version.tables.includes(table))) return;
-    const widen = (): Promise<void> => widenViews(this.ports.database, version);
+    const widen = (mayWait: boolean): Promise<void> =>
+      widenViews(this.ports.database, version, { mayWait });
     const persists = (): Promise<boolean> =>
-      widen().then(
+      widen(true).then(
         () => false,
         () => true,
       );
-    await widen().catch((error: Error) => {
+    // The batch also has the rows of the other projections, which must not wait.
+    await widen(false).catch((error: Error) => {
       throw sqlStateOf(error) === null ? error : new RejectedRows(version, null, error, persists);
     });
   }

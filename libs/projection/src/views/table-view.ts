@@ -18,6 +18,8 @@ import {
   withoutPendingColumns,
 } from './view-columns.js';
 import { dropViewFeedSql, feedSignature } from './view-feed.js';
+import { readViewOptions, RESTORE_VIEW_OPTIONS_SQL, saveViewOptionsSql } from './view-options.js';
+import { viewNamesOf } from './wide-views.js';
 
 /** The SQLSTATE code for a CREATE OR REPLACE VIEW that would drop or reorder columns. */
 const COLUMNS_DIFFER = '42P16';
@@ -112,13 +114,15 @@ async function defineView(
     .filter((one) => isRemovedColumn(one) && shape.columns.some(({ name }) => name === one.name))
     .map(({ name }) => `COMMENT ON COLUMN ${view}.${quoteIdentifier(name)} IS NULL`);
   await runTogether(session, [
-    `CREATE OR REPLACE VIEW ${view} AS ${selectOf(shape, version, names, held)}`,
+    saveViewOptionsSql(viewNamesOf(shape)),
+    `CREATE OR REPLACE VIEW ${view} AS ${selectOf(shape, withSnapshotCheck(table), names, held)}`,
     ...(found.excludedOwner ? [`GRANT SELECT ON ${table} TO ${found.excludedOwner}`] : []),
     ...(found.hasFeed ? [dropViewFeedSql(shape)] : []),
     ...returned,
     ...commentsOf(shape),
     SKIP_FUNCTION_CHECKS,
-    ...(shape.further?.(table, schema) ?? []),
+    ...(shape.further?.(withSnapshotCheck(table), schema) ?? []),
+    RESTORE_VIEW_OPTIONS_SQL,
     ...(shape.functions?.(schema) ?? []),
     ...pointInTimeFunctionStatements(shape, columnsOf(shape, names), found),
     'SELECT share_views()',
@@ -183,9 +187,12 @@ export async function replaceFurtherView(
   view: FurtherView,
   source: string,
 ): Promise<void> {
+  const name = quoteIdentifier(view.name);
   const define = async (): Promise<void> => {
     await runTogether(session, [
-      `CREATE OR REPLACE VIEW ${quoteIdentifier(view.name)} AS ${view.select(source)}`,
+      saveViewOptionsSql([name]),
+      `CREATE OR REPLACE VIEW ${name} AS ${view.select(withSnapshotCheck(source))}`,
+      RESTORE_VIEW_OPTIONS_SQL,
       SKIP_FUNCTION_CHECKS,
     ]);
     await replaceFunctions(session, table);
@@ -198,7 +205,7 @@ export async function replaceFurtherView(
 }
 
 /**
- * Drops a view, calls `define`, and restores the privileges to read the view and its `columns`.
+ * Drops a view, calls `define`, and restores its options and the privileges to read it and its `columns`.
  * `rowFunction` is the signature of a function that returns the view's rows, and so is dropped too.
  */
 async function recreateView(
@@ -210,12 +217,13 @@ async function recreateView(
 ): Promise<void> {
   const view = quoteIdentifier(name);
   const grants = await listGrantsOfView(session, name, columns);
+  const options = await readViewOptions(session, view);
   await runTogether(session, [
     ...(rowFunction === undefined ? [] : [`DROP FUNCTION IF EXISTS ${rowFunction}`]),
     `DROP VIEW ${view}`,
   ]);
   await define();
-  await runTogether(session, grants);
+  await runTogether(session, [...grants, ...options]);
 }
 
 /**
@@ -299,19 +307,25 @@ export const viewSubstituteSql = (
   version: number,
   held: readonly Column[],
 ): string =>
-  `WITH ${quoteIdentifier(shape.name)} AS NOT MATERIALIZED (${selectOf(shape, version, [], held)})`;
+  `WITH ${quoteIdentifier(shape.name)} AS NOT MATERIALIZED (${selectOf(shape, quoteIdentifier(tableName(shape, version)), [], held)})`;
 
 /** Returns the query of a view over a version of the table that has all declared columns. */
 export const viewSelectSql = (shape: ProjectionTableDefinition, version: number): string =>
-  selectOf(shape, version, [], shape.columns);
+  selectOf(shape, quoteIdentifier(tableName(shape, version)), [], shape.columns);
+
+/**
+ * Returns a FROM item that reads a table, and fails in a transaction that is older than the view's
+ * switch to that table. It does not change the plan.
+ */
+const withSnapshotCheck = (table: string): string =>
+  `${table} JOIN (SELECT) AS checked ON check_snapshot(${literal(table)})`;
 
 function selectOf(
   shape: ProjectionTableDefinition,
-  version: number,
+  table: string,
   shown: readonly string[],
   held: readonly Column[],
 ): string {
-  const table = quoteIdentifier(tableName(shape, version));
   if (shape.view) return shape.view.select(table);
   const columns = new Map(viewedColumns(shape).map((column) => [column.name, column]));
   const selected = columnsOf(shape, shown).map((name) => {

@@ -209,7 +209,8 @@ async function compareView(
   try {
     return await database.transaction(compare, { frozen: true, lockMs });
   } catch (error) {
-    if (sqlStateOf(error)?.startsWith('42') !== true) throw error;
+    // A switch during the comparison causes a serialization failure, after which the caller checks again.
+    if (!/^(42|40001)/.test(sqlStateOf(error) ?? '')) throw error;
     return `the view ${view} cannot be read as declared: ${describeFailure(error)}`;
   }
 }
