@@ -187,9 +187,7 @@ describe('a restore with a new layout', () => {
   });
 
   it('keeps the layout of the backup without --drop-history, also for a node that joins', async () => {
-    expect(await expectSameRecordsAfter('--partitions', '4', '--members', 'n1,n2')).toContain(
-      'keeps its 2 partitions',
-    );
+    await expectSameRecordsAfter('--members', 'n1,n2');
     await cluster.launch('n2', { members: ['n1', 'n2'] }).ready();
     await cluster.settled();
     const { map } = await cluster.admin('n2', 'cluster.map');

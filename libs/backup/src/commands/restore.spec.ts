@@ -46,6 +46,7 @@ describe('metad restore', () => {
     [[backup, '--node', 'n1', '--at'], /'--at <value>' argument missing/],
     [[backup, '--node', 'n1', '--at=2026-12-22T12:00:00Z', '--keep-history'], /omit --at/],
     [[backup, '--node', 'n1', '--members', 'n1,n1'], /must not name a node twice/],
+    [[backup, '--node', 'n1', '--partitions', '4'], /--partitions needs --keep-history/],
     [[backup, '--node', 'n1', '--since', '1h'], /Unknown option '--since'/],
   ])('rejects %j', (flags, reason) => {
     expect(() => parseRestoreArgs(flags, {})).toThrow(reason);
@@ -69,6 +70,19 @@ describe('metad restore', () => {
     rmSync(folder, { recursive: true });
     expect(text).toContain(expected);
     expect(text).toContain('acquired after the restore point are unknown');
+  });
+
+  it.each([
+    [9, true],
+    [10, false],
+  ])("names the owner's script for a backup of level %i: %s", async (level, isNamed) => {
+    const source = new InMemoryBackupSource(level);
+    const folder = mkdtempSync(join(tmpdir(), 'metad-restore-'));
+    await makeBackup({ directory: folder, source, clock: source.clock });
+    const wanted = parseRestoreArgs([folder, '--node', 'n1', '--data-dir', join(folder, 'n1')], {});
+    const { isDone, text } = await restoreBackup(wanted, BUILT_IN_COMPILED_KINDS);
+    rmSync(folder, { recursive: true });
+    expect([isDone, text.includes('schema print --upgrade --level 10')]).toEqual([true, isNamed]);
   });
 
   it('explains in one line why nothing was restored', async () => {

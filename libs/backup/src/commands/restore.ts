@@ -1,6 +1,11 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { formatGatheredNamespaces, parseGatheredNamespaces, type Layout } from '@metad/contract';
+import {
+  LEVEL_OF,
+  formatGatheredNamespaces,
+  parseGatheredNamespaces,
+  type Layout,
+} from '@metad/contract';
 import { BackupFault } from '../manifest.js';
 import { restoreDataDirectoryFromBackup, type RestoreOptions } from '../restore/restore.js';
 import { RestoreRefused } from '../restore/restore-time.js';
@@ -34,8 +39,6 @@ type RestoreArgs = Pick<
   | 'keepsPartialTransactions'
   | 'layoutChange'
 > & {
-  /** The value of `--partitions` without a flag for the history, which earlier releases ignored too. */
-  readonly ignoredPartitions?: string;
   /** Null if the node is known to have no key file, and undefined if its settings may be incomplete. */
   readonly fieldKeysFile: string | null | undefined;
 };
@@ -86,9 +89,9 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
       : { ...settings, METAD_GATHERED_NAMESPACES: flags.gather };
   const { node, members, dataDir, owner, environment } = readTargetNode(explicit, file, process);
   const { METAD_PARTITIONS: partitions, METAD_GATHERED_NAMESPACES: gathered } = explicit;
-  if (gathered !== undefined && !changesLayout) {
+  if ((gathered ?? partitions) !== undefined && !changesLayout) {
     throw new UnknownFlagError(
-      '--gather needs --keep-history, or else --drop-history, which ends the history of all records, also in SQL',
+      `${gathered === undefined ? '--partitions' : '--gather'} needs --keep-history, or else --drop-history, which ends the history of all records, also in SQL`,
     );
   }
   return {
@@ -110,7 +113,6 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
         ...(keepsHistory && { keepsHistory }),
       },
     }),
-    ...(!changesLayout && partitions !== undefined && { ignoredPartitions: partitions }),
   };
 }
 
@@ -130,17 +132,8 @@ function parseLayoutChange(partitions?: string, gathered?: string): LayoutChange
   }
 }
 
-function describeLayout(
-  { layoutChange, ignoredPartitions }: RestoreArgs,
-  layout: Layout,
-): string[] {
-  const { partitions, gathered } = layout;
-  if (layoutChange === undefined) {
-    if (ignoredPartitions === undefined || Number(ignoredPartitions) === partitions) return [];
-    return [
-      `the cluster keeps its ${partitions} partitions, because --partitions needs --drop-history or --keep-history`,
-    ];
-  }
+function describeLayout({ layoutChange }: RestoreArgs, { partitions, gathered }: Layout): string[] {
+  if (layoutChange === undefined) return [];
   return [
     `the records are equal in the new layout: METAD_PARTITIONS=${partitions} METAD_GATHERED_NAMESPACES='${formatGatheredNamespaces(gathered)}'`,
     `the history ${layoutChange.keepsHistory ? 'is kept, at new positions' : 'has ended'}: subscriptions get HistoryLost, and the event handlers of server modules skip what they had not handled`,
@@ -182,6 +175,14 @@ function checkKeyFile(file: string | null, needed: readonly string[]): string | 
   } catch (error) {
     return `the key file ${file} cannot be used: ${(error as Error).message}`;
   }
+}
+
+/** A restored cluster has the highest feature level, so the tables of the old one may have narrow views. */
+function describeWidening(backupLevel: number): string[] {
+  if (backupLevel >= LEVEL_OF.changeOrigins) return [];
+  return [
+    `if the nodes' role does not own the database schema, run the output of \`metad schema print --upgrade\` as its owner before the start, and that of \`metad schema print --upgrade --level ${LEVEL_OF.changeOrigins}\` afterwards; until then the history stops`,
+  ];
 }
 
 function describeOwner(directory: string): string[] {
@@ -239,6 +240,7 @@ export async function restoreBackup(
       ...describeFieldKeys(wanted, made.fieldKeys),
       ...describeLeaseWait(wanted, made.longestLeaseMs),
       ...describeOwner(directory),
+      ...describeWidening(made.backupLevel),
       `start ${node} with the data directory ${directory}; the restored cluster has incarnation id ${made.incarnation}`,
     ];
     if (expected.length > 0)

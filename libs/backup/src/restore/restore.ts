@@ -50,6 +50,8 @@ export interface RestoreResult {
   readonly fieldKeys: readonly string[];
   /** Messages for the operator about transactions, dropped entries and cancelled changes to kinds. */
   readonly notes: readonly string[];
+  /** The feature level that the cluster had when it was backed up. */
+  readonly backupLevel: number;
 }
 
 /**
@@ -116,7 +118,8 @@ export async function fillDataDirectory(
     await identity.remember({ disks, asOf: 0, incarnation, former });
     const { notes } = restoration;
     const fieldKeys = [...restoration.fieldKeys].sort();
-    return { cluster, incarnation, layout, records, moment, longestLeaseMs, fieldKeys, notes };
+    const contents = { layout, records, moment, longestLeaseMs, fieldKeys };
+    return { cluster, incarnation, ...contents, notes, backupLevel: manifest.featureLevel };
   } finally {
     await log.close();
   }
