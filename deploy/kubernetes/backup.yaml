@@ -31,6 +31,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      activeDeadlineSeconds: 58080
       template:
         metadata:
           labels: {"app.kubernetes.io/instance":"metad","app.kubernetes.io/name":"metad-backup"}
@@ -39,6 +40,7 @@ spec:
           hostname: metad-backup
           # Kubernetes keeps the pod and the log of a failed run only if it does not restart the container.
           restartPolicy: Never
+          activeDeadlineSeconds: 14400
           automountServiceAccountToken: false
           securityContext:
             runAsNonRoot: true

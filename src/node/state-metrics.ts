@@ -21,7 +21,7 @@ export function stateMachineMetrics(
   states: Pick<ReplicaDivergenceDetector, 'undecided'>,
   clocks: Pick<ClockSkewMonitor, 'offsetMs'>,
   leases: Pick<LeaseExpiryProposer, 'expired'>,
-  backupMaxAgeMs: number | null,
+  backupMaxAgeMs: number | 'none' | null,
 ): MetricDefinitions {
   const users = () => machines.localPartitions().map((id) => machines.user(id));
   const sum = (of: (machine: ReturnType<PartitionStateMachines['user']>) => number) => () =>
@@ -64,8 +64,8 @@ export function stateMachineMetrics(
       () => backupAgeMs(newestBackupTime(machines.system.state()), Date.now()) / 1_000,
     ],
     metad_backup_max_age_seconds: [
-      'The value of `METAD_BACKUP_MAX_AGE`; 0 if it is not set.',
-      () => (backupMaxAgeMs ?? 0) / 1_000,
+      'The value of `METAD_BACKUP_MAX_AGE`; 0 if it is not set, or is `none`.',
+      () => (typeof backupMaxAgeMs === 'number' ? backupMaxAgeMs / 1_000 : 0),
     ],
     metad_clock_offset_seconds: [
       "Offset of this node's clock from the cluster median; positive if ahead, 0 if unknown.",

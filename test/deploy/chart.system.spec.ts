@@ -237,6 +237,11 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
     expect(names.map((name) => names.indexOf(name))).toEqual([0, 0, 2, 3]);
   });
 
+  it('ends all attempts of a backup that hangs within a day by default', () => {
+    const { spec } = oneOf(manifestsIn(template('backup.enabled=true')), 'CronJob');
+    expect(spec.jobTemplate.spec.activeDeadlineSeconds).toBeLessThan(86_400);
+  });
+
   it('ends each attempt of a job before the job, whose deadline deletes the log', () => {
     const text = template(...everything, 'backup.deadlineSeconds=2000000');
     const jobs = manifestsIn(text).filter((one) => one.kind === 'CronJob');

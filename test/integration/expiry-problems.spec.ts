@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
+import { deriveFindings, findProtectionFaults } from '@metad/diagnosis/health/cluster-findings.js';
 import { sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
 import { readConfiguration } from '@metad/settings/configuration.js';
-import { backupAgeMs } from '../../src/admin/health/backup-age.js';
+import { backupAgeMs, findExceededBackupMaxAge } from '../../src/admin/health/backup-age.js';
 import {
   findExpiringCertificates,
   findOverdueBackup,
@@ -59,14 +60,31 @@ describe('an overdue backup', () => {
     ]);
   });
 
-  it('is defined by a duration of at least two minutes', () => {
+  it('is older than 26 hours by default, once there is one', () => {
+    const hours = (count) => count * 3_600_000;
+    const exceeded = (setting, until, age) =>
+      findExceededBackupMaxAge(setting, until, until + hours(age));
+    expect([exceeded(null, 1, 25), exceeded(null, 1, 72)]).toEqual([null, hours(26)]);
+    expect([exceeded(null, 0, 72), exceeded('none', 1, 72)]).toEqual([null, null]);
+    expect(exceeded(hours(2), 0, 0)).toBe(hours(2));
+  });
+
+  it('fails the health check, but a missing one only warns', () => {
+    const findingsAt = (until) =>
+      deriveFindings({ reports: reportsOf(overdue(until)), partitions: [] });
+    expect(findingsAt(1_000).faults).toEqual([expect.stringContaining('the latest backup ends')]);
+    expect(findProtectionFaults(reportsOf(overdue(1_000)))).toEqual(findingsAt(1_000).faults);
+    expect(findingsAt(0)).toEqual({ faults: [], warnings: [expect.stringContaining('no backup')] });
+  });
+
+  it('is defined by a duration of at least two minutes, or none', () => {
     const read = (text: string) =>
       readConfiguration({
         METAD_NODE: 'n1',
         NATS_URL: 'nats://broker:4222',
         METAD_BACKUP_MAX_AGE: text,
       }).backupMaxAgeMs;
-    expect(['26h', '2m', ''].map(read)).toEqual([93_600_000, 120_000, null]);
+    expect(['26h', '2m', 'none', ''].map(read)).toEqual([93_600_000, 120_000, 'none', null]);
     for (const text of ['26', '1m', 'daily'])
       expect(() => read(text)).toThrow('METAD_BACKUP_MAX_AGE: must be a duration');
   });

@@ -231,7 +231,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_BACKUP_MAX_AGE: {
     meaning:
-      'Greatest age of the latest backup, such as `26h`; at least `2m`. Health warns if that backup is older or if there is none, as in a new or restored cluster.',
+      'Greatest age of the latest backup: at least `2m`, or `none` for no limit. Health fails if that backup is older. Without the setting, the limit is `26h` once a backup exists. With a duration, health also warns if there is no backup, as in a new or restored cluster.',
   },
   METAD_FIELD_KEYS_FILE: {
     meaning:

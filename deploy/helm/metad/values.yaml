@@ -132,8 +132,8 @@ backup:
   existingClaim: ''
   # If empty, the job requests 256Mi of memory and may use 1Gi.
   resources: {}
-  # The time after which each of the job's four attempts is ended. With 0, a job that hangs blocks all later ones.
-  deadlineSeconds: 0
+  # The time after which each of the job's four attempts is ended, so that a job that hangs ends before the next night.
+  deadlineSeconds: 14400
   # A Secret with the key operator.creds.
   secret: metad-operator
   # An existing ServiceAccount for the job, such as one that is bound to a role with access to S3.

@@ -96,6 +96,9 @@ export class BackupFault extends Error {
   }
 }
 
+/** The manifest is well formed, but its checksum is wrong without a secret. It may be signed, and intact. */
+export class MissingSecretFault extends BackupFault {}
+
 /**
  * Wraps an error that occurred while reading a partition in a `BackupFault`, which reports the
  * backup as damaged. I/O errors are returned unchanged.
@@ -149,16 +152,26 @@ export function verifyAndParseManifest(sealed: string, secret = ''): BackupManif
   const wanted = Buffer.from(sealOf(text, secret));
   const given = Buffer.from(seal);
   if (given.length !== wanted.length || !timingSafeEqual(given, wanted)) {
-    const why =
-      secret === ''
-        ? 'or was signed with a secret, but METAD_BACKUP_SECRET is not set'
-        : 'or was not signed with the secret in METAD_BACKUP_SECRET';
-    throw new BackupFault(`${MANIFEST_FILE_NAME} is damaged, ${why}`);
+    const damaged = `${MANIFEST_FILE_NAME} is damaged`;
+    if (secret !== '')
+      throw new BackupFault(`${damaged}, or was not signed with the secret in METAD_BACKUP_SECRET`);
+    if (!isWellFormed(text, seal)) throw new BackupFault(damaged);
+    throw new MissingSecretFault(
+      `${damaged}, or was signed with a secret, but METAD_BACKUP_SECRET is not set`,
+    );
   }
   const read = manifestSchema.safeParse(parseJson(text));
   if (read.success) return read.data;
   const { path, message } = read.error.issues[0] as z.core.$ZodIssue;
   throw new BackupFault(`${MANIFEST_FILE_NAME} cannot be read: ${path.join('.')}: ${message}`);
+}
+
+function isWellFormed(text: string, seal: string): boolean {
+  try {
+    return /^[0-9a-f]{64}$/.test(seal) && manifestSchema.safeParse(parseJson(text)).success;
+  } catch {
+    return false;
+  }
 }
 
 const sealOf = (text: string, secret: string): string =>

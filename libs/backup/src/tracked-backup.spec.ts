@@ -90,6 +90,16 @@ it('learns from the cluster what the verification of a read-only backup found', 
   expect(warnings).toEqual([]);
 });
 
+it('records nothing if the secret of a signed backup is missing, but records a torn manifest', async () => {
+  await update({ secret: 'right' });
+  runs = [];
+  await expect(backup().verify()).rejects.toThrow('METAD_BACKUP_SECRET is not set');
+  expect([reported, runs, disk.list(directory).includes('damage.json')]).toEqual([null, [], false]);
+  disk.flipBit(`${directory}/backup.json`, 0, 2);
+  await expect(backup().verify()).rejects.toThrow('backup.json is damaged');
+  expect(reported).toMatchObject({ fault: 'backup.json is damaged' });
+});
+
 it('keeps reporting a fault that only a replay finds', async () => {
   source.log.entries[3] = { ...source.log.entries[3], kind: 'noop', data: new Uint8Array() };
   await update();

@@ -6,7 +6,7 @@ import {
 } from '@metad/contract';
 import { BackupNotes } from './backup-notes.js';
 import { makeBackup, type MakeBackupOptions } from './create/make-backup.js';
-import { BackupFault, type BackupManifest } from './manifest.js';
+import { BackupFault, MissingSecretFault, type BackupManifest } from './manifest.js';
 import { openBackupLocation } from './read/backup-location.js';
 import { findBackupFieldKeys, findFieldKeysByFile } from './read/field-keys.js';
 import { readManifest } from './read/open-backup.js';
@@ -106,7 +106,7 @@ export class TrackedBackup {
     }
   }
 
-  /** Verifies the backup and records the result. Throws like `verifyBackup`. */
+  /** Verifies the backup and records the result, unless its secret is missing. Throws like `verifyBackup`. */
   async verify(
     given: Pick<VerifyOptions, 'withReplay' | 'onProgress' | 'onReplay'> = {},
   ): Promise<BackupStatus> {
@@ -121,6 +121,7 @@ export class TrackedBackup {
       const manifest = await verifyBackup(place, { ...options, ...given, beforeReplay });
       return { manifest, fieldKeys, damage: await this.record({ fault: null, replayed }) };
     } catch (error) {
+      if (error instanceof MissingSecretFault) throw error;
       if (isDamage(error)) await this.record({ fault: error.message, replayed });
       else {
         const manifest = await readManifest(place, options).catch(() => null);

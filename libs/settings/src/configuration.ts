@@ -40,7 +40,7 @@ const integer = (low: number, high: number) =>
 export const durationSchema = z.string().regex(DURATION_PATTERN).transform(parseDuration);
 /** The cluster records the time of a continuous backup only once a minute. */
 const backupMaxAgeMsMin = 120_000;
-const backupAgeRule = 'must be a duration of at least 2m, such as 26h';
+const backupAgeRule = 'must be a duration of at least 2m, such as 26h, or none';
 /** Without server modules, a stop with the longest delay ends within the minute that systemd allows. */
 const stopDelayMsMax = 30_000;
 const stopDelayRule = 'must be a duration of at most 30s, such as 5s';
@@ -171,8 +171,10 @@ export const environmentSchema = z.object({
   METAD_ARCHIVE: archive.default('keep'),
   METAD_BACKUP_MAX_AGE: z
     .string()
-    .transform(parseDuration)
-    .pipe(z.number(backupAgeRule).min(backupMaxAgeMsMin, backupAgeRule))
+    .transform((text) => (text === 'none' ? text : parseDuration(text)))
+    .pipe(
+      z.union([z.literal('none'), z.number().min(backupMaxAgeMsMin, backupAgeRule)], backupAgeRule),
+    )
     .optional(),
   METAD_LEVEL: z.enum(['manual', 'auto'], { error: 'must be manual or auto' }).default('manual'),
   METAD_TRACING: onOrOff.optional(),

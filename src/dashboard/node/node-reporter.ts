@@ -19,7 +19,7 @@ import type { Clock } from '@metad/foundation';
 import { formatGatheredNamespaces } from '@metad/contract';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
-import { backupAgeMs } from '../../admin/health/backup-age.js';
+import { findExceededBackupMaxAge } from '../../admin/health/backup-age.js';
 import { BackupVerificationStore } from '../../admin/health/backup-verification-store.js';
 import { CertificateMonitor } from '../../admin/health/certificate-monitor.js';
 import { isLateReader } from '@metad/diagnosis/health/reader-problems.js';
@@ -100,8 +100,6 @@ export class NodeReporter {
     const memoryBytes = process.memoryUsage.rss();
     const system = this.machines.system.state();
     const backedUpUntil = newestBackupTime(system);
-    const { backupMaxAgeMs } = this.configuration;
-    const isBackupOverdue = backupAgeMs(backedUpUntil, Date.now()) > (backupMaxAgeMs ?? Infinity);
     const gathered = system?.began.gathered;
     const figures = { ...facts, ...raft.node.stats(), ...raft.log.stats(), backedUpUntil };
     const report = nodeReportSchema.parse({
@@ -124,7 +122,11 @@ export class NodeReporter {
         waits: this.waitMonitor.reports(),
         backupVerifications: this.backupVerifications.list(),
         backupFailures: this.backupVerifications.failures(),
-        exceededBackupMaxAgeMs: isBackupOverdue ? backupMaxAgeMs : null,
+        exceededBackupMaxAgeMs: findExceededBackupMaxAge(
+          this.configuration.backupMaxAgeMs,
+          backedUpUntil,
+          Date.now(),
+        ),
         expiringCertificates: this.certificates.expiring(),
         fieldKeysInUse: this.sealedValues.keysInUse(),
         handlerLosses: this.lostEvents.recent(),

@@ -130,14 +130,13 @@ describeWith(missingMachines() ?? missingNatsServer() ?? missingGo(), 'the produ
     expect(await type(`${AS_APPLICATION} node reader.mjs`)).toBe('eu-2\n');
   });
 
-  it('warns of a damaged backup until the next job has repaired it', async () => {
+  it('fails for a damaged backup until the next job has repaired it', async () => {
     await typeOnN1(
       'printf damage | dd conv=notrunc of="$(find /mnt/backups/metad -name "*.arc" -print -quit)"',
     );
     await typeOnN1(`${AS_JOB} ! metactl backup verify`);
-    expect(await typeOnN1(`${AS_JOB} metactl backup status`)).not.toContain('can restore');
-    expect(await type('metactl check health')).toContain('failed its verification');
-    await expect(type('metactl check health --strict')).rejects.toThrow('exited with 7');
+    expect(await typeOnN1(`${AS_JOB} ! metactl backup status`)).not.toContain('can restore');
+    expect(await type('! metactl check health')).toContain('failed its verification');
     await typeOnN1('systemctl start metad-backup');
     expect(await site.machineOf('n1').readJournal('metad-backup')).toContain('now passes');
     await site.waitUntilHealthy();

@@ -197,7 +197,8 @@ describe('the views of the history', () => {
       append(moved());
       const { reason } = await node.becomes('history', { state: 'waiting' });
       expect(reason).toContain(
-`must gain columns, but an open transaction has read them in database session ${reader.processID} `);
+        `must gain columns, but an open transaction has read them in database session ${reader.processID} `,
+      );
       const { items } = await node.query('ListTenants', linearizable);
       expect(items).toMatchObject([{ data: { cell: 'eu-2' } }]);
       expect(await node.sql('SELECT FROM change')).toHaveLength(1);

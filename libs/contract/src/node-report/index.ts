@@ -86,7 +86,7 @@ const figures = z.object({
    * is no backup, null if unknown.
    */
   backedUpUntil: count.nullable(),
-  /** `METAD_BACKUP_MAX_AGE` if the latest backup is older or missing. */
+  /** `METAD_BACKUP_MAX_AGE`, or its default, if the latest backup is older or missing. */
   exceededBackupMaxAgeMs: count.nullable(),
   expiringCertificates: z.array(expiringCertificate).max(maxCertificatesPerStatusReport),
   /** See `BackupVerification`. */

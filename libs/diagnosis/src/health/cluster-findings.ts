@@ -7,7 +7,11 @@ import { buildOpenTransactionViews, type PartitionView } from '@metad/contract/s
 import { findDamagedBackups, findFailedBackups } from './backup-problems.js';
 import { checkBuckets } from './bucket-problems.js';
 import { findDatabaseFailures } from './database-problems.js';
-import { findExpiringCertificates, findOverdueBackup } from './expiry-problems.js';
+import {
+  findExpiringCertificates,
+  findMissingBackup,
+  findOverdueBackup,
+} from './expiry-problems.js';
 import { checkFieldKeys } from './field-key-problems.js';
 import { mergeFindings, type AdminRequester, type Findings } from './findings.js';
 import { findHandlerWarnings } from './handler-problems.js';
@@ -25,11 +29,21 @@ export interface ClusterReports {
   readonly partitions: readonly PartitionView[];
 }
 
+/**
+ * Returns the faults that leave a cluster unprotected, but must not hold up a restart or an upgrade,
+ * which may be their remedy. `check restart` shows them as warnings.
+ */
+export const findProtectionFaults = (reports: readonly NodeReport[]): string[] => [
+  ...findOverdueBackup(reports),
+  ...findWeakNodeSecrets(reports),
+];
+
 /** Returns the findings that follow from the nodes' reports alone. */
 export const deriveFindings = ({ reports, partitions }: ClusterReports): Findings => ({
   faults: [
     ...findCutLinks(reports),
-    ...findWeakNodeSecrets(reports),
+    ...findDamagedBackups(reports),
+    ...findProtectionFaults(reports),
     ...findTransactionProblems(buildOpenTransactionViews(reports, partitions)),
   ],
   warnings: [
@@ -37,9 +51,8 @@ export const deriveFindings = ({ reports, partitions }: ClusterReports): Finding
     ...findDatabaseFailures(reports),
     ...findPauseWarnings(reports, partitions),
     ...findDistantLeaders(reports, partitions),
-    ...findDamagedBackups(reports),
     ...findFailedBackups(reports),
-    ...findOverdueBackup(reports),
+    ...findMissingBackup(reports),
     ...findExpiringCertificates(reports),
     ...findSampleSecrets(reports),
     ...findHandlerWarnings(reports),

@@ -20,17 +20,30 @@ export function findExpiringCertificates(reports: readonly NodeReport[]): string
   return [...new Set(warnings)];
 }
 
-/** Each node judges by its own clock and setting. A node that lacks the latest backup is ignored. */
-export function findOverdueBackup(reports: readonly NodeReport[]): string[] {
+/** Returns the strictest limit that the latest backup exceeds. A node that lacks that backup is ignored. */
+function findExceededLimit(
+  reports: readonly NodeReport[],
+): { until: number; limit: string } | null {
   const until = latestReportedBackupTime(reports.map(({ facts }) => facts));
   const limits = reports.flatMap(({ facts }) =>
     facts.backedUpUntil === until ? (facts.exceededBackupMaxAgeMs ?? []) : [],
   );
-  if (until === null || limits.length === 0) return [];
-  const limit = `METAD_BACKUP_MAX_AGE (${formatDuration(Math.min(...limits))})`;
+  if (until === null || limits.length === 0) return null;
+  return { until, limit: `METAD_BACKUP_MAX_AGE (${formatDuration(Math.min(...limits))})` };
+}
+
+/** Each node judges by its own clock and setting. */
+export function findOverdueBackup(reports: readonly NodeReport[]): string[] {
+  const { until = 0, limit } = findExceededLimit(reports) ?? {};
+  if (until === 0) return [];
+  return [`the latest backup ends at ${formatTime(until)}, which is longer ago than ${limit}`];
+}
+
+/** A new or restored cluster must be able to pass a health check before its first backup. */
+export function findMissingBackup(reports: readonly NodeReport[]): string[] {
+  const exceeded = findExceededLimit(reports);
+  if (exceeded?.until !== 0) return [];
   return [
-    until === 0
-      ? `the cluster has had no backup since it was created or restored, although ${limit} requires one`
-      : `the latest backup ends at ${formatTime(until)}, which is longer ago than ${limit}`,
+    `the cluster has had no backup since it was created or restored, although ${exceeded.limit} requires one`,
   ];
 }

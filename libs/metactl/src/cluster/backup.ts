@@ -155,7 +155,7 @@ export const createBackup = withRetries(
   subcommandWithClusterConnection(
     { ...CREATE_FLAGS, quiet: QUIET_FLAG, ...RETRY_FLAGS },
     async (session, values, place) =>
-      printStatus(
+      reportStatus(
         session.printer,
         resolveBackupLocation(place),
         await backUpWithProgress(session, resolveBackupLocation(place), values),
@@ -188,7 +188,7 @@ export const runContinuousBackup = subcommandWithClusterConnection(
 export const showBackupStatus = offlineSubcommand(
   { verbose: booleanFlag('show details for each partition'), context: CONTEXT_FLAG },
   async (printer, values, place) =>
-    printStatus(
+    reportStatus(
       printer,
       resolveBackupLocation(place),
       await trackOffline(resolveBackupLocation(place), printer, values)
@@ -220,7 +220,7 @@ export const runBackupVerification = withRetries(
       })
       .finally(() => [checking, replaying].forEach((progress) => progress.end()))
       .catch(throwAsCliError);
-    printStatus(printer, resolveBackupLocation(place), verified);
+    reportStatus(printer, resolveBackupLocation(place), verified);
   }),
 );
 
@@ -232,6 +232,17 @@ export const forgetBackup = subcommandWithClusterConnection({}, async (session, 
   if (printer.format !== 'table') printer.value({ place });
   else printer.text(`The cluster has forgotten the verification of ${place}. No file was changed.`);
 });
+
+/** Prints the status of a backup, and fails if the backup is damaged. */
+function reportStatus(
+  printer: Printer,
+  place: string,
+  status: BackupStatus,
+  isVerbose = false,
+): void {
+  printStatus(printer, place, status, isVerbose);
+  if (status.damage !== null) throw new CheckFailedError(`the backup ${place} is damaged`);
+}
 
 function printStatus(
   printer: Printer,

@@ -1,7 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type HistoryCopies, holdsCurrentRecords } from '@metad/contract';
 import { describeSlowness, type PartitionView, maxReplicaLag } from '@metad/contract/status';
-import { deriveFindings, fetchFindings } from '@metad/diagnosis/health/cluster-findings.js';
+import {
+  deriveFindings,
+  fetchFindings,
+  findProtectionFaults,
+} from '@metad/diagnosis/health/cluster-findings.js';
 import {
   mergeFindings,
   type AdminRequester,
@@ -81,17 +85,26 @@ export const findHealth = async (
     await fetchFindings(requester, overview),
   );
 
+const fetchCheckedOverview = (session: MetactlSession): Promise<ClusterOverview> =>
+  fetchClusterOverview(session).catch((error: unknown) => session.rethrowWithWaitingReason(error));
+
 export const checkHealth = subcommandWithRequestTimeout(
   { strict: booleanFlag('also fail if there is a warning') },
   async (session, { strict }) => {
-    const overview = await fetchClusterOverview(session).catch((error: unknown) =>
-      session.rethrowWithWaitingReason(error),
-    );
-    const { faults, warnings } = await findHealth(session, overview);
+    const { faults, warnings } = await findHealth(session, await fetchCheckedOverview(session));
     if (strict) printCheckResult(session, 'health', [...faults, ...warnings]);
     else printCheckResult(session, 'health', faults, warnings);
   },
 );
+
+/** `metactl check restart` is the health check for the steps of a restart, an upgrade or a downgrade. */
+export const checkRestart = subcommandWithRequestTimeout({}, async (session) => {
+  const overview = await fetchCheckedOverview(session);
+  const { faults, warnings } = await findHealth(session, overview);
+  const tolerated = findProtectionFaults(overview.reports);
+  const others = faults.filter((fault) => !tolerated.includes(fault));
+  printCheckResult(session, 'restart', others, [...tolerated, ...warnings]);
+});
 
 export const checkTables = subcommandWithRequestTimeout(
   {
