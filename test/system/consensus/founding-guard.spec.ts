@@ -7,6 +7,7 @@ import { startOwnBroker } from '../../fixtures/broker/test-broker.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { DEFAULT_GUARDS } from '../../fixtures/cluster/test-node.js';
+import { eventually } from '../../fixtures/eventually.js';
 import { HeldLink } from '../../fixtures/held-link.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { testPort } from '../../fixtures/ports.js';
@@ -69,6 +70,10 @@ describe('a cluster with the founding guard', () => {
     const { code, out, err } = await metactl('check', 'health');
     expect(code).not.toBe(0);
     expect(out + err).toContain('METAD_NODE_SECRET is not set on n1, n2');
+    await eventually('the nodes may be restarted', async () => {
+      const restart = await metactl('check', 'restart');
+      return restart.code === 0 && restart.out.includes('warning: METAD_NODE_SECRET is not set');
+    });
     await lose('n1', 'n2');
     for (const name of cluster.nodes) cluster.launch(name, { env: { METAD_NODE_SECRET: '' } });
     await cluster.node('n2').says(/no new cluster is founded: METAD_NODE_SECRET is not set/);

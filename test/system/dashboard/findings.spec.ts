@@ -32,14 +32,18 @@ async function expectInOrder() {
   await page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
 }
 
-async function expectFault(text, metric) {
+async function expectFinding(text, metric, exitCode = 7) {
   await page.locator('.problems li', { hasText: text }).waitFor();
   expect(await page.locator('h1').textContent()).not.toBe('Everything is in order');
-  await eventually('the check fails', async () => {
+  await eventually('the check reports it', async () => {
     const { code, out } = await metactl('check health');
-    return code === 7 && out.includes(text);
+    return code === exitCode && out.includes(text);
   });
-  expect(await metactl('check restart')).toMatchObject({ code: 7 });
+  expect(await metactl('check restart')).toMatchObject({ code: exitCode });
+  expect(await metactl('check health --strict')).toMatchObject({
+    code: 7,
+    out: expect.stringContaining(text),
+  });
   const metrics = await (await fetch(`${cluster.httpOf('n2')}/metrics`)).text();
   expect(metrics).toMatch(new RegExp(`^${metric}\\{.*\\} 1$`, 'm'));
 }
@@ -76,7 +80,7 @@ describeWith(missingChromium(), 'the health check, the metrics and the dashboard
     expect(await metactl('backup verify')).toMatchObject({ code: 7 });
     await cluster.restart('n2');
     await cluster.settled();
-    await expectFault(`${place} failed its verification`, 'metad_backup_damaged');
+    await expectFinding(`${place} failed its verification`, 'metad_backup_damaged');
     // Only the cluster knows of the damage now, as after the verification of a read-only backup.
     rmSync(join(place, 'damage.json'));
     expect(await metactl('backup status')).toMatchObject({
@@ -91,7 +95,7 @@ describeWith(missingChromium(), 'the health check, the metrics and the dashboard
     rmSync(place, { recursive: true });
     expect(await metactl('backup verify')).toMatchObject({ code: 4 });
     expect(await metactl(`backup verify ${place}s`)).toMatchObject({ code: 4 });
-    await expectFault('contains no complete backup', 'metad_backup_damaged');
+    await expectFinding('contains no complete backup', 'metad_backup_damaged');
     expect(await metactl('backup forget')).toMatchObject({ code: 0 });
     expect(await metactl('backup forget')).toMatchObject({ code: 4 });
     await expectInOrder();
@@ -101,7 +105,7 @@ describeWith(missingChromium(), 'the health check, the metrics and the dashboard
     writeKeys(cluster, [first, second]);
     await cluster.admin('_any', 'secret.activate');
     writeKeys(cluster, [second], ['n2']);
-    await expectFault(`field key ${first.id} is missing on n2`, 'metad_unreadable_secrets');
+    await expectFinding(`field key ${first.id} is missing on n2`, 'metad_unreadable_secrets');
     writeKeys(cluster, [first, second]);
     expect(await metactl('secret rotate')).toMatchObject({ code: 0 });
     writeKeys(cluster, [second]);
@@ -114,9 +118,10 @@ describeWith(missingChromium(), 'the health check, the metrics and the dashboard
       [{ line: readFileSync(join(samples, 'field-keys'), 'utf8') }, second],
       ['n2'],
     );
-    await expectFault(
+    await expectFinding(
       'METAD_FIELD_KEYS_FILE on n2 contains a public secret',
       'metad_sample_secrets',
+      0,
     );
     expect(cluster.node('n2').text).toContain('contains a public secret');
     writeKeys(cluster, [second]);

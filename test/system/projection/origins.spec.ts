@@ -108,7 +108,8 @@ describe('the views of the history', () => {
     await eventually('the views are wide', isWide);
     expect([await historyOf(), await node.sql('TABLE report')]).toEqual([before, rows]);
     expect(await listBarriers()).toEqual(['change', 'history']);
-    await node.proven();
+    const { report } = await node.finished(await node.projections.jobs.verify('history'));
+    expect(report.verification).toMatchObject({ equal: true });
   });
 
   it('widen although short queries on them overlap', async () => {

@@ -25,6 +25,8 @@ interface Log {
   /** The number of the last part before each trim and erasure of the namespace, after a 0. A replay begins at one. */
   readonly beginnings: number[];
   readonly horizon: Cut;
+  /** The end of the log after the last erasure of the namespace. */
+  readonly erasedThrough: Cut;
   /** The entries that this log shares with each incarnation from which it descends. */
   readonly inherited: ReadonlyMap<string, Cut>;
 }
@@ -37,7 +39,13 @@ export class CommandOracle {
   private sent = 0;
 
   constructor(private readonly memory: MemoryMetad) {
-    this.begin({ parts: [], beginnings: [0], horizon: new Map(), inherited: new Map() });
+    this.begin({
+      parts: [],
+      beginnings: [0],
+      horizon: new Map(),
+      erasedThrough: new Map(),
+      inherited: new Map(),
+    });
   }
 
   get present(): Log {
@@ -81,7 +89,7 @@ export class CommandOracle {
   }
 
   /** Records that a trim or an erasure of the namespace is about to take place. */
-  markBeginning(): void {
+  private markBeginning(): void {
     this.present.beginnings.push(this.sent);
   }
 
@@ -91,16 +99,28 @@ export class CommandOracle {
     Object.assign(this.present, { horizon: this.end });
   }
 
+  async eraseNamespace(): Promise<void> {
+    this.markBeginning();
+    await this.memory.erase({ namespace: 'prod' });
+    Object.assign(this.present, { erasedThrough: this.end });
+  }
+
   /** Returns a function that restores the cluster to the present. */
   backup(): () => Promise<void> {
     const backup = this.memory.backup();
-    const { horizon, incarnation, ...log } = this.logs.at(-1);
+    const { horizon, erasedThrough, incarnation, ...log } = this.logs.at(-1);
     const [parts, beginnings] = [[...log.parts], [...log.beginnings]];
     const inherited = new Map([...log.inherited, [incarnation, this.end]]);
     return async () => {
       await this.memory.advance(1);
       await this.memory.restore(backup);
-      this.begin({ parts: [...parts], beginnings: [...beginnings], horizon, inherited });
+      this.begin({
+        parts: [...parts],
+        beginnings: [...beginnings],
+        horizon,
+        erasedThrough,
+        inherited,
+      });
     };
   }
 

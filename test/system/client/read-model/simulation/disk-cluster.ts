@@ -76,6 +76,8 @@ export class DiskCluster {
   }
 
   async erase(id: string): Promise<void> {
+    const effects = this.oracle.present.parts.flatMap((part) => part.effects);
+    if (!effects.some((effect) => effect.id === id)) return;
     await this.delete(id);
     this.note(`erase ${id}`);
     await this.oracle.record([{ type: 'erase', id }], () =>
@@ -88,8 +90,7 @@ export class DiskCluster {
     if (this.hasNote) await this.client.command('DeleteNote', { name: 'note' });
     this.hasNote = false;
     this.note('erase the namespace');
-    this.oracle.markBeginning();
-    await this.memory.erase({ namespace: 'prod' });
+    await this.oracle.eraseNamespace();
   }
 
   trim(): Promise<void> {

@@ -34,6 +34,21 @@ const isHandled = (part: Part): boolean => handledEffectsOf(part).length > 0;
 const isInGap = ({ time }: Part, { since, until }: ReadModelGap): boolean =>
   (since ?? time) <= time && time <= until;
 
+/**
+ * Tables that lag behind an erasure miss the erased events. The rows of those disks can therefore be
+ * anything until the tables have handled the erasure, but all other rows must be right.
+ */
+function findShareWithErasedRows(
+  candidates: Share[],
+  rows: Rows,
+  awaitsErasure: (id: string) => boolean,
+): Share | undefined {
+  const others = (all: Rows): Rows =>
+    Object.fromEntries(Object.entries(all).filter(([name]) => !awaitsErasure(name.split(' ')[1])));
+  const share = candidates.find((one) => isDeepStrictEqual(others(one.rows), others(rows)));
+  return share && { ...share, rows, last: undefined };
+}
+
 export class RowExplainer {
   /** The rows that the latest call would have accepted, by partition. */
   tried: string[] = [];
@@ -70,7 +85,7 @@ export class RowExplainer {
 
   /** Returns, for each partition, the first of its candidates that has the reading's rows. */
   private match(
-    { position, rows }: Reading,
+    { position, rows, isErased }: Reading,
     candidatesOf: (partition: number, parts: Part[], received: Part[]) => Share[],
   ): Map<number, Share> | null {
     const shares = new Map<number, Share>();
@@ -91,7 +106,17 @@ export class RowExplainer {
           parts.filter(({ from }) => from < index),
         ),
       ];
-      const share = candidates.find((one) => isDeepStrictEqual(one.rows, own));
+      const erasedThrough = this.oracle.logOf(position).erasedThrough.get(partition) ?? 0;
+      const awaitsErasure = (id: string): boolean =>
+        isErased ||
+        index < erasedThrough ||
+        parts.some(
+          ({ to, effects }) =>
+            to > index && effects.some((one) => one.type === 'erase' && one.id === id),
+        );
+      const share =
+        candidates.find((one) => isDeepStrictEqual(one.rows, own)) ??
+        findShareWithErasedRows(candidates, own, awaitsErasure);
       if (share === undefined) {
         this.tried.push(
           ...new Set(candidates.map((one) => `${partition}: ${JSON.stringify(one.rows)}`)),
