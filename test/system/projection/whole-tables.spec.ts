@@ -203,7 +203,8 @@ describe('a REPEATABLE READ report', () => {
     expect(await ask(`SELECT is_whole('${view}') AS whole`)).toEqual({ whole: false });
     expect(await readView('tenant')).toMatchObject({ whole: true });
     await expect(ask(`SELECT count(*) FROM ${view}`)).rejects.toMatchObject({ code: '40001' });
-    await report.query('ROLLBACK; BEGIN ISOLATION LEVEL REPEATABLE READ');
+    await report.query(`ROLLBACK; SET search_path = ${node.schema};
+      BEGIN ISOLATION LEVEL REPEATABLE READ`);
     expect(await readView(view)).toEqual({ whole: true, found: true });
   });
 
