@@ -3,7 +3,6 @@ import { parseKindDeclaration } from '@metad/kinds/rules';
 import { MirrorTarget } from '../../../../test/fixtures/mirror-target.js';
 import { LineSender } from '../import/line-sender.js';
 import { changeWarnings } from './change-text.js';
-import { PinnedValueReport } from './pinned-values.js';
 import { predictChange } from './predict-change.js';
 import { commandToWrite } from './record-writer.js';
 
@@ -42,11 +41,11 @@ const read = () => client.kind(kind).get(name);
 const send = (_namespace, command, request) => client.command(command, request.data, request);
 const sendBriefly = (namespace, command, request) =>
   send(namespace, command, { ...request, brief: true });
-function importLine(line, content, command = send, dryRun = false, attempt = 'first') {
+function importLine(line, content, command = send) {
   const kinds = { find: async () => kind, ofCommand: async () => kind };
-  const sender = new LineSender({ command }, kinds, { label: '', dryRun, onPinnedValue: warn });
+  const sender = new LineSender({ command }, kinds, { label: '', dryRun: false });
   const numbered = { number: 1, text: JSON.stringify(content), ...line };
-  return sender.send(numbered, { namespace: 'test', ...content }, [name], attempt);
+  return sender.send(numbered, { namespace: 'test', ...content }, [name], 'first');
 }
 
 async function apply(given) {
@@ -63,9 +62,7 @@ async function mirror(data) {
       yield { standing: '', isWhole: true, entries };
     },
   };
-  const opened = await target.open([{ keys: '/{name}', put: 'PutDb', remove: 'DeleteDb' }], {
-    onPinnedValue: warn,
-  });
+  const opened = await target.open([{ keys: '/{name}', put: 'PutDb', remove: 'DeleteDb' }]);
   await opened.run(source, new AbortController().signal);
   for (const { reason } of opened.rejected()) throw new Error(reason);
 }
@@ -78,7 +75,7 @@ describe.each([
   ['mirror', mirror],
 ])('%s', (_tool, write) => {
   it.each([
-    [{ ...first, host: 'db2' }, {}],
+    [{ ...first, host: 'db2', endpoint: 'db2:5432' }, {}],
     [
       { name, host: 'db2', team: 'y' },
       { endpoint: 'db2:5432', crew: 'y' },
@@ -95,18 +92,17 @@ describe.each([
     }
   });
 
-  it('warns once of a computed value that stays although its input changes', async () => {
-    await write({ ...first, team: 'y', crew: 'y' });
+  it('rejects a value that is neither stored nor computed, and leaves the record as it is', async () => {
+    await expect(write({ ...first, endpoint: 'proxy' })).rejects.toThrow('leave the field out');
+    expect((await read()).data).toEqual(first);
+  });
+
+  it('never keeps a computed value whose input changes', async () => {
+    const writing = write({ ...first, host: 'db2' });
+    if (write === mirror) await expect(writing).rejects.toThrow('endpoint is');
+    else await writing;
+    expect((await read()).data).toMatchObject({ host: 'db2', endpoint: 'db2:5432' });
     expect(warnings).toEqual([]);
-    await write({ ...first, host: 'db2' });
-    await write({ ...first, host: 'db2', team: 'z', crew: 'z' });
-    await write({ ...first, host: 'db3', endpoint: 'pooler:6432' });
-    await write({ name, host: 'db4' });
-    expect(warnings).toEqual([
-      expect.stringMatching(
-        /^warning: endpoint of db \w+\/a keeps the value in the (file|source), /,
-      ),
-    ]);
   });
 
   it('rejects a pair that disagrees, and leaves the record as it is', async () => {
@@ -117,23 +113,6 @@ describe.each([
 
 describe('an import', () => {
   const line = { kind: 'db', data: { ...first, host: 'db2' } };
-
-  it('completes a line between whose two writes it was interrupted', async () => {
-    let sent = 0;
-    const failing = (...args) => (sent++ === 0 ? send(...args) : Promise.reject(new Error('cut')));
-    await expect(importLine({}, line, failing)).rejects.toThrow('cut');
-    expect(await importLine({}, line)).toBe('applied');
-    expect((await read()).data).toEqual(line.data);
-    expect(warnings).toHaveLength(1);
-  });
-
-  it('warns in a dry run, but not in a probe', async () => {
-    await importLine({}, line, send, true, 'probe');
-    expect(warnings).toEqual([]);
-    await importLine({}, line, send, true);
-    expect(warnings).toHaveLength(1);
-    expect((await read()).data).toEqual(first);
-  });
 
   it('does not overwrite a later change when it is repeated', async () => {
     await importLine({}, line);
@@ -154,26 +133,10 @@ describe('an import', () => {
   });
 });
 
-it('lists the first pinned values of each batch, and gives the total if there are more', () => {
-  const report = new PinnedValueReport(warn);
-  for (let line = 0; line < 1_000; line += 1) report.add('first batch');
-  report.end();
-  report.add('second batch');
-  report.end();
-  expect(warnings).toEqual([
-    ...Array(20).fill('first batch'),
-    expect.stringContaining('1000 computed values'),
-    'second batch',
-  ]);
-});
-
-it('warns of a computed value that the file keeps, and of a deletion without a reconciler', () => {
+it('warns of a deletion without a reconciler', () => {
   const warningsOf = (data, stored) =>
     changeWarnings({ desired: desiredOf(data), before: { data: stored } });
   expect(warningsOf(first, first)).toEqual([]);
-  expect(warningsOf({ ...first, host: 'db2' }, first)).toEqual([
-    expect.stringContaining('keeps the value in the file'),
-  ]);
   expect(warningsOf(first, { ...first, deletingAt: '2027-01-01T00:00:00.000Z' })).toEqual([
     expect.stringContaining('is being deleted'),
   ]);

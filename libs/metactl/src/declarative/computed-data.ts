@@ -33,30 +33,16 @@ function staleFieldsOf(kind: KindDeclaration, data: RecordData, base: RecordData
   return all.filter(({ name, inputs }) => name in data && isSame(name) && !inputs.every(isSame));
 }
 
-/**
- * Returns the fields that the server may have computed although `given` gives them a value. The write
- * must then be repeated. `result` is the record after the write, if it is known.
- */
-export function recomputedFieldsOf(
-  kind: KindDeclaration,
-  given: RecordData,
-  result: RecordData | undefined,
-): string[] {
-  const names = computedFieldsOf(kind).unpaired.flatMap(({ name }) =>
-    name in given ? [name] : [],
-  );
-  if (names.length === 0) return [];
-  const wanted = normalizeFieldValues(kind.fields, given);
-  return names.filter((name) => !isJsonEqual(wanted[name], result?.[name]));
-}
-
-/** Returns `data` with the values that follow from its inputs in the computed fields outside pairs. */
-export function recomputedData(kind: KindDeclaration, data: RecordData): RecordData {
-  const names = computedFieldsOf(kind).unpaired.map(({ name }) => name);
-  const inputs = Object.entries(normalizeFieldValues(kind.fields, data)).filter(
-    ([name]) => !names.includes(name),
-  );
-  return convertedData(kind, Object.fromEntries(inputs));
+/** Returns the values of the computed fields outside pairs that do not follow from their inputs. */
+export function overridesIn(kind: KindDeclaration, data: RecordData): RecordData {
+  const given = computedFieldsOf(kind).unpaired.filter(({ name }) => name in data);
+  if (given.length === 0) return {};
+  const values = normalizeFieldValues(kind.fields, data);
+  const overridden = given.filter(({ name }) => {
+    const { [name]: value, ...inputs } = values;
+    return !isJsonEqual(value, convertedData(kind, inputs)[name]);
+  });
+  return Object.fromEntries(overridden.map(({ name }) => [name, values[name]]));
 }
 
 /**

@@ -38,7 +38,7 @@ const bypassOf = (name, rule) =>
 
 /** Returns a partition with three cells, in which the shop `old` is in the only open one. */
 function createPartition(declaration = shopWith({ open, near }, { phase, tier: phase })) {
-  const log = Object.assign(partitionWith(CELL, declaration), { level: 8, isGathered: true });
+  const log = Object.assign(partitionWith(CELL, declaration), { level: 11, isGathered: true });
   log.send('PutCell', { name: 'open', state: 'active' });
   log.send('PutCell', { name: 'shut', state: 'draining' });
   log.send('PutCell', { name: 'far', state: 'draining', region: 'us' });
@@ -84,7 +84,7 @@ function createPartition(declaration = shopWith({ open, near }, { phase, tier: p
     });
     return [outcome, ...warnings];
   }
-  return { run, cellOf: (name) => read('shop', name)?.data.cell };
+  return { run, read, command, cellOf: (name) => read('shop', name)?.data.cell };
 }
 
 const CLOSED = (cell) => `the condition open (cell ${cell}: closed)`;
@@ -215,5 +215,40 @@ describe('a bypass that omits a stored secret', () => {
       undefined,
       expect.stringContaining('removes the secret key of shop prod/a'),
     ]);
+  });
+});
+
+describe('a record that overrides a computed field', () => {
+  const fields = {
+    sign: { type: 'text', from: "self.name + '@' + self.cell" },
+    code: { type: 'text', default: 'x', immutable: true },
+  };
+  const start = () => createPartition(shopWith({ near }, fields));
+  const RULE = 'the expression of the computed field sign';
+
+  it.each(['new', 'old'])('is written as %s only with --bypass', async (name) => {
+    const { run, read } = start();
+    const line = shop(name, 'shut', { sign: 'own' });
+    expect(await run(line, { bypass: false })).toEqual([expect.stringContaining(HINT)]);
+    expect(await run(line, { dryRun: true })).toEqual(['applied', bypassOf(name, RULE)]);
+    expect(read('shop', name)?.data.sign).not.toBe('own');
+    expect(await run(line)).toEqual(['applied', bypassOf(name, RULE)]);
+    expect(read('shop', name).data).toMatchObject(line.data);
+    expect(await run(line, { label: 'again', bypass: false })).toEqual(['noop']);
+  });
+
+  it('bypasses no other rule of an existing record', async () => {
+    expect(await start().run(shop('old', 'open', { sign: 'own', code: 'y' }))).toEqual([
+      expect.stringContaining('code is immutable'),
+    ]);
+  });
+
+  it('does not overwrite a later change when its line is repeated', async () => {
+    const { run, read, command } = start();
+    const line = shop('old', 'shut', { sign: 'own' });
+    await run(line);
+    await command('prod', 'PatchShop', { data: { name: 'old', cell: 'open' } });
+    expect(await run(line)).toEqual(['duplicate']);
+    expect(read('shop', 'old').data.sign).toBe('old@open');
   });
 });

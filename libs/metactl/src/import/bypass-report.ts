@@ -1,5 +1,5 @@
-// An exported record may be older than the state of its target, or have an enum value that no new record
-// can reach, so `import --bypass` writes it with `record.set`. The server's rejection of the ordinary command
+// An exported record may be older than the state of its target, override a computed field, or have an enum
+// value that no new record can reach, so `import --bypass` writes it with `record.set`. The server's rejection of the ordinary command
 // names only the first rule that the record breaks. The server's own functions find the others.
 import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
@@ -8,6 +8,7 @@ import { checkEnumTransitions, conditionsOf, normalizeFieldValues } from '@metad
 import { CliError } from '@metad/terminal/errors.js';
 import { describeCondition, reviewConditions, type TargetReader } from '../planner/conditions.js';
 import type { Write } from '../planner/demands.js';
+import { overridesIn } from '../declarative/computed-data.js';
 import type { RecordData } from '../declarative/record-document.js';
 import { formatRecordName, type RecordAddress } from '../declarative/stored-record.js';
 import { isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
@@ -16,7 +17,7 @@ import { withValueAt } from './record-commands.js';
 /** A record that is about to be written with `record.set`. */
 export interface Overwrite extends RecordAddress {
   readonly data: RecordData;
-  /** The rejection by a condition. It is null if the record is overwritten for its enum values. */
+  /** The rejection by a condition. It is null if the record is overwritten for its own values. */
   readonly rejection: MetadError | null;
 }
 
@@ -34,7 +35,10 @@ export class BypassReport {
   /** Describes each bypassed rule. The write changes records that the rules read, so call this first. */
   async findRules(overwrite: Overwrite): Promise<string[]> {
     const { kind, data, rejection } = overwrite;
-    const known = rejection ? [describeCondition(rejection)] : describeInitialValues(kind, data);
+    const known = [
+      ...(rejection ? [describeCondition(rejection)] : describeInitialValues(kind, data)),
+      ...describeOverrides(kind, data),
+    ];
     if (conditionsOf(kind).length === (rejection ? 1 : 0)) return known;
     try {
       const others = (await this.findUnmet([await this.toWrite(overwrite)])).filter(
@@ -115,6 +119,11 @@ const isFailedRead = (error: unknown): error is Error =>
 
 const isSameCondition = (one: MetadError, other: MetadError): boolean =>
   ['check', 'target'].every((name) => isJsonEqual(one.details[name], other.details[name]));
+
+export const describeOverrides = (kind: KindDeclaration, data: RecordData): string[] =>
+  Object.keys(overridesIn(kind, data)).map(
+    (name) => `the expression of the computed field ${name}`,
+  );
 
 function describeInitialValues(kind: KindDeclaration, data: RecordData): string[] {
   const decision = checkEnumTransitions(kind, null, data);

@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { setFlagsFromString } from 'node:v8';
 import { subcommandWithClusterConnection } from '../action.js';
-import { PinnedValueReport } from '../declarative/pinned-values.js';
 import { readStoredRecord } from '../declarative/stored-record.js';
 import { UsageError } from '@metad/terminal/errors.js';
 import {
@@ -220,7 +219,6 @@ async function runImport(job: ImportJob, plan: ImportPlan): Promise<void> {
     progress.erase();
     session.printer.note(text);
   };
-  const pinnedValues = new PinnedValueReport(warn);
   const guard = new SecretGuard(target, session.kinds, {
     dryRun,
     readRecord: (address) => readStoredRecord(session, address),
@@ -240,7 +238,6 @@ async function runImport(job: ImportJob, plan: ImportPlan): Promise<void> {
     readRecord,
     ...historyMetadataOf(values),
     warn,
-    onPinnedValue: (warning) => pinnedValues.add(warning),
   });
   const report = new ImportReport(session.printer, files.rejected);
   let failedLine = null as ImportLine | null;
@@ -283,7 +280,6 @@ async function runImport(job: ImportJob, plan: ImportPlan): Promise<void> {
   const startedAt = performance.now();
   const after = await importer.run(input.open()).finally(() => {
     process.off('SIGINT', interrupt);
-    pinnedValues.end();
     guard.end();
     bypassReport.end();
     progress.end();

@@ -1,11 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
+import { isJsonEqual } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import {
   findDeclaredCommand,
   isBeingDeleted,
   isOptionalField,
   recordKeyOf,
+  withoutManagedFields,
   type KindDeclaration,
 } from '@metad/kinds';
 import { withOmittedCommandsOnly } from '@metad/kinds/rules';
@@ -15,17 +17,16 @@ import {
   convertedData,
   droppedFieldsIn,
   findDisagreement,
-  recomputedData,
-  recomputedFieldsOf,
+  overridesIn,
   withPartners,
 } from '../declarative/computed-data.js';
-import { pinnedValueWarning } from '../declarative/pinned-values.js';
+import type { RecordData } from '../declarative/record-document.js';
 import { deriveCommandId } from '../sending/command-id.js';
 import {
   isPermissionDeniedError,
   type KindDeclarationResolver,
 } from '../session/kind-declaration-resolver.js';
-import type { BypassReport, Overwrite } from './bypass-report.js';
+import { describeOverrides, type BypassReport, type Overwrite } from './bypass-report.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
 import type { ImportRequest, ImportTarget } from './import-target.js';
 import { commandsToRecreateRecord, type RecordCommand } from './record-commands.js';
@@ -47,7 +48,7 @@ interface LineSenderOptions {
   /** Hashed into the command ids of the lines that may hold a secret. */
   readonly salt: string;
   readonly dryRun: boolean;
-  /** True to write a record with `SetRecord` if a condition or its enum values prevent ordinary commands. */
+  /** True to write a record with `SetRecord` if a condition, its enum values or its computed values prevent ordinary commands. */
   readonly bypass?: boolean | undefined;
   readonly bypassReport?: BypassReport;
   /** Reads the record that a `SetRecord` is about to replace. */
@@ -55,8 +56,6 @@ interface LineSenderOptions {
   /** The actor and reason of every command. A line's own `meta` takes precedence. */
   readonly meta?: CommandMeta;
   readonly warn?: (text: string) => void;
-  /** Receives a warning for each computed value that a line keeps, although its inputs change. */
-  readonly onPinnedValue?: (warning: string) => void;
 }
 
 interface CommandOrigin {
@@ -73,6 +72,8 @@ interface CommandOrigin {
 interface RecordSteps extends Record<'creation' | 'writes' | 'claims', readonly RecordCommand[]> {
   /** The record that `creation` writes, if it consists of a `SetRecord`. */
   readonly overwrite: Overwrite;
+  /** The computed values that `writes` cannot give the record. */
+  readonly overrides: RecordData;
 }
 
 /** The cluster has received this input before, and the user must say whether its lines are new. */
@@ -168,62 +169,60 @@ export class LineSender {
     const disagreement = findDisagreement(kind, row.data);
     if (disagreement !== null) throw disagreement;
     try {
-      return await this.sendValues(origin, row, kind, row.data);
+      return (await this.sendWrite(origin, row, kind)).outcome;
     } catch (error) {
       // The server rejects a put that omits an optional field and leaves its partner unchanged.
       const data = withPartners(kind, row.data);
       if (!isComputedFieldError(error) || data === null) throw error;
       const seed = `${origin.seed}\0partners`;
-      return this.sendValues({ ...origin, seed }, { ...row, data }, kind, row.data);
+      return (await this.sendWrite({ ...origin, seed }, { ...row, data }, kind)).outcome;
     }
   }
 
-  /**
-   * Sends a write, and repeats it if the server has computed a field to which the line gives a value.
-   * See `putsToReach`.
-   */
-  private async sendValues(
+  private async sendWrite(
     origin: CommandOrigin,
     write: ImportCommand,
     kind: KindDeclaration,
-    given: ImportCommand['data'],
-  ): Promise<Outcome> {
-    const { outcome, version, record } = await this.sendCommand(origin, write);
+  ): Promise<CommandReply> {
+    const reply = await this.sendCommand(origin, write);
+    const { record } = reply;
     if (record && kind.commands[write.command] === 'put' && isBeingDeleted(kind, record.data)) {
       const message = 'the record is being deleted; import the line again when it is gone';
       throw new MetadError('RULE_VIOLATED', message);
     }
-    if (outcome === 'noop' || recomputedFieldsOf(kind, given, record?.data).length === 0)
-      return outcome;
-    if (origin.dryRun) {
-      if (record && !origin.isProbe) this.warnOfPinnedValues(write, kind, given, record.data);
-      return outcome;
-    }
-    const seed = `${origin.seed}\0${outcome}`;
-    // An earlier import may have ended between the two writes, or the record may have changed since.
-    const guarded = outcome === 'duplicate' ? { ...write, expect: { version } } : write;
-    try {
-      const repeated = await this.sendCommand({ ...origin, seed }, guarded);
-      if (repeated.outcome !== 'applied') return outcome;
-      // A brief reply and a duplicate lack the record.
-      this.warnOfPinnedValues(write, kind, given, record?.data ?? recomputedData(kind, given));
-      return 'applied';
-    } catch (error) {
-      if (hasCode(error, 'VERSION_CONFLICT')) return outcome;
-      throw error;
-    }
+    return reply;
   }
 
-  /** `computed` is the record's data with the values that follow from the new inputs. */
-  private warnOfPinnedValues(
-    { namespace }: ImportCommand,
-    kind: KindDeclaration,
-    given: ImportCommand['data'],
-    computed: ImportCommand['data'],
-  ): void {
-    const record = { kind, namespace, id: recordKeyOf(kind, given) };
-    for (const field of recomputedFieldsOf(kind, given, computed))
-      this.options.onPinnedValue?.(pinnedValueWarning(record, field));
+  /**
+   * Adds the overrides to the record that an ordinary write has left, so that they bypass no other rule.
+   * Returns the outcome of both writes together.
+   */
+  private async restoreOverrides(
+    origin: CommandOrigin,
+    overwrite: Overwrite,
+    overrides: RecordData,
+    { outcome, version, record }: CommandReply,
+  ): Promise<Outcome> {
+    if (Object.keys(overrides).length === 0) return outcome;
+    const { kind, namespace, id } = overwrite;
+    // A brief reply lacks the record.
+    const stored = record ?? (await this.options.readRecord?.({ kind: kind.kind, namespace, id }));
+    if (!stored) return outcome;
+    const written = withoutManagedFields(kind, stored.data);
+    const restored = { ...overwrite, data: { ...written, ...overrides }, rejection: null };
+    if (isJsonEqual(written, restored.data)) return outcome;
+    const rules = describeOverrides(kind, overwrite.data);
+    if (origin.dryRun) {
+      if (!origin.isProbe) this.options.bypassReport?.add(origin.line, overwrite, rules);
+      return 'applied';
+    }
+    const own = { ...origin, seed: `${origin.seed}\0overrides` };
+    const command = { namespace, ...setRecordOf(restored, version) };
+    return this.sendOverwrite(own, command, restored, rules).catch((error: unknown) => {
+      // The record has changed since an earlier import sent the line.
+      if (outcome === 'duplicate' && hasCode(error, 'VERSION_CONFLICT')) return outcome;
+      throw error;
+    });
   }
 
   private async sendRecord(origin: CommandOrigin, record: ImportRecord): Promise<Outcome> {
@@ -240,7 +239,15 @@ export class LineSender {
     const disagreement = findDisagreement(kind, record.data);
     if (disagreement !== null) throw disagreement;
     const data = convertedData(kind, record.data);
-    const { transitions, writes, claims } = commandsToRecreateRecord(kind, { ...record, data });
+    const { bypass: mayBypass = false, readRecord } = this.options;
+    const overrides = mayBypass ? overridesIn(kind, data) : {};
+    const ordinary = Object.fromEntries(
+      Object.entries(data).filter(([name]) => !(name in overrides)),
+    );
+    const { transitions, writes, claims } = commandsToRecreateRecord(kind, {
+      ...record,
+      data: ordinary,
+    });
     if (writes.length === 0) {
       throw new MetadError('INVALID_ARGUMENT', `no command of ${kind.kind} creates this record`);
     }
@@ -256,15 +263,27 @@ export class LineSender {
     const omitted = Object.entries(kind.fields).filter(
       ([name, { commandsOnly }]) => commandsOnly === true && data[name] === undefined,
     );
-    const { bypass: mayBypass = false, readRecord } = this.options;
     try {
       // A line that omits a required field can only update a record, which needs no `SetRecord`.
       const canCreate = omitted.every(([, field]) => isOptionalField(field));
-      const creation = transitions ?? (mayBypass && canCreate ? [setRecordOf(overwrite, 0)] : []);
-      return await this.sendSteps(origin, record, { creation, writes, claims, overwrite });
+      const needsOverwrite = transitions === null || Object.keys(overrides).length > 0;
+      const creation =
+        mayBypass && canCreate && needsOverwrite
+          ? [setRecordOf(overwrite, 0)]
+          : (transitions ?? []);
+      return await this.sendSteps(origin, record, {
+        creation,
+        writes,
+        claims,
+        overwrite,
+        overrides,
+      });
     } catch (error) {
       const isCondition = rejectingTargetOf(error) !== undefined;
-      if (!mayBypass && (isCondition || (transitions === null && isInitialValueError(error))))
+      const isOverride =
+        isComputedFieldError(error) && Object.keys(overridesIn(kind, data)).length > 0;
+      const isInitialValue = transitions === null && isInitialValueError(error);
+      if (!mayBypass && (isCondition || isOverride || isInitialValue))
         throw withBypassHint(error as MetadError);
       if (!isCondition) throw error;
       // The record may be older than the state of its target. The server checks the conditions last, so
@@ -282,6 +301,7 @@ export class LineSender {
         writes,
         claims,
         overwrite: bypass,
+        overrides,
       });
     }
   }
@@ -289,7 +309,7 @@ export class LineSender {
   private async sendSteps(
     origin: CommandOrigin,
     record: ImportRecord,
-    { creation, writes, claims, overwrite }: RecordSteps,
+    { creation, writes, claims, overwrite, overrides }: RecordSteps,
   ): Promise<Outcome> {
     const { namespace } = record;
     const steps = [...creation, ...writes, ...claims];
@@ -304,7 +324,10 @@ export class LineSender {
         if (isOverwrite) outcomes.add(await this.sendOverwrite(own, command, overwrite));
         else if (step !== writes.at(-1))
           outcomes.add((await this.sendCommand(own, command)).outcome);
-        else outcomes.add(await this.sendValues(own, command, overwrite.kind, record.data));
+        else {
+          const reply = await this.sendWrite(own, command, overwrite.kind);
+          outcomes.add(await this.restoreOverrides(own, overwrite, overrides, reply));
+        }
       } catch (error) {
         // A record that already exists is only updated, under the kind's usual rules.
         exists = index < creation.length && hasCode(error, 'PRECONDITION_FAILED');
@@ -329,9 +352,10 @@ export class LineSender {
     origin: CommandOrigin,
     command: ImportCommand,
     overwrite: Overwrite,
+    knownRules?: readonly string[],
   ): Promise<Outcome> {
     const report = origin.isProbe ? undefined : this.options.bypassReport;
-    const rules = (await report?.findRules(overwrite)) ?? [];
+    const rules = knownRules ?? (await report?.findRules(overwrite)) ?? [];
     try {
       const { outcome } = await this.sendCommand(origin, command, true);
       if (outcome === 'applied') report?.add(origin.line, overwrite, rules);
@@ -422,5 +446,5 @@ const withBypassHint = ({ code, message, details }: MetadError): MetadError =>
 const overwriteNotPermitted = ({ rejection }: Overwrite): MetadError =>
   new MetadError(
     'RULE_VIOLATED',
-    `${rejection?.message ?? 'ordinary commands cannot give a new record these enum values'}; importing the record requires permission for the admin operation record.set`,
+    `${rejection?.message ?? 'ordinary commands cannot give the record these values'}; importing the record requires permission for the admin operation record.set`,
   );
