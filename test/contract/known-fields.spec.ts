@@ -20,8 +20,7 @@ const declare = (fields, options = {}) => ({
   fields,
   ...options,
 });
-const generate = (written, options = {}) =>
-  withClientOptions(parseKindDeclaration(written, []), options);
+const generate = (written) => withClientOptions(parseKindDeclaration(written, []));
 
 const written = declare({
   sizeGb: { type: 'integer' },
@@ -209,12 +208,12 @@ describe('a put that carries a computed value', () => {
     host: { type: 'text' },
     endpoint: { type: 'text', from: "self.host + ':5432'" },
   });
-  const kind = generate(computed, { omitComputed: true });
-  async function open(declaration = kind) {
+  const kind = generate(computed);
+  async function open() {
     memory = new MemoryMetad({ kinds: [kind], gathered: 'none' });
     warnings = [];
     metad = await memory.client({ namespace: 'prod', onWarning: (one) => warnings.push(one) });
-    const disks = metad.kind(declaration);
+    const disks = metad.kind(kind);
     const { record } = await disks.put({ name, host: 'db1' });
     return { disks, record, endpoint: async () => (await disks.get(name)).data.endpoint };
   }
@@ -229,33 +228,21 @@ describe('a put that carries a computed value', () => {
       expect(await write(disks, { ...record.data, host: 'db2' })).toMatchObject({ outcome });
       expect(await endpoint()).toBe('db2:5432');
     }
-    expect(warnings).toMatchObject([{ code: 'COMPUTED_FIELD' }]);
+    expect(warnings).toEqual([]);
   });
 
-  it('keeps an override that it has read, without a warning', async () => {
-    const { disks, endpoint } = await open();
-    const { record } = await disks.patch({ name, endpoint: 'proxy' });
-    await disks.put(record.data);
-    expect([await endpoint(), warnings]).toEqual(['proxy', []]);
-  });
-
-  it('overrides the field if it cannot take effect twice', async () => {
+  it('is rejected if it sends a value of its own', async () => {
     const { disks, record, endpoint } = await open();
-    await disks.put({ ...record.data, endpoint: 'a' }, { expect: { version: record.version } });
-    expect(await endpoint()).toBe('a');
-    await disks.update(name, (data) => ({ ...data, endpoint: 'b' }));
-    expect(await endpoint()).toBe('b');
+    const own = { ...record.data, endpoint: 'proxy' };
+    for (const write of [
+      () => disks.put(own, { expect: { version: record.version } }),
+      () => disks.put({ ...own, name: 'new' }, { expect: { absent: true } }),
+      () => disks.update(name, () => own),
+      () => disks.patch(own),
+    ])
+      await expect(write()).rejects.toMatchObject({ details: { rule: 'computed-field' } });
     await disks.update(name, (data) => ({ ...data, host: 'db2' }));
     expect(await endpoint()).toBe('db2:5432');
-    await disks.delete(name);
-    await disks.put({ name, host: 'db1', endpoint: 'c' }, { expect: { absent: true } });
-    expect(await endpoint()).toBe('c');
-  });
-
-  it('overrides the field without --omit-computed, as in release 0.5', async () => {
-    const { disks, endpoint } = await open(generate(computed));
-    await disks.put({ name, host: 'db1', endpoint: 'proxy' });
-    expect(await endpoint()).toBe('proxy');
   });
 });
 

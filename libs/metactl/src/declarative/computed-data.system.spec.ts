@@ -38,7 +38,7 @@ beforeEach(async () => {
 afterEach(() => target.close());
 const read = () => client.kind(kind).get(name);
 
-const send = (_namespace, command, request) => client.command(command, request.data, request);
+const send = (_namespace, command, { data, ...options }) => client.command(command, data, options);
 const sendBriefly = (namespace, command, request) =>
   send(namespace, command, { ...request, brief: true });
 function importLine(line, content, command = send) {
