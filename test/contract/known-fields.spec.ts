@@ -238,7 +238,7 @@ describe('a put that carries a computed value', () => {
       () => disks.put(own, { expect: { version: record.version } }),
       () => disks.put({ ...own, name: 'new' }, { expect: { absent: true } }),
       () => disks.update(name, () => own),
-      () => disks.patch(own),
+      () => disks.patch({ name, endpoint: 'proxy' }),
     ])
       await expect(write()).rejects.toMatchObject({ details: { rule: 'computed-field' } });
     await disks.update(name, (data) => ({ ...data, host: 'db2' }));
