@@ -292,6 +292,7 @@ export const ADMIN_REPLY_SCHEMAS: {
       z.object({
         node: text,
         keys: z.array(text).nullable().describe('Null if the member did not answer'),
+        removedKeys: z.array(text).optional().describe('Keys in use that the key file has lost'),
         fileError: text.optional().describe('Why the key file cannot be used'),
       }),
     ),

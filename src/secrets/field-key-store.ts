@@ -15,7 +15,7 @@ const NO_FILE = 'METAD_FIELD_KEYS_FILE is not set';
  *
  * A key that is removed from the file may exist nowhere else. The store therefore keeps it until
  * `SealedValueMonitor` has found that it is neither active nor seals a value, so that the operator can
- * still rotate to another key. The node reports only the keys of the file, which fails the health check.
+ * still rotate to another key. The health check counts only the keys of the file, and so fails meanwhile.
  */
 @Injectable()
 export class FieldKeyStore implements KeyRing, OnModuleDestroy {
@@ -28,7 +28,7 @@ export class FieldKeyStore implements KeyRing, OnModuleDestroy {
   readonly onModuleDestroy: () => void;
   private readonly file: string | null;
   /** The keys that the file has lost, and that may be in use. */
-  private removed: readonly FieldKey[] = [];
+  removed: readonly FieldKey[] = [];
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) configuration: Pick<Configuration, 'fieldKeysFile'>,

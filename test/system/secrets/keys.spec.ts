@@ -60,7 +60,7 @@ it('declares the first secret field only if all key files end with the same key'
   await cluster.admin('_any', 'kind.apply', { written: CUSTOMER, dryRun: true });
   expect(await status()).toMatchObject({ active: null });
   expect(await apply(CUSTOMER)).toMatchObject({ outcome: 'created' });
-  expect(await status()).toEqual({
+  expect(await status()).toMatchObject({
     active: first.id,
     members: cluster.nodes.map((node) => ({ node, keys: [first.id] })),
   });

@@ -3,6 +3,8 @@ export interface MemberKeys {
   readonly node: string;
   /** The ids in the order of the key file. Null if the member did not answer. */
   readonly keys: readonly string[] | null;
+  /** The keys that the file has lost, and that the member keeps while they may be in use. */
+  readonly removedKeys?: readonly string[] | undefined;
   /** Why the key file cannot be used. The member keeps the keys that it read before. */
   readonly fileError?: string | undefined;
 }

@@ -99,7 +99,7 @@ const PERMITTED_TEXTS: Readonly<Record<string, PermittedTexts>> = {
   },
   'reader.list': { items: ['namespace', 'kind', 'reader', 'instance', 'state'] },
   'bucket.list': { items: ['name', 'state', 'warning'] },
-  'secret.status': { '': ['active'], members: ['node', 'keys'] },
+  'secret.status': { '': ['active'], members: ['node', 'keys', 'removedKeys'] },
 };
 
 /** Returns a copy of an operation's reply in which each text that is not permitted is `OMITTED_TEXT`. */

@@ -74,7 +74,9 @@ export async function rotateSecrets(
           `the key ${active} was activated during this rotation; run metactl secret rotate again`,
         );
       }
-      const knownKeys = new Set(members.flatMap(({ keys }) => keys ?? []));
+      const knownKeys = new Set(
+        members.flatMap(({ keys, removedKeys = [] }) => [...(keys ?? []), ...removedKeys]),
+      );
       const pass = new RotationPass(cluster, options, knownKeys, spool);
       for (const kind of await cluster.kinds()) await pass.rotateKind(kind);
       rotated += pass.rotated;
