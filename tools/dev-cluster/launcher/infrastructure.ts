@@ -5,7 +5,7 @@ import { startBroker } from '../broker/embedded-broker.js';
 import { findNatsServer, startNatsServer } from '../broker/nats-server.js';
 import { startPglite } from '../pglite/pglite.js';
 import { startPostgres, stopLeftoverPostgres } from '../postgres/postgres.js';
-import { nextFreePort } from '../process/free-port.js';
+import { nextFreePort, startOnFreePort } from '../process/free-port.js';
 import type { RunningServer } from '../process/server-process.js';
 import { chooseDatabase } from './database-choice.js';
 import { chooseDatabasePort } from './database-port.js';
@@ -72,17 +72,19 @@ async function bringUpBroker(
     return external(urls);
   }
   const program = chosen === 'embedded' ? null : findNatsServer(env);
-  const port = await nextFreePort(natsPort);
+  const choosePort = (): Promise<number> => nextFreePort(natsPort);
   if (program !== null) {
     const logFile = join(dataDir, 'nats-server.log');
-    const server = await startNatsServer({ program, port, storeDir: dataDir, logFile, onNotice });
+    const server = await startOnFreePort(choosePort, (port) =>
+      startNatsServer({ program, port, storeDir: dataDir, logFile, onNotice }),
+    );
     onNotice(`nats-server at ${server.url}`);
     return server;
   }
   if (chosen === 'nats-server') {
     throw new Error('nats-server is not installed: install it, or set NATS_SERVER to its path');
   }
-  const broker = await startBroker({ port });
+  const broker = await startOnFreePort(choosePort, (port) => startBroker({ port }));
   const reason = chosen === 'auto' ? ' (nats-server is not installed)' : '';
   onNotice(`embedded broker at ${broker.url}${reason}`);
   return { url: broker.url, stop: () => broker.close() };
@@ -110,7 +112,7 @@ async function bringUpDatabase(
     );
   }
   await stopLeftoverPostgres(join(options.dataDir, 'postgres'));
-  const port = await chooseDatabasePort(options.dataDir, onNotice);
+  const choosePort = (): Promise<number> => chooseDatabasePort(options.dataDir, onNotice);
   if (database === 'postgres') {
     const onMovedAside = (version: string, folder: string): void =>
       onNotice(
@@ -119,15 +121,13 @@ async function bringUpDatabase(
           'Audit rows and tables that you created remain only in the old database.',
       );
     const isFirstRelease = wasLastStartedByFirstRelease(options.dataDir);
-    const postgres = await startPostgres({
-      dataDir,
-      port,
-      ...(isFirstRelease && { onMovedAside }),
-    });
+    const postgres = await startOnFreePort(choosePort, (port) =>
+      startPostgres({ dataDir, port, ...(isFirstRelease && { onMovedAside }) }),
+    );
     onNotice(`PostgreSQL in ${displayPath(postgres.folder)}`);
     return postgres;
   }
   // Print the notice before starting PGlite, because creating the database takes several seconds.
   onNotice(`PGlite in ${displayPath(dataDir)}${reason === null ? '' : ` (${reason})`}`);
-  return startPglite({ dataDir, port, onNotice });
+  return startOnFreePort(choosePort, (port) => startPglite({ dataDir, port, onNotice }));
 }

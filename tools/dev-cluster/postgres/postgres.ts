@@ -4,7 +4,7 @@ import { mkdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promis
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
-import { freePort } from '../process/free-port.js';
+import { freePort, startOnFreePort } from '../process/free-port.js';
 import { loadOrCreateSecret } from '../process/secret-file.js';
 import { withParentDeathSignal } from '../process/death-signal.js';
 import { findPostgres } from './binaries.js';
@@ -60,7 +60,6 @@ export interface RunningPostgres {
 const startMsMax = 30_000;
 const stopMsMax = 10_000;
 const pollMs = 10;
-const portAttemptsMax = 5;
 const logTailLines = 12;
 const user = 'metad';
 const database = 'metad';
@@ -86,7 +85,9 @@ export async function startPostgres(options: PostgresOptions): Promise<RunningPo
   const installation = { bin, runAs, cluster, log: join(folder, 'postgres.log'), password };
   if (existsSync(cluster)) await checkVersion(installation, options);
   if (!existsSync(cluster)) await initialize(installation, folder);
-  const { child, port } = await launch(installation, options.port);
+  const { child, port } = await (options.port === undefined
+    ? startOnFreePort(freePort, (free) => launch(installation, free))
+    : launch(installation, options.port));
   const url = `postgres://${user}:${password}@127.0.0.1:${port}/${database}`;
   await createDatabase(url);
   const exited = new Promise<void>((done) => child.once('exit', () => done()));
@@ -151,24 +152,17 @@ async function initialize(installation: Installation, folder: string): Promise<v
   await rename(draft, cluster);
 }
 
-/**
- * Starts the server. Retries with a new port, because another process may take a free port before
- * PostgreSQL binds it.
- */
 async function launch(
   installation: Installation,
-  wanted: number | undefined,
+  port: number,
 ): Promise<{ child: ChildProcess; port: number }> {
-  for (let attempt = 1; ; attempt += 1) {
-    const port = wanted ?? (await freePort());
-    const child = startServer(installation, port);
-    try {
-      await untilReady(child, installation, port);
-      return { child, port };
-    } catch (error) {
-      child.kill('SIGKILL');
-      if (wanted !== undefined || attempt === portAttemptsMax) throw error;
-    }
+  const child = startServer(installation, port);
+  try {
+    await untilReady(child, installation, port);
+    return { child, port };
+  } catch (error) {
+    child.kill('SIGKILL');
+    throw error;
   }
 }
 

@@ -11,6 +11,7 @@ export function isPortFree(port: number, host = '127.0.0.1'): Promise<boolean> {
 }
 
 const portsTriedMax = 200;
+const startAttemptsMax = 5;
 const chosenFrom = 10_000;
 const chosenBelow = 20_000;
 
@@ -33,4 +34,22 @@ export async function nextFreePort(
     if (!taken.has(port) && (await isPortFree(port))) return port;
   }
   throw new Error(`none of the ${portsTriedMax} ports starting at ${first} is free`);
+}
+
+/**
+ * Starts a server on the port that `choosePort` returns. Another process, such as a launcher on a copy of
+ * the data folder, may take that port before the server binds it. The port is then chosen again.
+ */
+export async function startOnFreePort<Server>(
+  choosePort: () => Promise<number>,
+  start: (port: number) => Promise<Server>,
+): Promise<Server> {
+  for (let attempt = 1; ; attempt += 1) {
+    const port = await choosePort();
+    try {
+      return await start(port);
+    } catch (error) {
+      if (attempt === startAttemptsMax || (await isPortFree(port))) throw error;
+    }
+  }
 }
