@@ -45,6 +45,11 @@ describe('an import of CqrsModule', () => {
     expect(module.get(EventBus, { each: true })).toHaveLength(1);
     expect(logged).toHaveLength(warnings);
   });
+
+  it('is refused with a publisher, which would receive nothing', async () => {
+    const { application } = host(CqrsModule.forRoot({ eventPublisher: { publish() {} } }));
+    await expect(application.prepare(import.meta.filename)).rejects.toThrow('@EventsHandler');
+  });
 });
 
 describe('a second copy of Nest', () => {

@@ -26,6 +26,10 @@ export async function shareCqrsModule(
       const { module, providers = [] } = definition;
       if (module === CqrsModule) {
         imports[at] = NODE_CQRS_MODULE;
+        if (providers.some(providesPublisher))
+          throw new Error(
+            "a publisher in the options of CqrsModule would receive nothing, because modules use the node's buses; use an @EventsHandler instead",
+          );
         if (providers.some(providesOptions))
           logger.warn(
             "the options of CqrsModule are ignored, because modules use the node's buses",
@@ -49,3 +53,7 @@ async function definitionOf(imported: Imports[number]): Promise<DynamicModule | 
 
 const providesOptions = (provider: Provider): boolean =>
   !('useValue' in provider) || Object.keys(provider.useValue as object).length > 0;
+
+const providesPublisher = (provider: Provider): boolean =>
+  'useValue' in provider &&
+  Object.keys(provider.useValue as object).some((name) => name.endsWith('Publisher'));
