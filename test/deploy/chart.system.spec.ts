@@ -428,6 +428,12 @@ describeWith(missingProgram('helm', helm), 'helm', () => {
     expect(stagingOf(own)).toMatchObject([{ value: '/backup/own' }]);
   });
 
+  it('refuses a misspelt setting of the jobs', () => {
+    expect(template('backup.enabled=true,backup.settings.METAD_BACKUP_SECRT=a')).toContain(
+      'backup.settings.METAD_BACKUP_SECRT is not a setting',
+    );
+  });
+
   it('renders the chart without TLS, a database or zones', () => {
     const less = ['secrets.tls=', 'tables=none', 'zoneLabel=', 'networkPolicy.enabled=false'];
     const text = template(...less, ...everything, 'initialMembers=1', 'replicas=1');

@@ -45,7 +45,12 @@ resources: {{ index . 0 | default $default | toJson }}
 {{- if and (include "metad.authority" (list .Values "extraCa")) (not .Values.backup.settings.NODE_EXTRA_CA_CERTS) }}
 - { name: NODE_EXTRA_CA_CERTS, value: /etc/metad-extra-ca/ca.crt }
 {{- end }}
+{{- /* With a misspelt METAD_BACKUP_SECRET, the job would succeed without the secret. */}}
+{{- $known := list "METAD_BACKUP" "METAD_BACKUP_SECRET" "METAD_BACKUP_STAGING" "METAD_BROKER_ROLE" "METAD_NAMESPACE" "METAD_SUBJECT_PREFIX" "METAD_USER" "NATS_URL" "NATS_URL_FILE" "NATS_CONTEXT" "NATS_CREDS" "NATS_NKEY" "NATS_INBOX_PREFIX" "NATS_TLS_CA" "NATS_TLS_CERT" "NATS_TLS_KEY" "NATS_TLS_HANDSHAKE_FIRST" "NATS_TLS_STRICT_HOST" }}
 {{- range $name, $value := .Values.backup.settings }}
+{{- if and (regexMatch "^(METAD|NATS)_" $name) (not (has $name $known)) }}
+{{- fail (printf "backup.settings.%s is not a setting of the jobs; the known names are %s" $name (join ", " $known)) }}
+{{- end }}
 - { name: {{ quote $name }}, value: {{ quote $value }} }
 {{- end }}
 {{- end }}
