@@ -191,12 +191,14 @@ check_authorization() {
   ! has "$own" '^/authorization/(auth_callout|auth_hook|proxy_required)=' ||
     fail "The form global would disable auth_callout or proxy_required in $config."
   if has "$own" '^/authorization/users[/=][^[]' && ! has "$own" '^/authorization/.*permissions?='; then
-    warn "the broker's own users have no limits, so they can read and change all of metad's records"
+    fail "The broker's own users have no limits, so the form global would let them read and change all of metad's records." \
+      "Give them permissions that deny metad's subjects and inboxes."
   fi
   ! has "$own" '^/authorization/timeout=' || warn "the broker may ignore the timeout of its authorization block"
   if [ -z "$other_accounts" ] && has "$own" '^/accounts/' && "$program" -v | grep -Eq 'v2\.9\.(1?[0-9]|2[0-2])$'; then
     has "$own" '^/no_auth_user=' ||
-      warn "with only a system account, this nats-server admits clients without credentials to metad's subjects"
+      fail "With only a system account, this nats-server would admit clients without credentials to metad's subjects." \
+        'Upgrade it to 2.9.23 or later, or name a user with limited permissions as no_auth_user.'
   fi
 }
 
@@ -316,6 +318,13 @@ hang_up="systemctl kill --kill-who=main --signal=HUP $unit"
 importers() { printf '%s\n' "$1" | grep -Ei '^/accounts/[^/]+/imports='; }
 times=
 if [ -n "$(not_among "$(importers "$new")" "$(importers "$old")")" ]; then
+  # A broker drops the subscriptions that a route sends for an account which it does not know yet, and only a
+  # new route sends them again (nats-server issue 8560).
+  if has "$own" '^/cluster=' || [ -n "$(unit_flag cluster)" ]; then
+    echo 'The file has a new account, which a reload does not pass along routes. Restart the brokers one at a time.'
+    [ -z "$unit" ] || echo "Now run: systemctl restart $unit"
+    exit
+  fi
   if [ -n "$unit" ] && systemctl is-active --quiet "$unit" 2>/dev/null && $hang_up; then
     # Signals that arrive together count as one.
     sleep 1

@@ -224,3 +224,12 @@ describe('the steps of a restore', () => {
     expect(() => folder.run(line)).toThrow(message);
   });
 });
+
+it('restarts several brokers in turn for a new account, and only for that', () => {
+  folder.init({ broker: 'tls://nats-1:4222,tls://nats-2:4222' });
+  expect(folder.run('add-application shop --namespace shop').commands).toEqual(BROKER);
+  folder.begin('add-application billing --namespace billing --client-account BILLING');
+  const { commands, text } = folder.run('add-bucket sites');
+  expect(commands).toEqual([BROKER[0], 'systemctl restart nats-server']);
+  expect(text).toContain('Restart them one at a time');
+});

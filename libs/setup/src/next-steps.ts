@@ -97,13 +97,7 @@ export class NextSteps {
     const logins = this.paths.filter((path) => /^(application|buckets\/)/.test(path));
     const monitoring = this.paths.filter((path) => path.startsWith('monitoring/'));
     return [
-      ...when(this.hasChanged(/^[^/]*broker/), {
-        place: "On each broker's machine, as root",
-        commands: [
-          `sh ${pathOnMachine(setup, 'install-broker.sh')}`,
-          'systemctl reload nats-server',
-        ],
-      }),
+      ...when(this.hasChanged(/^[^/]*broker/), ...this.listBrokerSteps()),
       ...when(
         this.hasChanged(/^admin\/[^/]*\.json$/),
         here(`install -D -m 600 -t ~/.config/nats/context ${localPath(setup, 'admin')}/*.json`),
@@ -122,6 +116,28 @@ export class NextSteps {
         `Give Prometheus or Grafana the new ${monitoring.join(', ')}.`,
       ),
       ...logins.map((path) => `Deploy ${path} to the services that use this login.`),
+    ];
+  }
+
+  /**
+   * A broker drops the subscriptions that a route sends for an account which it does not know yet, and only a
+   * new route sends them again (nats-server issue 8560). One address may lead to several brokers.
+   */
+  private listBrokerSteps(): Step[] {
+    const { setup, change } = this;
+    const restarts = change.hasNewAccount && setup.broker.length > 1;
+    return [
+      ...when(
+        change.hasNewAccount,
+        `The brokers get a new account, which a reload does not pass along routes. ${restarts ? 'Restart them' : 'If the broker has routes to others, restart them all instead of reloading,'} one at a time, each after the one before has rejoined.`,
+      ),
+      {
+        place: "On each broker's machine, as root",
+        commands: [
+          `sh ${pathOnMachine(setup, 'install-broker.sh')}`,
+          `systemctl ${restarts ? 'restart' : 'reload'} nats-server`,
+        ],
+      },
     ];
   }
 

@@ -30,6 +30,8 @@ const changeSchema = z.object({
   requiredRevision: z.int().nullable(),
   adoptsDatabase: z.boolean(),
   hasNewFieldKey: z.boolean(),
+  /** Release 0.10 did not record this. */
+  hasNewAccount: z.boolean().default(false),
   /** The values that the chart's file has lost, in the syntax of `helm --set`. */
   removedValues: z.array(z.string()),
   restartsPods: z.boolean(),
@@ -70,9 +72,17 @@ export function describeChange(
     adoptsDatabase: last === null,
     hasNewFieldKey:
       last !== null && !Object.values(last.files).some((text) => text.includes(newestKey)),
+    hasNewAccount: hasNewAccount(former['broker.conf'], record.files['broker.conf']),
     ...describeChartChange(setup, former, record.files),
     restore,
   };
+}
+
+/** True if the broker's file imports from an account that it did not have before. */
+function hasNewAccount(before: string | undefined, after = ''): boolean {
+  const accountsOf = (text: string): string[] =>
+    text.match(/(?<=\baccount"?: *"?)[^\s",}]+/g) ?? [];
+  return before !== undefined && accountsOf(after).some((one) => !accountsOf(before).includes(one));
 }
 
 /** Returns one change whose steps are those of both changes. */
@@ -89,6 +99,7 @@ export function mergeChanges(earlier: PendingChange, later: PendingChange): Pend
     requiredRevision: later.requiredRevision ?? earlier.requiredRevision,
     adoptsDatabase: earlier.adoptsDatabase || later.adoptsDatabase,
     hasNewFieldKey: earlier.hasNewFieldKey || later.hasNewFieldKey,
+    hasNewAccount: earlier.hasNewAccount || later.hasNewAccount,
     removedValues: union(earlier.removedValues, later.removedValues),
     restartsPods: earlier.restartsPods || later.restartsPods,
     restore: later.restore ?? earlier.restore,

@@ -271,11 +271,15 @@ describeWith(missingNatsServer(), 'install-broker.sh', () => {
   });
 
   describe('a broker with streams in the global account', () => {
+    const LIMITED_USERS = OWN_USERS.replace(
+      ' }',
+      ', permissions: { publish: { deny: "metad.>" } } }',
+    );
     const own = { user: 'own', pass: 'own' };
     const openBucket = async (credentials) => new Kvm(await open(credentials)).create('own');
 
     it('keeps them with the form that the script names', async () => {
-      await machine.start({ jetstream: true, settings: OWN_USERS });
+      await machine.start({ jetstream: true, settings: LIMITED_USERS });
       await (await openBucket(own)).put('key', 'stored');
       machine.addLine();
       expect(machine.install(options)).toEqual(refused('--broker-form global'));
@@ -316,15 +320,17 @@ describeWith(missingNatsServer(), 'install-broker.sh', () => {
       expect(machine.install(options)).toMatchObject({ status, stderr });
     });
 
-    it.each([
-      ['users: [ { user: own } ]', 'own users have no limits'],
-      ['timeout: 5', 'may ignore the timeout'],
-    ])('gets a warning for %j in the form global', (settings, warning) => {
-      configure(`authorization { ${settings} }\n${INCLUDE}`);
+    it('gets a warning for its timeout in the form global', () => {
+      configure(`authorization { timeout: 5 }\n${INCLUDE}`);
       expect(machine.install({ ...options, form: 'global' })).toMatchObject({
         status: 0,
-        stderr: expect.stringContaining(warning),
+        stderr: expect.stringContaining('may ignore the timeout'),
       });
+    });
+
+    it('does not open the records to its unlimited users in the form global', () => {
+      configure(`${OWN_USERS}\n${INCLUDE}`);
+      expect(machine.install({ ...options, form: 'global' })).toEqual(refused('have no limits'));
     });
 
     it('does not lose its auth_callout to the form global', () => {

@@ -78,8 +78,18 @@ describeWith(missingNatsServer(), "reloads of the broker's file", () => {
       expect(app.connection.isClosed()).toBe(false);
     }
 
-    const addApplications = (...added) =>
-      change({ applications: [...options.applications, ...added] });
+    /** Adds applications of which one has a new account. Brokers with routes restart for it. */
+    async function addApplications(...added) {
+      const applications = [...options.applications, ...added];
+      if (count === 1) return change({ applications });
+      options = { ...options, applications };
+      for (const machine of machines) expect(await machine.update(options)).toBe(true);
+      await eventually('the route is back', async () => {
+        const probe = await open({ ...passwordOf('app'), inboxPrefix: '_INBOX.prod' });
+        return probe.request('metad.v1.query.prod.GetSite', '{"name":"web"}', patient);
+      });
+      app = await openService('app', 'prod');
+    }
 
     async function expectToBeRevoked(connection, credentials) {
       await eventually('the broker has closed the connection', () => connection.isClosed());
