@@ -7,6 +7,7 @@ import { parse } from 'yaml';
 import { pendingSchema } from '@metad/setup/pending-changes.js';
 import { revisionsSchema } from '@metad/setup/revisions.js';
 import { generateSeed } from '@metad/setup/secrets.js';
+import { parseEnvironmentFile } from '@metad/settings/files/environment-file.js';
 import { findStamp } from '@metad/settings/revision-stamp.js';
 import { TestSetup } from '../fixtures/cli/setup-folder.js';
 import { readGoldenJson } from './released-files.js';
@@ -30,6 +31,8 @@ function unpack(files: Record<string, string>) {
     folder.write(`setup/${path}`, text.replaceAll('/golden-root', folder.root));
 }
 
+const OFF = { METAD_FOUNDING_GUARD: 'off', METAD_BACKUP_MAX_AGE: 'none' };
+
 const loginsOfBroker = () =>
   folder.read('setup/broker.conf').match(/\{ (nkey|user): .*?, permissions/g);
 
@@ -37,13 +40,24 @@ it.each(['secured', 'plain'])(
   'adopts the %s folder of release 0.8 with its secrets and settings',
   (name) => {
     unpack(FOLDERS[name]);
-    const logins = loginsOfBroker();
+    const [logins, files] = [loginsOfBroker(), folder.readAll()];
     expect(() => folder.run('update')).toThrow('run metad setup adopt');
     const { changed, commands } = folder.run('adopt');
     expect(commands.at(-1)).toMatch(/^psql .* --set adopt=on$/);
     const isTemplate = (path) =>
       /^replaced\/|systemd\/|install|^broker.conf|^database.sql|grafana|alerts/.test(path);
-    expect(changed.filter((path) => !isTemplate(path))).toEqual([]);
+    const settingsFiles = /\.env$|jobs\.conf$|^admin\/.*json$/;
+    expect(changed.filter((path) => !isTemplate(path) && !settingsFiles.test(path))).toEqual([]);
+    const strict = name === 'secured' && { NATS_TLS_STRICT_HOST: 'off' };
+    for (const path of changed.filter((one) => !isTemplate(one) && settingsFiles.test(one))) {
+      const isContext = path.endsWith('.json');
+      const [before, after] = [files[path], folder.read(`setup/${path}`)].map((text) =>
+        isContext ? JSON.parse(text) : parseEnvironmentFile(text),
+      );
+      const added = isContext ? { tls_strict_host: false } : strict;
+      expect(after).toEqual({ ...before, ...added, ...(/^nodes.*env$/.test(path) && OFF) });
+    }
+    expect(folder.read('setup/setup.yaml')).not.toMatch(/FOUNDING_GUARD|MAX_AGE|STRICT_HOST/);
     expect(loginsOfBroker()).toEqual(logins);
     expect(folder.run('adopt').changed).toEqual([]);
   },
@@ -56,7 +70,7 @@ it('guards the founding in a new folder, and in an adopted one only on request',
   expect(guardOf('new')).toBe('on');
   unpack(FOLDERS.secured);
   folder.run('adopt');
-  expect(guardOf('setup')).toBeUndefined();
+  expect(guardOf('setup')).toBe('off');
   folder.run('update --founding-guard on');
   expect(guardOf('setup')).toBe('on');
 });
@@ -88,7 +102,12 @@ it('adopts the values and Secrets of release 0.8', () => {
   const values = () => parse(folder.read('setup/kubernetes/values.yaml'));
   const before = values();
   expect(folder.run('adopt').changed).not.toContain('kubernetes/secrets.yaml');
-  expect(values()).toEqual(before);
+  const lenient = { NATS_TLS_STRICT_HOST: 'off' };
+  expect(values()).toEqual({
+    ...before,
+    settings: { ...before.settings, ...OFF, ...lenient },
+    backup: { ...before.backup, settings: { ...before.backup.settings, ...lenient } },
+  });
 });
 
 it("updates a machine that 0.8's script has installed, and keeps the settings of both", () => {
@@ -181,6 +200,18 @@ it('replaces the scripts of release 0.9 without taking them for edits, and updat
   expect(folder.install()).toContain('Updated the files of node n1');
   expect(folder.readAll('etc/metad')).toMatchObject(folder.readAll('setup/nodes/n1/metad'));
   expect(folder.run('update').changed).toEqual([]);
+});
+
+it('updates a folder of release 0.9 whose machines supply the key of a certificate', () => {
+  const certificate = 'NATS_TLS_CERT=/etc/own.crt\n';
+  const path = 'nodes/n1/metad/n1.env';
+  const record = JSON.parse(FOLDER_OF_0_9['written.json']);
+  record.files[path] += certificate;
+  unpack({ ...FOLDER_OF_0_9, 'written.json': JSON.stringify(record), [path]: record.files[path] });
+  folder.replace('setup/setup.yaml', /^settings: .*/m, 'settings: { NATS_TLS_CERT: /etc/own.crt }');
+  expect(folder.run('update').warnings.join()).toMatch(/outside the set-up.*NATS_TLS_KEY/);
+  folder.append(`setup/${path}`, 'METAD_LOG_LEVEL=loud\n');
+  expect(() => folder.run('update')).toThrow(/changed: METAD_LOG_LEVEL: [^;]*$/);
 });
 
 it('refuses a fork of a folder of release 0.9 once one copy has updated the machine', () => {

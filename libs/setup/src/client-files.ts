@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { INBOX_PREFIX } from '@metad/contract';
 import { requiresTls } from '@metad/foundation';
 import { renderEnvironmentFile, type Settings } from './environment-file.js';
+import { onOrOff, withOffValues } from './off-values.js';
 import { loginsOf, type LoginName } from './secrets.js';
 import { publicFile, secretFile, type SetupFile } from './setup-file.js';
 import { authorityOf, type Setup } from './setup.js';
@@ -15,7 +16,10 @@ export const PREVIOUS_CONTEXT_PATH = 'admin/previous/metad.json';
 export const renderClientFiles = (setup: Setup): SetupFile[] => [
   ...renderAdminFiles(setup),
   ...setup.applications.map((application) => {
-    const settings = { ...deriveApplicationSettings(setup, application), ...application.settings };
+    const settings = {
+      ...deriveApplicationSettings(setup, application),
+      ...withOffValues(application.settings),
+    };
     return secretFile(
       applicationPathOf(setup, application),
       renderEnvironmentFile("The login of the application's services.", settings),
@@ -40,10 +44,8 @@ export const deriveApplicationSettings = (setup: Setup, application: Application
   METAD_NAMESPACE: application.namespace,
   METAD_BROKER_ROLE: 'service',
   NATS_INBOX_PREFIX: application.allNamespaces ? `${INBOX_PREFIX}.${application.name}` : null,
-  NATS_TLS_STRICT_HOST: isStrict(setup) ? 'on' : null,
+  NATS_TLS_STRICT_HOST: requiresTls(setup.broker) ? onOrOff(setup.strictBrokerHost) : null,
 });
-
-const isStrict = (setup: Setup): boolean => setup.strictBrokerHost && requiresTls(setup.broker);
 
 function renderBrokerUrl(setup: Setup, name: LoginName): string {
   const [{ user, password }] = loginsOf(setup, name);
@@ -63,7 +65,7 @@ function renderAdminFiles(setup: Setup): SetupFile[] {
       ...(brokerCa && { ca: join(folder, brokerCa.path) }),
       nkey: join(folder, key.path),
       namespace,
-      ...(isStrict(setup) && { tls_strict_host: true }),
+      ...(requiresTls(broker) && { tls_strict_host: setup.strictBrokerHost }),
     };
     return [key, secretFile(path, `${JSON.stringify(fields, null, 2)}\n`)];
   };

@@ -12,6 +12,7 @@ import { readOwnBrokerEntries } from './broker-own-entries.js';
 import { applicationPathOf } from './client-files.js';
 import { brokerOptionsOf } from './derived-files.js';
 import { CA_PATH, listSecretEntries, SECRETS_PATH, VALUES_PATH } from './kubernetes-files.js';
+import { valueOfRemoved } from './off-values.js';
 import { listGeneratedTokens } from './secrets.js';
 import { descriptionSchema, type OwnSettings, type Setup } from './setup.js';
 
@@ -91,9 +92,11 @@ function readOwnTokens(setup: Setup, text: string): void {
   };
 }
 
-/** Returns the fields of `edited` that differ from `derived`, with null for each one that it lacks. */
+/** Returns the fields of `edited` that differ from `derived`, with null or its off value for each one that it lacks. */
 function findDifferences(derived: object, edited: object): Record<string, unknown> {
-  const removed = Object.fromEntries(Object.keys(derived).map((name) => [name, null]));
+  const removed = Object.fromEntries(
+    Object.keys(derived).map((name) => [name, valueOfRemoved(name)]),
+  );
   const differences = Object.entries({ ...removed, ...edited }).flatMap(([name, value]) => {
     const before = (derived as Record<string, unknown>)[name];
     if (isDeepStrictEqual(before, value)) return [];

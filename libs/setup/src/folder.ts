@@ -18,7 +18,7 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
-import { parseJson } from '@metad/foundation';
+import { isObject, parseJson } from '@metad/foundation';
 import { acquireLockFile } from '@metad/raft';
 import { FILE_BYTES_MAX, readTextFile } from '@metad/settings/files/text-file.js';
 import { parseYamlDocument } from '@metad/settings/files/yaml-file.js';
@@ -36,6 +36,9 @@ export const RECORD_PATH = 'written.json';
 const LOCK_PATH = '.lock';
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 };
 const HEADER = '# After an edit, run `metad setup update`. See docs/reference/setup.md.\n';
+
+/** With its core schema, the library would write `01` back as `1`. */
+const SCALARS_AS_WRITTEN = { schema: 'failsafe', customTags: ['null' as const] };
 
 const recordSchema = z.object({
   /** The number of times that the files have changed. */
@@ -212,7 +215,9 @@ export class SetupFolder {
     return this.reportErrors(`read ${path} in`, () => {
       if (text === null) throw new Error('the file does not exist');
       const document = parseYamlDocument(text, { isSensitive: true });
-      const { data, error } = schema.safeParse(document.value);
+      const { data, error } = schema.safeParse(
+        withSettingsAsWritten(document.value, document.valueAsWritten()),
+      );
       if (error === undefined) return data;
       const field = error.issues[0]?.path.join('.') ?? '';
       const where = [`line ${document.positionOf(field).line}`, field].filter(Boolean);
@@ -229,8 +234,8 @@ export class SetupFolder {
       ([name, field]) => !isDeepStrictEqual(field, stored[name]),
     );
     if (fields.length === 0) return;
-    const document = parseDocument(text);
-    const formatted = parseDocument(`${formatYaml(value)}\n`);
+    const document = parseDocument(text, SCALARS_AS_WRITTEN);
+    const formatted = parseDocument(`${formatYaml(value)}\n`, SCALARS_AS_WRITTEN);
     for (const [name] of fields) document.set(name, formatted.get(name, true));
     this.writeFile(secretFile(path, document.toString({ lineWidth: 0 })));
   }
@@ -243,4 +248,18 @@ export class SetupFolder {
       throw new UsageError(`cannot ${action} ${this.path}: ${(error as Error).message}`);
     }
   }
+}
+
+/** A variable is text, so a number such as `01` or `1.10` among the settings keeps its digits. */
+function withSettingsAsWritten(value: unknown, written: unknown, isSetting = false): unknown {
+  if (isSetting && typeof value === 'number' && String(value) !== written) return written;
+  if (Array.isArray(value) && Array.isArray(written))
+    return value.map((item, at) => withSettingsAsWritten(item, written[at]));
+  if (!isObject(value) || !isObject(written)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, field]) => [
+      name,
+      withSettingsAsWritten(field, written[name], isSetting || /^(s|jobS)ettings$/.test(name)),
+    ]),
+  );
 }

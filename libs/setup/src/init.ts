@@ -62,7 +62,7 @@ export const runInit = (args: readonly string[]): CommandResult =>
     const setup = parseSetup(args);
     updateLogins(setup);
     checkSetup(setup);
-    checkNodeSettings(setup);
+    checkNodeSettings(setup, {});
     const files = renderDerivedFiles(setup);
     SetupFolder.create(setup, files);
     const ofFolder = findFolderWarnings(new SetupFolder(setup.folder), files);

@@ -5,6 +5,7 @@ import { parseYamlDocuments } from '@metad/settings/files/yaml-file.js';
 import { formatYaml } from '@metad/settings/files/yaml-text.js';
 import { UsageError } from '@metad/terminal/errors.js';
 import { parseDatabaseUrl, renderDatabaseUrl } from './database.js';
+import { onOrOff, withOffValues } from './off-values.js';
 import { renderTokensFile } from './secrets.js';
 import { publicFile, secretFile, type SetupFile } from './setup-file.js';
 import { authorityOf, LAYOUT, SERVERS, type Setup } from './setup.js';
@@ -43,7 +44,7 @@ export const chartValuesOf = (setup: Setup): Values =>
 
 /** Merges as Helm does, except that a null in `own` omits the value, which leaves the chart's default. */
 function mergeValues(values: Values, own: Values): Values {
-  const merged = Object.entries({ ...values, ...own }).flatMap(([name, value]) => {
+  const merged = Object.entries({ ...values, ...withOffValues(own) }).flatMap(([name, value]) => {
     const derived = values[name];
     if (value === null) return [];
     return [[name, isObject(derived) && isObject(value) ? mergeValues(derived, value) : value]];
@@ -66,7 +67,7 @@ export function deriveChartValues(setup: Setup): { values: Values; documents: st
   const ca = [...new Set(SERVERS.map((server) => authorityOf(setup, server)?.pem))].join('');
   const brokerTls = requiresTls(broker) && {
     ...(authorityOf(setup, 'broker') && { NATS_TLS_CA: CA_PATH }),
-    ...(setup.strictBrokerHost && { NATS_TLS_STRICT_HOST: 'on' }),
+    NATS_TLS_STRICT_HOST: onOrOff(setup.strictBrokerHost),
   };
   const values = {
     replicas: nodes.length,
@@ -96,16 +97,16 @@ export function deriveChartValues(setup: Setup): { values: Values; documents: st
     ...(ca !== '' && { extraCa: { secret: addSecret('metad-ca', { 'ca.crt': ca }) } }),
     settings: {
       ...brokerTls,
-      ...(setup.foundingGuard && { METAD_FOUNDING_GUARD: 'on' }),
-      ...(setup.backupMaxAge !== null && { METAD_BACKUP_MAX_AGE: setup.backupMaxAge }),
-      ...setup.settings,
+      METAD_FOUNDING_GUARD: onOrOff(setup.foundingGuard),
+      METAD_BACKUP_MAX_AGE: setup.backupMaxAge ?? 'none',
+      ...withOffValues(setup.settings),
     },
     backup: {
       enabled: true,
       place: checkBackupPlace(setup.backup),
       deadlineSeconds: JOB_DEADLINE_SECONDS,
       secret: addSecret('metad-operator', { 'operator.nk': secrets['jobs-key'][0] }),
-      settings: { ...brokerTls, ...setup.jobSettings },
+      settings: { ...brokerTls, ...withOffValues(setup.jobSettings) },
     },
     verification: { enabled: true, fullSchedule: '45 4 * * 0', quiet: true },
     monitors: {

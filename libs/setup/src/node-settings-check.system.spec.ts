@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { parse } from 'yaml';
 import { TestSetup } from '../../../test/fixtures/cli/setup-folder.js';
 
 let folder: TestSetup;
@@ -58,4 +59,28 @@ it("judges the settings among the chart's values", () => {
   folder.init({ kubernetes: true, nodes: '3' });
   edit('chartValues', '{ settings: { METAD_STOP_DELAY: 5m } }');
   expect(() => folder.run('update')).toThrow(/a pod would not start .*METAD_STOP_DELAY/);
+});
+
+it('keeps the digits of a setting, also when it rewrites setup.yaml', () => {
+  folder.init();
+  edit('settings', '{ METAD_ZONE: 01, METAD_HTTP_HOSTS: ~ }');
+  edit('jobSettings', '');
+  folder.replace('setup/setup.yaml', /^( +)jobSettings: .*/m, '$1jobSettings: { ACCOUNT: 1.10 }');
+  for (const line of ['update', 'add-node n4=d.example.org', 'update']) {
+    folder.run(line);
+    expect(folder.readSettings('setup/nodes/n1/metad/n1.env').METAD_ZONE).toBe('01');
+    expect(folder.readSettings('setup/nodes/n1/metad/jobs.conf').ACCOUNT).toBe('1.10');
+  }
+});
+
+it('writes the off value of a feature that is off or whose variable is removed', () => {
+  folder.init({ kubernetes: true, nodes: '3', 'strict-broker-host': 'off' });
+  edit('settings', '{ METAD_FOUNDING_GUARD: null }');
+  edit('chartValues', '{ settings: { METAD_BACKUP_MAX_AGE: null } }');
+  folder.run('update');
+  const lenient = { NATS_TLS_STRICT_HOST: 'off' };
+  expect(parse(folder.read('setup/kubernetes/values.yaml'), { version: '1.1' })).toMatchObject({
+    settings: { ...lenient, METAD_FOUNDING_GUARD: 'off', METAD_BACKUP_MAX_AGE: 'none' },
+    backup: { settings: lenient },
+  });
 });

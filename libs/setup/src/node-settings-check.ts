@@ -13,11 +13,20 @@ import { SECRET_FILE_VARIABLES } from '@metad/settings/secrets.js';
 import { mergeSettingsFromAllSources } from '@metad/settings/sources.js';
 import { configurationWarnings } from '@metad/settings/warnings.js';
 import { parseEnvironmentFile } from '@metad/settings/files/environment-file.js';
+import { parseYamlDocument } from '@metad/settings/files/yaml-file.js';
 import { FILE_VARIABLES } from '@metad/settings/checked-configuration.js';
 import { UsageError } from '@metad/terminal/errors.js';
-import { chartValuesOf, listNodeSecretEntries, podNameOf } from './kubernetes-files.js';
+import {
+  chartValuesOf,
+  listNodeSecretEntries,
+  podNameOf,
+  VALUES_PATH,
+  type Values,
+} from './kubernetes-files.js';
 import type { Setup, SetupNode } from './setup.js';
 import { deriveNodeFiles, renderNodeSettings } from './systemd-files.js';
+
+type Files = Readonly<Record<string, string>>;
 
 /** What a node finds when it starts. */
 interface NodeInput {
@@ -35,14 +44,22 @@ const STAND_INS = [
   ['METAD_NODE_SECRET', 'a secret that only the machine has'],
 ] as const;
 
-/** Throws `UsageError` if a node would not start. */
-export function checkNodeSettings(setup: Setup): void {
+/**
+ * Throws `UsageError` if a node would not start. A fault that the `former` derived files have too is no
+ * obstacle, because the machines may complete those files with settings of their own.
+ */
+export function checkNodeSettings(setup: Setup, former: Files): void {
+  const known = listFormerInputs(setup, former).flatMap((input) =>
+    judge(input).faults.map(formatProblem),
+  );
   for (const input of listInputs(setup)) {
-    const { faults } = judge(input);
+    const faults = judge(input)
+      .faults.map(formatProblem)
+      .filter((fault) => !known.includes(fault));
     // A file that only the machine has may complete the settings.
     if (faults.length === 0 || input.environment['METAD_CONFIG_FILE']) continue;
     throw new UsageError(
-      `${input.name} would not start with its settings, so nothing was changed: ${faults.map(formatProblem).join('; ')}`,
+      `${input.name} would not start with its settings, so nothing was changed: ${faults.join('; ')}`,
     );
   }
 }
@@ -59,9 +76,12 @@ export function findSettingWarnings(setup: Setup, isNew: (text: string) => boole
         return `${variable} names ${path}, which the set-up does not install; a node does not start without that file`;
       },
     );
+    const completion = environment['METAD_CONFIG_FILE']
+      ? 'METAD_CONFIG_FILE'
+      : 'a setting outside the set-up';
     return [
       ...faults.map(
-        (fault) => `unless METAD_CONFIG_FILE corrects it, a node fails: ${formatProblem(fault)}`,
+        (fault) => `unless ${completion} corrects it, a node fails: ${formatProblem(fault)}`,
       ),
       ...ofNode.filter(({ variable }) => own.includes(variable)).map(formatProblem),
       ...missing,
@@ -95,17 +115,28 @@ function judge({ environment: given, files }: NodeInput) {
 
 const listInputs = (setup: Setup): NodeInput[] =>
   setup.target === 'kubernetes'
-    ? [inputOfPods(setup)]
-    : setup.nodes.map((node) => inputOfMachine(setup, node));
+    ? [inputOfPods(setup, chartValuesOf(setup))]
+    : setup.nodes.map((node) => inputOfMachine(setup, node, renderNodeSettings(setup, node)));
 
-function inputOfMachine(setup: Setup, node: SetupNode): NodeInput {
+function listFormerInputs(setup: Setup, former: Files): NodeInput[] {
+  if (setup.target === 'kubernetes') {
+    const { value } = parseYamlDocument(former[VALUES_PATH] ?? '');
+    return isObject(value) ? [inputOfPods(setup, value)] : [];
+  }
+  return setup.nodes.flatMap((node) => {
+    const text = former[`nodes/${node.name}/metad/${node.name}.env`];
+    return text === undefined ? [] : inputOfMachine(setup, node, text);
+  });
+}
+
+function inputOfMachine(setup: Setup, node: SetupNode, environmentFile: string): NodeInput {
   const { files } = deriveNodeFiles(setup, node);
   return {
     name: node.name,
     // The unit sets the name too.
     environment: {
       METAD_NODE: node.name,
-      ...parseEnvironmentFile(renderNodeSettings(setup, node)),
+      ...parseEnvironmentFile(environmentFile),
     },
     own: Object.keys({ ...setup.settings, ...node.settings }),
     files: new Map(files.map(({ path, text }) => [`${setup.root}/etc/metad/${path}`, text])),
@@ -113,8 +144,7 @@ function inputOfMachine(setup: Setup, node: SetupNode): NodeInput {
 }
 
 /** Adds those of the chart's settings on which the validity of another setting can depend. */
-function inputOfPods(setup: Setup): NodeInput {
-  const values = chartValuesOf(setup);
+function inputOfPods(setup: Setup, values: Values): NodeInput {
   const mapOf = (map: unknown): Record<string, unknown> => (isObject(map) ? map : {});
   const [nats, secrets] = [mapOf(values['nats']), mapOf(values['secrets'])];
   const settings = {

@@ -26,7 +26,7 @@ export const SETTING_FLAGS_USAGE = `  --broker <urls>          the brokers, such
   --backup <place>         an absolute path, or s3://bucket/prefix
   --jobs-node <name>       the node whose machine runs the backups and
                            verifications; not for Kubernetes
-  --backup-max-age <time>  warn of an older backup, or none; 26h in a new set-up
+  --backup-max-age <time>  the age limit of backups, or none; 26h in a new set-up
   --founding-guard on|off  found no new cluster beside the tables of another;
                            on in a new set-up
   --ca <file>              the private authorities that signed the certificates

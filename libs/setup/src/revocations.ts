@@ -3,6 +3,7 @@
  * instead of the operations, so an edit of `secrets.yaml` counts like a step of a rotation.
  */
 import { basename } from 'node:path';
+import { UsageError } from '@metad/terminal/errors.js';
 import { listSecretEntries, SECRETS_PATH } from './kubernetes-files.js';
 
 type Files = Readonly<Record<string, string>>;
@@ -38,4 +39,26 @@ export function listRevokingFiles(before: Files, after: Files): string[] {
   const valid = listValid(after);
   const revoked = [...listValid(before)].filter(([value]) => !valid.has(value));
   return [...new Set(revoked.map(([, name]) => name))];
+}
+
+/**
+ * Throws `UsageError` if a change removes a field key that may be active. That is the newest key, or any key
+ * while nobody has confirmed that `metactl secret rotate` has activated the newest.
+ */
+export function rejectLossOfActiveKey(
+  before: Files,
+  keys: readonly string[],
+  isNewestKeyPending: boolean,
+): void {
+  const former = [...listValid(before)].flatMap(([key, file]) =>
+    file === 'field-keys' ? key : [],
+  );
+  const possiblyActive = isNewestKeyPending ? former : former.slice(-1);
+  if (possiblyActive.every((key) => keys.includes(key))) return;
+  const steps = isNewestKeyPending
+    ? 'run the pending steps'
+    : 'run metad setup rotate field-key and the steps that it prints';
+  throw new UsageError(
+    `secrets.yaml has lost a field key that may be active, so nothing was changed; copy the key back from the folder's file field-keys or its Secrets, ${steps}, and remove the key after metad setup done`,
+  );
 }

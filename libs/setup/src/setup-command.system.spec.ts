@@ -152,6 +152,19 @@ describe('for systemd', () => {
     expect(() => folder.run('rotate field-key')).toThrow('at most 8 field keys');
   });
 
+  it('removes no field key that may be active', () => {
+    const original = folder.read('setup/secrets.yaml');
+    const oldest = /(?<=^field-keys:\n).*\n/m;
+    folder.replace('setup/secrets.yaml', oldest, `  - ${Buffer.alloc(32).toString('base64')}\n`);
+    expect(() => folder.run('update')).toThrow(/may be active.*rotate field-key/);
+    folder.write('setup/secrets.yaml', original);
+    folder.begin('rotate field-key');
+    folder.replace('setup/secrets.yaml', oldest, '');
+    expect(() => folder.run('update')).toThrow(/may be active.*run the pending steps/);
+    folder.begin('done');
+    expect(folder.run('update').changed).toContain('nodes/n1/metad/field-keys');
+  });
+
   it('prints no secret, and keeps each in files of mode 600', () => {
     const secretsOf = () => folder.read('setup/secrets.yaml').match(/[\w+/=-]{40,}/g);
     const old = secretsOf();
@@ -196,7 +209,7 @@ describe('for systemd', () => {
       METAD_LEADER_ZONES: 'a, b',
     });
     expect([n1.METAD_BACKUP_MAX_AGE, n4.METAD_ZONE, n4.METAD_LEADER_ZONES]).toEqual([
-      undefined,
+      'none',
       undefined,
       'a, b',
     ]);

@@ -31,6 +31,7 @@ import {
 import { readSetupOfRelease08 } from './release-0.8.js';
 import { planRestore } from './restore-steps.js';
 import { REVISIONS_PATH } from './revisions.js';
+import { rejectLossOfActiveKey } from './revocations.js';
 import { updateLogins } from './secrets.js';
 import { secretFile } from './setup-file.js';
 import { descriptionSchema, secretsSchema, type Setup } from './setup.js';
@@ -160,13 +161,19 @@ function changeFolder(folder: SetupFolder, request: ReturnType<typeof parseReque
   request.change(setup);
   complete(setup);
   const dropped = dropOverriddenSettings(before, setup);
-  checkNodeSettings(setup);
+  const derived = renderDerivedFiles(setup);
+  // Without a record, the files themselves show what was valid.
+  const written = last?.files ?? folder.readFiles(derived);
+  checkNodeSettings(setup, written);
+  // The files of release 0.8 have another form.
+  const former = isOfRelease08 && last === null ? {} : written;
   let pending = folder.readPending();
+  const isNewestKeyPending = pending.some(({ hasNewFieldKey }) => hasNewFieldKey);
+  rejectLossOfActiveKey(former, setup.secrets['field-keys'], isNewestKeyPending);
   const pendingRestore = pending.findLast((change) => change.restore !== null)?.restore ?? null;
   const restore = request.restores
     ? planRestore(before, setup, request.flags, pendingRestore)
     : null;
-  const derived = renderDerivedFiles(setup);
   const changes = folder.planChanges(setup, derived, last);
   const paths = [...changes.changed.map(({ path }) => path), ...changes.removed];
   const lost = edits.filter(({ path }) => paths.includes(path) && !adopted.includes(path));
@@ -176,8 +183,6 @@ function changeFolder(folder: SetupFolder, request: ReturnType<typeof parseReque
     throw new UsageError(
       `the set-up cannot keep your edits of ${edited.map(({ path }) => path).join(', ')}, so nothing was changed; pass --overwrite to move such files to replaced/, and then repeat the edits`,
     );
-  // Without a record, the files themselves show what was valid. Those of release 0.8 have another form.
-  const former = last?.files ?? (isOfRelease08 ? {} : folder.readFiles(derived));
   if (paths.length > 0 || restore !== null)
     pending = addPendingChange(pending, describeChange(setup, changes, { last, former, restore }));
   // Writing a file corrects its mode, and would hide that others could read it.

@@ -6,6 +6,7 @@ import { MANIFEST_FILE_NAME } from '@metad/backup/manifest.js';
 import { isLoopback } from '@metad/settings/loopback.js';
 import { parseDatabaseUrl, renderDatabaseUrl } from './database.js';
 import { renderEnvironmentFile, type Settings } from './environment-file.js';
+import { onOrOff, withOffValues } from './off-values.js';
 import { renderTokensFile } from './secrets.js';
 import { publicFile, secretFile, type SetupFile } from './setup-file.js';
 import { authorityOf, LAYOUT, type Setup, type SetupNode } from './setup.js';
@@ -21,7 +22,10 @@ export const renderSystemdFiles = (setup: Setup): SetupFile[] =>
   setup.nodes.flatMap((node) => {
     const { id, root } = setup;
     const derived = deriveNodeFiles(setup, node);
-    const jobSettings = { ...derived.jobSettings, ...setup.jobSettings, ...node.jobSettings };
+    const jobSettings = {
+      ...derived.jobSettings,
+      ...withOffValues({ ...setup.jobSettings, ...node.jobSettings }),
+    };
     const backupDirectory = String(
       jobSettings['METAD_BACKUP_STAGING'] ?? jobSettings['METAD_BACKUP'],
     );
@@ -52,8 +56,7 @@ export const renderSystemdFiles = (setup: Setup): SetupFile[] =>
 export const renderNodeSettings = (setup: Setup, node: SetupNode): string =>
   renderEnvironmentFile(`Settings of node ${node.name}. ${REFERENCE}`, {
     ...deriveNodeFiles(setup, node).settings,
-    ...setup.settings,
-    ...node.settings,
+    ...withOffValues({ ...setup.settings, ...node.settings }),
   });
 
 /** The nodes of one machine share the timers, so their scripts must agree. */
@@ -102,7 +105,7 @@ export function deriveNodeFiles(setup: Setup, { name, host, httpPort }: SetupNod
   };
   const brokerTls = requiresTls(broker) && {
     NATS_TLS_CA: addAuthority('broker'),
-    NATS_TLS_STRICT_HOST: setup.strictBrokerHost ? 'on' : null,
+    NATS_TLS_STRICT_HOST: onOrOff(setup.strictBrokerHost),
   };
   const databaseUrl = renderDatabaseUrl(
     parseDatabaseUrl(setup.database),
@@ -118,7 +121,7 @@ export function deriveNodeFiles(setup: Setup, { name, host, httpPort }: SetupNod
     NATS_NKEY: add('node.nk', secrets['node-key'][0]),
     ...brokerTls,
     DATABASE_URL_FILE: add('database-url', databaseUrl),
-    METAD_FOUNDING_GUARD: setup.foundingGuard ? 'on' : null,
+    METAD_FOUNDING_GUARD: onOrOff(setup.foundingGuard),
     METAD_NODE_SECRET_FILE: add('node-secret', secrets['node-secret'].join(',')),
     METAD_FIELD_KEYS_FILE: add('field-keys', secrets['field-keys'].join('\n')),
     METAD_HTTP_HOST: https === null ? '127.0.0.1' : publicAddress,
@@ -127,7 +130,7 @@ export function deriveNodeFiles(setup: Setup, { name, host, httpPort }: SetupNod
     METAD_HTTP_TOKENS_FILE: add('tokens.yml', renderTokensFile(setup)),
     METAD_HTTP_TLS_CERT: https && add('tls.crt', https.cert),
     METAD_HTTP_TLS_KEY: https && add('tls.key', https.key),
-    METAD_BACKUP_MAX_AGE: setup.backupMaxAge,
+    METAD_BACKUP_MAX_AGE: setup.backupMaxAge ?? 'none',
   };
   const jobSettings = {
     NATS_URL: broker.join(','),

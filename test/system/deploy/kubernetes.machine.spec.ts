@@ -475,6 +475,10 @@ describeRelease('0.8', () => {
   it('then take the new values of metad init', () =>
     step(async () => {
       await platform.changeSetUp('metad setup adopt');
+      expect((await platform.get('configmap metad')).data).toMatchObject({
+        METAD_FOUNDING_GUARD: 'off',
+        METAD_BACKUP_MAX_AGE: 'none',
+      });
       platform.edit(VALUES, 'upgradeGuard', true);
       platform.edit(VALUES, 'secrets.asFiles', true);
       await expectRestart(() => platform.changeSetUp('metad setup update --founding-guard on'));

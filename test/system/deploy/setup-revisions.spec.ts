@@ -161,15 +161,17 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
     await writeSecretValue();
     const [unused, , used] = installedKeys();
 
-    expect(await checkRemovalOfAllBut(unused)).toMatch(
-      /^7 degraded: the folder lacks the active field key \w{8}, so do not install it: copy the key/,
-    );
+    expect(() => checkRemovalOfAllBut(unused)).toThrow('a field key that may be active');
     // The key is put back, as the message says. The remaining key seals nothing, and stays removed.
     expect(await checkRemovalOfAllBut(unused, used)).toBe(OK);
 
     folder.run('rotate field-key');
     folder.install();
     await passes();
+    // The steps are marked as done, but the new key is not active.
+    expect(await checkRemovalOfAllBut(installedKeys()[2])).toMatch(
+      /^7 degraded: the folder lacks the active field key \w{8}, so do not install it: copy the key/,
+    );
     await activateLastKey();
     expect(await checkRemovalOfAllBut(installedKeys()[2])).toMatch(
       /^7 degraded: the folder lacks the field key \w{8}, which seals 1 value, so do not install it/,
@@ -231,7 +233,9 @@ describeWith(missingNatsServer(), 'the removal of a field key from three nodes',
 
   it('names the key and the member that is down, and does not offer to revoke anyway', async () => {
     await nodes[2].stop();
-    const result = await checkRemovalOfAllBut(installedKeys()[0]);
+    folder.run('rotate field-key');
+    const newest = folder.read('setup/nodes/n1/metad/field-keys').trim().split('\n')[2];
+    const result = await checkRemovalOfAllBut(newest);
     expect(result).toMatch(/^7 degraded: the folder lacks the active field key .*; n3 is down/);
     expect(result).not.toContain('revoke anyway');
   });
