@@ -613,6 +613,20 @@ describe('a cache', () => {
     }
   });
 
+  it.each(['all', 'by', 'onChange'])('freezes the records that %s passes on', async (reader) => {
+    const received = [];
+    const options = {
+      by: { indexes: { cell: () => 'eu' } },
+      onChange: { onChange: (...both) => received.push(...both) },
+    };
+    const cache = client.cache('tenant', options[reader]);
+    await snapshot('m1.aa.1.10', tenant('a', 'eu'), tenant('b', 'eu'));
+    node.change(11, 10, { record: tenant('a', 'us', 2), before: tenant('a', 'eu') });
+    await clock.advance(1);
+    if (reader !== 'onChange') received.push(...cache[reader]('cell', 'eu'));
+    expect(received.map(({ data }) => Object.isFrozen(data.labels))).toEqual([true, true]);
+  });
+
   it('drops a record that leaves its filter', async () => {
     const cache = client.cache('tenant', { filter: { cell: 'eu' } });
     await clock.advance(1);
