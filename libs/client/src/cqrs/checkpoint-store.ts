@@ -1,5 +1,14 @@
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+
+/** The property in which a store says where it keeps its checkpoints, if other stores may do so too. */
+export const STORE_LOCATION = Symbol('store location');
+
+/** Returns true if two stores are known to hold the same checkpoints. */
+export function isSameStore(one: CheckpointStore, other: CheckpointStore): boolean {
+  const locationOf = (store: object): unknown => Reflect.get(store, STORE_LOCATION) ?? store;
+  return locationOf(one) === locationOf(other);
+}
 
 /**
  * Stores the position up to which an application has handled events, per subscription name. A
@@ -45,6 +54,10 @@ export class FileCheckpointStore implements CheckpointStore {
   private lastSave: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly folder: string) {}
+
+  get [STORE_LOCATION](): string {
+    return resolve(this.folder);
+  }
 
   async load(name: string): Promise<string | null> {
     try {

@@ -21,7 +21,8 @@ export const SkipReplays = (): ClassDecorator => SetMetadata(SKIP_REPLAYS, true)
  * An event that tells the application to discard any state that it built from events: metad no
  * longer retains the events after the checkpoint, the cluster was restored, a snapshot was
  * interrupted, or a rebuild was requested. The application then receives a `RecordFound` for every
- * existing record or, in a rebuild without `from: 'snapshot'`, all past events.
+ * existing record or, in a rebuild without `from: 'snapshot'`, all past events. The event is
+ * not delivered before a snapshot unless a handler lists `RecordFound`.
  */
 export class HistoryLost {
   static readonly happens = 'restart';

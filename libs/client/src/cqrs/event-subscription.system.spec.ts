@@ -272,7 +272,7 @@ describe('the option batchSize', () => {
       { event: 'snapshot-end', position: 'm1.c1.1.9' },
     ];
     script = new Scripted([...puts(1, 2), ...restart]);
-    script.start({ Put: note, restart: note }, store, 'now', { batchSize: 9 });
+    script.start({ Put: note, restart: note, snapshot: note }, store, 'now', { batchSize: 9 });
     await store.until('m1.c1.1.9');
     expect(seen).toEqual(['change', 'change', 'restart']);
   });

@@ -42,8 +42,7 @@ export interface EventSubscriptionOptions {
   readonly from?: 'now' | 'start' | 'snapshot';
   /**
    * Handler and saga classes that belong to this subscription. A class that no subscription names
-   * belongs to the subscriptions that its own module imports, or else to all. An empty list keeps
-   * a subscription without handlers from using those of other namespaces.
+   * belongs to the subscriptions that its own module imports, or else to all.
    */
   readonly handlers?: readonly Type[];
   /** Overrides the client's namespace. */
@@ -104,6 +103,8 @@ const OPTION_NAMES = optionNames<EventSubscriptionOptions>({
 export const backoffDefault = { baseMs: 100, capMs: 10_000 };
 /** Time for which a subscription waits for a node to report the end of the log. */
 const logEndWaitMsMax = 5_000;
+/** Time for which `rebuild` waits for the base of the log, which a node may have to reconstruct. */
+const baseWaitMsMax = 60_000;
 /** Number of times that `rebuild` tries to replace a checkpoint that keeps moving. */
 const rebuildAttemptsMax = 100;
 const rebuildPollMs = 100;
@@ -156,14 +157,15 @@ export class EventSubscription {
    * up to it are replays. It outlasts a store that loses data.
    */
   private replayEnd: string | null = null;
-  /** True while events are missing and nothing handles `HistoryLost`. */
+  /** True while events are missing and the handlers cannot make up for them. */
   private isBlockedByGap = false;
   /** A position after `saved` that was not saved because its events have no handler. */
   private skippedTo: string | null = null;
   /** Number of consecutive failures since the checkpoint last changed. */
   private failures = 0;
   private lastError: EventSubscriptionStatus['lastError'] = null;
-  private readonly warnings = new Map<'noRecordFound' | 'eventsReplaced', string>();
+  /** Says that a snapshot has replaced the past events. */
+  private warning: string | null = null;
 
   constructor(
     private readonly ports: EventSubscriptionDependencies,
@@ -181,14 +183,6 @@ export class EventSubscription {
   }
 
   start(): void {
-    const { listeners } = this.ports;
-    if (listeners.has('restart') && !listeners.has('snapshot')) {
-      this.warn(
-        'noRecordFound',
-        `${this.title} handles HistoryLost but not RecordFound, so its state stays empty after a ` +
-          'restore, or after a rebuild of a trimmed log. A read model keeps its tables instead',
-      );
-    }
     this.running = this.run();
   }
 
@@ -223,9 +217,8 @@ export class EventSubscription {
     const stored = await this.options.checkpoints.load(this.options.name);
     const { state, position } = this.progressOf(stored);
     const lag = position === null || end === null ? null : countEntriesBetween(position, end);
-    const warnings = [...this.warnings.values()];
-    const lastError = this.failure;
-    return { state, position, lag, lastError, ...(warnings.length > 0 && { warnings }) };
+    const { failure: lastError, warning } = this;
+    return { state, position, lag, lastError, ...(warning !== null && { warnings: [warning] }) };
   }
 
   async rebuild(): Promise<void> {
@@ -235,6 +228,7 @@ export class EventSubscription {
         `to be rebuilt, subscription ${name} needs a HistoryLost handler that discards its state`,
       );
     }
+    await this.checkRebuildable(AbortSignal.timeout(baseWaitMsMax));
     // A subscription without a checkpoint begins with this call, so all later events are new.
     const known =
       this.furthestKnown ??
@@ -287,6 +281,30 @@ export class EventSubscription {
 
   private get handlesHistoryLost(): boolean {
     return this.ports.listeners.has('restart');
+  }
+
+  /** True if the handlers would discard their state for a snapshot, and then load none of its records. */
+  private get isEmptiedBySnapshot(): boolean {
+    return this.handlesHistoryLost && !this.ports.listeners.has('snapshot');
+  }
+
+  /** Throws if a rebuild would discard a state that the handlers cannot build again. */
+  private async checkRebuildable(signal: AbortSignal): Promise<void> {
+    if (!this.isEmptiedBySnapshot) return;
+    const usesSnapshot = this.options.from === 'snapshot';
+    if (!usesSnapshot && (await this.isLogComplete(signal))) return;
+    throw new Error(
+      `${this.title} cannot be rebuilt, because ${usesSnapshot ? 'it starts from a snapshot' : 'the log has been trimmed'} and nothing handles RecordFound. Add a handler that builds the state from the current records`,
+    );
+  }
+
+  private async isLogComplete(signal: AbortSignal): Promise<boolean> {
+    // Only a log that lacks its start has records in its base.
+    for await (const message of this.ports.watch('base', signal)) {
+      if (message.event === 'snapshot') return false;
+      if (message.event === 'snapshot-end') return !message.horizons?.length;
+    }
+    throw new Error('no node reported the start of the log in time');
   }
 
   private get isAtomic(): boolean {
@@ -343,6 +361,8 @@ export class EventSubscription {
       await this.checkUnmoved();
       return this.follow('snapshot', 'SNAPSHOT_INTERRUPTED');
     }
+    // The log may have been trimmed since the rebuild was requested.
+    await this.checkRebuildable(this.attempt.signal);
     if (from === 'snapshot') return this.follow('snapshot', 'REBUILD');
     return this.replayLog([{ event: 'restart', reason: 'REBUILD' }]);
   }
@@ -369,8 +389,11 @@ export class EventSubscription {
   private async replayLog(first: readonly BatchMessage[]): Promise<void> {
     const end = await this.readLogEnd();
     const start = startOfLog(end);
+    // A position from before a restore cannot say which events are new.
+    if (this.replayEnd !== null && countEntriesBetween(this.replayEnd, end) === null)
+      this.replayEnd = end;
     await this.deliver(first, formatCheckpoint(start, this.replayEnd ?? end));
-    this.warnings.delete('eventsReplaced');
+    this.warning = null;
     return this.follow(start);
   }
 
@@ -486,6 +509,14 @@ export class EventSubscription {
    */
   private async loadSnapshot(messages: Messages, reason?: string): Promise<void> {
     this.replayEnd = this.furthestKnown;
+    // Whoever began an interrupted snapshot has already discarded the state.
+    if (reason !== undefined && reason !== 'SNAPSHOT_INTERRUPTED' && this.isEmptiedBySnapshot) {
+      this.isBlockedByGap = true;
+      await messages.return?.();
+      throw new Error(
+        `events may have been missed (${reason}), and nothing handles RecordFound, so HistoryLost would leave the state empty. Add a handler, or delete the checkpoint ${this.options.name} and restart to skip them`,
+      );
+    }
     const createMarker = (): string => createLoadingMarker(this.replayEnd);
     // The marker is written only when a node has answered.
     const first = await this.next(messages);
@@ -531,16 +562,10 @@ export class EventSubscription {
     // Such a subscription has asked for the snapshot.
     const isRequested = ['REBUILD', 'SNAPSHOT_INTERRUPTED'].includes(reason);
     if (isRequested && this.options.from === 'snapshot') return;
-    this.warn(
-      'eventsReplaced',
+    this.warning =
       `at ${new Date().toISOString()}, ${this.title} replaced the past events with a snapshot of ` +
-        `the current records (${reason}), so what its handlers derived from those events is lost`,
-    );
-  }
-
-  private warn(topic: 'noRecordFound' | 'eventsReplaced', message: string): void {
-    this.warnings.set(topic, message);
-    this.ports.logger.warn(message);
+      `the current records (${reason}), so what its handlers derived from those events is lost`;
+    this.ports.logger.warn(this.warning);
   }
 
   /** Loads all records or none, for an application that cannot discard a partial snapshot. */

@@ -15,9 +15,11 @@ import { eventually } from '../../../../test/fixtures/eventually.js';
 import type { MetadClient } from '../metad-client.js';
 import { MetadataClientModule } from '../nest/index.js';
 import { MemoryMetad } from '../testing/index.js';
+import { createRebuildMarker, parseCheckpoint } from './checkpoint.js';
 import {
   eventsOf,
   EventSubscriptions,
+  FileCheckpointStore,
   HistoryLost,
   MemoryCheckpointStore,
   MetadataEventsModule,
@@ -76,6 +78,9 @@ function handlerOf<Event extends object>(event: Type<Event>, handle: (event: Eve
 }
 const writes = (row: string) => handlerOf(ResourceAssigned, () => rows.push(row));
 const Reset = handlerOf(HistoryLost, ({ reason }) => (rows = [reason]));
+const Marks = handlerOf(ResourceAssigned, ({ change, isReplay }) =>
+  rows.push(`${change.id} ${isReplay}`),
+);
 const Load = handlerOf(RecordFound, ({ record }) => rows.push(record.id));
 
 const subscription = (name: string, options: Partial<EventSubscriptionOptions> = {}) =>
@@ -123,18 +128,38 @@ describe('with two subscriptions, a handler', () => {
 
   it('belongs to the one that names it, even if its module imports both', async () => {
     const handlers = [writes('named')];
-    await deliverOne(await start([subscription('a', { handlers }), subscription('b')], handlers));
+    await deliverOne(
+      await start([subscription('a', { handlers }), subscription('b', { handlers: [] })], handlers),
+    );
     expect([rows, warnings]).toEqual([['named'], []]);
   });
 
-  it('belongs to both if neither claims it, with a warning', async () => {
-    await deliverOne(
-      await start([subscription('a'), subscription('b'), moduleOf([], [writes('x')])]),
+  it.each(['prod', '_all'])(
+    'is refused if neither claims it, and the second watches %s',
+    async (namespace) => {
+      const imports = [
+        subscription('a'),
+        subscription('b', { namespace }),
+        moduleOf([], [writes('x')]),
+      ];
+      await expect(start(imports)).rejects.toThrow(
+        'Handler would receive each event more than once, from the subscriptions a, b',
+      );
+    },
+  );
+
+  it('is refused if two modules provide it', async () => {
+    const providers = [writes('x')];
+    await expect(start([subscription('a'), moduleOf([], providers)], providers)).rejects.toThrow(
+      'Provide it in one module',
     );
-    expect(rows).toEqual(['x', 'x']);
-    expect(warnings).toEqual([
-      expect.stringMatching(/^Handler receives each event more than once/),
-    ]);
+  });
+
+  it('is refused if they would share a checkpoint', async () => {
+    const imports = ['prod', 'test'].map((namespace) =>
+      subscription('a', { namespace, checkpoints: new FileCheckpointStore('./data') }),
+    );
+    await expect(start(imports, [writes('x')])).rejects.toThrow('would share a checkpoint');
   });
 
   it('causes no warning if they watch different namespaces', async () => {
@@ -268,11 +293,46 @@ describe('EventSubscriptions', () => {
     });
   });
 
-  it('warns at the start if the handlers discard their state and never load records', async () => {
-    const subscriptions = await start([subscription('a')], [writes('row'), Reset]);
-    await caughtUp(subscriptions);
-    expect(warnings).toEqual([expect.stringContaining('handles HistoryLost but not RecordFound')]);
-    expect(await subscriptions.status('a')).toMatchObject({ warnings });
+  describe('with handlers that discard their state and load no records', () => {
+    const providers = [Marks, Reset];
+    const untilBlocked = (subscriptions) =>
+      eventually('an error', async () => (await subscriptions.status('a')).lastError?.message);
+    let checkpoints, subscriptions;
+    beforeEach(async () => {
+      checkpoints = new MemoryCheckpointStore();
+      subscriptions = await start([subscription('a', { checkpoints })], providers);
+      await deliverOne(subscriptions, ['a']);
+    });
+
+    it('refuses to rebuild from a trimmed log, and keeps following', async () => {
+      await memory.trim();
+      await expect(subscriptions.rebuild('a')).rejects.toThrow(
+        'the log has been trimmed and nothing handles RecordFound',
+      );
+      await assign('2');
+      await caughtUp(subscriptions);
+      expect([rows, warnings]).toEqual([['t/1 false', 't/2 false'], []]);
+    });
+
+    it('stops a requested rebuild if the log has been trimmed since', async () => {
+      await apps.pop()?.close();
+      const before = await checkpoints.load('a');
+      await checkpoints.save('a', createRebuildMarker(parseCheckpoint(before)), before);
+      await memory.trim();
+      const next = await start([subscription('a', { checkpoints })], providers);
+      expect(await untilBlocked(next)).toContain('the log has been trimmed');
+      expect(rows).toEqual(['t/1 false']);
+    });
+
+    it('stops after a restore, until a rebuild replays the past events', async () => {
+      await memory.restore();
+      expect(await untilBlocked(subscriptions)).toMatch(
+        /INCARNATION_CHANGED.*nothing handles RecordFound/,
+      );
+      expect(rows).toEqual(['t/1 false']);
+      await subscriptions.rebuild('a', { wait: true });
+      expect(rows).toEqual(['REBUILD', 't/1 true']);
+    });
   });
 
   it('waits until a rebuild has replayed the log, or until the signal aborts', async () => {
@@ -305,30 +365,28 @@ function sagaOf(react: (event: ResourceAssigned) => object | void) {
   }
   return Sagas;
 }
-const Marks = handlerOf(ResourceAssigned, ({ change, isReplay }) =>
-  rows.push(`${change.id} ${isReplay}`),
-);
 
-describe('a handler whose module imports prod, beside a staging subscription', () => {
+describe('a handler whose module imports prod receives only prod, beside a staging subscription', () => {
   it.each([
-    ['without handlers, receives both', {}, [], [], ['prod', 'staging'], ['also receives']],
-    ['with an empty list of handlers, receives prod', { handlers: [] }, [], [], ['prod'], []],
-    ['with its own handler, receives prod', {}, [Load], [], ['prod'], []],
-    ['with a common handler, receives prod', {}, [], [Load], ['prod'], ['does not receive']],
-    ['on the same namespace, receives prod once', { namespace: 'prod' }, [], [], ['prod'], []],
-  ])('%s', async (_what, options, own, common, expected, warned) => {
+    ['without handlers, which does not start', {}, [], [], false],
+    ['with an empty list of handlers', { handlers: [] }, [], [], true],
+    ['with its own handler', {}, [Load], [], true],
+    ['with a common handler', {}, [], [Load], true],
+  ])('%s', async (_what, options, own, common, starts) => {
     const Handler = handlerOf(ResourceAssigned, ({ change }) => rows.push(change.namespace));
     const staging = moduleOf([subscription('b', { namespace: 'staging', ...options })], own);
     const subscriptions = await start([moduleOf([subscription('a')], [Handler]), staging], common);
-    await caughtUp(subscriptions, ['a', 'b']);
+    await caughtUp(subscriptions, starts ? ['a', 'b'] : ['a']);
     await client
       .in('staging')
       .command('AssignResource', { tenantId: 't', resourceId: '1', node: 'n' });
-    if (!('namespace' in options)) await caughtUp(subscriptions, ['b']);
-    await assign('1');
-    await caughtUp(subscriptions, 'namespace' in options ? ['a', 'b'] : ['a']);
-    expect(rows.sort()).toEqual(expected);
-    expect(warnings).toEqual(warned.map((text) => expect.stringContaining(text)));
+    if (starts) await caughtUp(subscriptions, ['b']);
+    await deliverOne(subscriptions, ['a']);
+    expect(rows).toEqual(['prod']);
+    expect((await subscriptions.status('b')).state).toBe(starts ? 'following' : 'starting');
+    expect(warnings).toEqual(
+      starts ? [] : [expect.stringContaining('subscription b does not start')],
+    );
   });
 });
 
@@ -417,10 +475,7 @@ describe.each([MemoryCheckpointStore, AtomicStore])('with %p', (Store) => {
     expect(rows.slice(-expected.length)).toEqual(expected);
     expect(mails.filter((id) => id === 't/1')).toHaveLength(1);
     expect(commands).toEqual(['t/1', 't/2']);
-    expect(warnings).toEqual([
-      expect.stringContaining('but not RecordFound'),
-      expect.stringContaining('went back'),
-    ]);
+    expect(warnings).toEqual([expect.stringContaining('went back')]);
   });
 
   it('a handler or saga that changes its event affects nobody else', async () => {

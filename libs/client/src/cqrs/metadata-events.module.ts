@@ -73,7 +73,7 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
 
   onApplicationBootstrap(): void {
     // This hook must not wait, because the hook of `CqrsModule` may run after it.
-    void this.subscriptionRegistry.waitForSagas().then(() => this.subscription.start());
+    void this.subscriptionRegistry.start(this.subscription);
   }
 
   /**

@@ -1,11 +1,13 @@
 import { Inject, Injectable, Logger, type OnModuleInit } from '@nestjs/common';
 import { DiscoveryService, ModuleRef } from '@nestjs/core';
 import { EventBus } from '@nestjs/cqrs';
+import { ALL_NAMESPACES } from '@metad/contract';
 import { SagaCommands } from '@metad/foundation';
 import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import { testIsolations } from '../test-marks.js';
 import { systemClock } from '../wire/system-clock.js';
+import { isSameStore } from './checkpoint-store.js';
 import {
   discoverEventConsumers,
   type EventConsumer,
@@ -34,6 +36,8 @@ export class SubscriptionRegistry implements OnModuleInit {
   private readonly registrations: Registration[] = [];
   private readonly sagaStarts: Promise<void>[] = [];
   private readonly sagaCommands = new SagaCommands(systemClock);
+  /** The subscriptions to which none of the application's handlers and sagas belongs. */
+  private readonly unused = new Set<EventSubscription>();
   private homeNamespace: string | undefined;
   private stopping: Promise<void> | null = null;
 
@@ -64,9 +68,10 @@ export class SubscriptionRegistry implements OnModuleInit {
     return subscription;
   }
 
-  /** Resolves when `CqrsModule` has started the sagas, which it does all at once. */
-  async waitForSagas(): Promise<void> {
+  /** Starts a subscription when `CqrsModule` has started the sagas, which it does all at once. */
+  async start(subscription: EventSubscription): Promise<void> {
     if (this.sagaStarts.length > 0) await Promise.race(this.sagaStarts);
+    if (!this.unused.has(subscription)) subscription.start();
   }
 
   /** Stops all subscriptions, and then waits for the commands that sagas have started. */
@@ -86,12 +91,12 @@ export class SubscriptionRegistry implements OnModuleInit {
   onModuleInit(): void {
     const consumers = discoverEventConsumers(this.discoveryService, this.moduleRef);
     this.checkHandlersOptions(consumers);
-    const ownersByHandler = new Map<EventConsumer['type'], readonly Registration[]>();
+    this.checkNames();
+    this.checkSingleDelivery(consumers);
     for (const consumer of consumers) {
       const owners = this.findOwners(consumer);
-      const handlerOwners = [...owners, ...this.findBorrowers(consumer, consumers)];
       for (const [event, listener] of consumer.listeners) {
-        for (const { listeners } of handlerOwners) {
+        for (const { listeners } of owners) {
           listeners.set(event, [...(listeners.get(event) ?? []), listener]);
         }
       }
@@ -100,16 +105,54 @@ export class SubscriptionRegistry implements OnModuleInit {
         this.sagaStarts.push(input.started);
         for (const { sagas } of chooseOnePerNamespace(owners)) sagas.push(input);
       }
-      if (consumer.listeners.length === 0) continue;
-      const { type } = consumer;
-      ownersByHandler.set(type, [...(ownersByHandler.get(type) ?? []), ...handlerOwners]);
     }
     if (this.sagaStarts.length > 0) this.trackSagaCommands();
-    for (const [{ name }, owners] of ownersByHandler) {
-      if (new Set(owners.map(({ namespace }) => namespace)).size === owners.length) continue;
+    this.findUnused(consumers);
+  }
+
+  /** A subscription that ran without its handlers would move its checkpoint past their events. */
+  private findUnused(consumers: readonly EventConsumer[]): void {
+    const used = new Set(consumers.flatMap((consumer) => this.findOwners(consumer)));
+    for (const registration of this.registrations) {
+      const { options, subscription } = registration;
+      if (used.size === 0 || used.has(registration) || options.handlers !== undefined) continue;
+      this.unused.add(subscription);
       this.logger.warn(
-        `${name} receives each event more than once, from the subscriptions ${formatNames(owners)}. ` +
-          'Provide it in one module, and name it in the handlers option of one subscription',
+        `subscription ${options.name} does not start, because all handlers belong to other subscriptions. Name its handlers in its option handlers`,
+      );
+    }
+  }
+
+  /** Of two subscriptions with one checkpoint, each would skip the events that the other has passed. */
+  private checkNames(): void {
+    const shared = findPair(
+      this.registrations,
+      ({ options: a }, { options: b }) =>
+        a.name === b.name && isSameStore(a.checkpoints, b.checkpoints),
+    );
+    if (shared === null) return;
+    throw new Error(
+      `two subscriptions are named ${shared[0].options.name}, and would share a checkpoint. Import the subscription once, or rename one of them`,
+    );
+  }
+
+  private checkSingleDelivery(consumers: readonly EventConsumer[]): void {
+    for (const type of new Set(consumers.map((consumer) => consumer.type))) {
+      const providers = consumers.filter((consumer) => consumer.type === type);
+      const sources = providers.flatMap((provider) => {
+        const owners = this.findOwners(provider);
+        if (provider.listeners.length > 0) return owners;
+        return provider.sagas.length > 0 ? chooseOnePerNamespace(owners) : [];
+      });
+      const doubled = findPair(
+        sources,
+        (a, b) =>
+          [a, b].some(({ namespace }) => namespace === ALL_NAMESPACES) ||
+          a.namespace === b.namespace,
+      );
+      if (doubled === null) continue;
+      throw new Error(
+        `${type.name} would receive each event more than once, from the subscriptions ${formatNames(doubled)}. Provide it in one module, and name it in the option handlers of one subscription`,
       );
     }
   }
@@ -132,37 +175,6 @@ export class SubscriptionRegistry implements OnModuleInit {
     if (unfinished !== null) this.logger.error(unfinished);
   }
 
-  /**
-   * Returns the subscriptions of other namespaces that use a handler because they have none of their
-   * own.
-   */
-  private findBorrowers(
-    handler: EventConsumer,
-    consumers: readonly EventConsumer[],
-  ): readonly Registration[] {
-    const owners = this.findOwners(handler);
-    if (handler.listeners.length === 0 || owners.some((owner) => isNamedBy(owner, handler)))
-      return [];
-    const active = consumers.filter(({ listeners, sagas }) => listeners.length + sagas.length > 0);
-    const candidates = this.registrations.filter(
-      ({ module, namespace, options }) =>
-        options.handlers === undefined &&
-        owners.every((owner) => owner.namespace !== namespace) &&
-        !active.some(({ importedModules }) => importedModules.includes(module)),
-    );
-    const borrowers = chooseOnePerNamespace(
-      candidates.filter((each) => !active.some((other) => this.findOwners(other).includes(each))),
-    );
-    for (const candidate of candidates) {
-      const verb = borrowers.includes(candidate) ? 'also receives' : 'does not receive';
-      this.logger.warn(
-        `${handler.type.name} ${verb} the events of subscription ${candidate.options.name}, whose ` +
-          'module has no handlers. Name it in the handlers option of each subscription that it needs',
-      );
-    }
-    return borrowers;
-  }
-
   private checkHandlersOptions(consumers: readonly EventConsumer[]): void {
     for (const { options } of this.registrations) {
       for (const handler of options.handlers ?? []) {
@@ -179,10 +191,7 @@ export class SubscriptionRegistry implements OnModuleInit {
     const all = this.registrations;
     const naming = all.filter((each) => isNamedBy(each, consumer));
     const imported = all.filter(({ module }) => consumer.importedModules.includes(module));
-    const owners = [naming, imported].find(({ length }) => length > 0) ?? all;
-    // Subscriptions with one name may share a checkpoint. Each would then skip the events that the
-    // other has handled, so they need the same handlers.
-    return all.filter((each) => owners.some((owner) => mayShareCheckpoint(owner, each)));
+    return [naming, imported].find(({ length }) => length > 0) ?? all;
   }
 }
 
@@ -192,8 +201,14 @@ const isProviderOf = ({ type, token }: EventConsumer, handler: unknown): boolean
 const isNamedBy = ({ options }: Registration, consumer: EventConsumer): boolean =>
   options.handlers?.some((handler) => isProviderOf(consumer, handler)) ?? false;
 
-const mayShareCheckpoint = (a: Registration, b: Registration): boolean =>
-  a.options.name === b.options.name && a.namespace === b.namespace;
+function findPair<Item>(
+  items: readonly Item[],
+  test: (a: Item, b: Item) => boolean,
+): [Item, Item] | null {
+  for (const [at, a] of items.entries())
+    for (const b of items.slice(at + 1)) if (test(a, b)) return [a, b];
+  return null;
+}
 
 const formatNames = (registrations: readonly Registration[]): string =>
   registrations.map(({ options }) => options.name).join(', ');
@@ -201,8 +216,8 @@ const formatNames = (registrations: readonly Registration[]): string =>
 /** Prefers a subscription with transactions, because the instances share its checkpoint. */
 function chooseOnePerNamespace(owners: readonly Registration[]): readonly Registration[] {
   const shared = owners.filter(({ options }) => options.checkpoints.transaction !== undefined);
-  return owners.filter((owner) => {
-    const chosen = [...shared, ...owners].find(({ namespace }) => namespace === owner.namespace);
-    return chosen !== undefined && mayShareCheckpoint(chosen, owner);
-  });
+  return owners.filter(
+    (owner) =>
+      owner === [...shared, ...owners].find(({ namespace }) => namespace === owner.namespace),
+  );
 }
