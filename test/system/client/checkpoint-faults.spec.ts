@@ -208,6 +208,25 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     },
   );
 
+  it('is needed by repositoryInCheckpointTransaction, on the same data source', async () => {
+    const [{ database }, { checkpoints }] = [await connect(), await connect()];
+    const write = async () =>
+      void repositoryInCheckpointTransaction(database.getRepository(Arrival));
+    for (const run of [write, () => checkpoints.transaction(write)])
+      await expect(run()).rejects.toThrow(
+        'was called for arrival outside a checkpoint transaction',
+      );
+  });
+
+  it('works where advisory locks are revoked', async () => {
+    const privilege = 'EXECUTE ON FUNCTION pg_advisory_xact_lock_shared(integer, integer)';
+    await sql(`REVOKE ${privilege} FROM PUBLIC`);
+    cleanups.push(() => sql(`GRANT ${privilege} TO PUBLIC`));
+    await subscribe();
+    await expectEachEventOnce();
+    expect(errors).toEqual([]);
+  });
+
   it('waits for a missing table', async () => {
     await sql('ALTER TABLE metad_checkpoint RENAME TO hidden');
     await subscribe();

@@ -213,7 +213,7 @@ describeWith(missingNatsServer(), 'the application of the Nest reference', () =>
     await expectCountersToEqualHistory();
   });
 
-  it('has repeated no saga or fence, and warns only about a write outside a transaction', async () => {
+  it('has repeated no saga or fence, and refuses only a write outside a transaction', async () => {
     await allReported('b');
     await instance('b').says(/leading with fence/);
     await instance('b').says(/serving s0 with fence/);
@@ -222,7 +222,7 @@ describeWith(missingNatsServer(), 'the application of the Nest reference', () =>
     expect(fences).toEqual([...new Set(fences)]);
     expect(output.match(/saga ran/g)).toHaveLength(1);
     expect(output).not.toMatch(/more than once|outside a checkpoint/);
-    await request('b', 'outside');
+    expect((await request('b', 'outside')).status).toBe(500);
     await instance('b').says(/called for Arrivals outside a checkpoint transaction/);
     await instance('b').stop();
     await expectCountersToEqualHistory();

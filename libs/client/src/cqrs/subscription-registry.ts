@@ -112,7 +112,8 @@ export class SubscriptionRegistry implements OnModuleInit {
 
   /** A subscription that ran without its handlers would move its checkpoint past their events. */
   private findUnused(consumers: readonly EventConsumer[]): void {
-    const used = new Set(consumers.flatMap((consumer) => this.findOwners(consumer)));
+    const active = consumers.filter(({ listeners, sagas }) => listeners.length + sagas.length > 0);
+    const used = new Set(active.flatMap((consumer) => this.findOwners(consumer)));
     for (const registration of this.registrations) {
       const { options, subscription } = registration;
       if (used.size === 0 || used.has(registration) || options.handlers !== undefined) continue;

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { EntitySchema, type DataSource, type EntityManager, type Repository } from 'typeorm';
 import { checkArgument, integer } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
-import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
+import { STORE_LOCATION, type CheckpointStore } from '../cqrs/checkpoint-store.js';
 import { makeOpaque } from '../opaque.js';
 import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
 import { PostgresTransactions, timeoutMsDefault, timeoutMsMin } from './postgres-transactions.js';
@@ -22,7 +22,6 @@ export const EventCheckpoint = new EntitySchema<CheckpointRow>({
 });
 
 const current = new AsyncLocalStorage<EntityManager>();
-const warnedEntities = new WeakSet<object>();
 
 export interface TypeOrmCheckpointStoreOptions {
   /**
@@ -40,8 +39,8 @@ function findTransaction(other: EntityManager): EntityManager | undefined {
 
 /**
  * Returns a TypeORM repository that writes inside the transaction in which the event subscription
- * saves its checkpoint. An event handler's writes then take effect exactly once per event. Outside
- * that transaction, the given repository is returned unchanged, with one warning per entity.
+ * saves its checkpoint. An event handler's writes then take effect exactly once per event. Throws
+ * outside that transaction, where a write could be repeated.
  */
 export function repositoryInCheckpointTransaction<Entity extends object>(
   repository: Repository<Entity>,
@@ -50,16 +49,12 @@ export function repositoryInCheckpointTransaction<Entity extends object>(
   if (manager !== undefined) return manager.withRepository(repository);
   // A mock repository in an application's unit test has no metadata.
   const { metadata } = repository as Partial<Repository<Entity>>;
-  if (metadata !== undefined && !warnedEntities.has(metadata)) {
-    warnedEntities.add(metadata);
-    process.emitWarning(
-      `repositoryInCheckpointTransaction was called for ${metadata.name} outside a checkpoint ` +
-        'transaction, so its writes may be repeated. The handler must belong only to a ' +
-        "subscription with a TypeOrmCheckpointStore on the repository's data source",
-      { code: 'METAD_NO_CHECKPOINT_TRANSACTION' },
-    );
-  }
-  return repository;
+  if (metadata === undefined) return repository;
+  throw new Error(
+    `repositoryInCheckpointTransaction was called for ${metadata.name} outside a checkpoint ` +
+      'transaction, where its writes could be repeated. The handler must belong only to a ' +
+      "subscription with a TypeOrmCheckpointStore on the repository's data source",
+  );
 }
 
 const isOfSame = (a: EntityManager, b: EntityManager): boolean =>
@@ -91,6 +86,10 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
       integer(timeoutMsMin, timerMsMax),
     );
     this.timeoutMs = timeoutMs;
+  }
+
+  get [STORE_LOCATION](): object {
+    return this.dataSource;
   }
 
   async load(name: string): Promise<string | null> {
