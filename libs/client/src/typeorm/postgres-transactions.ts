@@ -4,7 +4,8 @@ import { LOCK_NOT_AVAILABLE, LockTimeoutError, LockWatch } from './lock-watch.js
 import { markQuiet } from './quiet-logger.js';
 import {
   endSilentPeers,
-  selectSession,
+  SELECT_SESSION,
+  selectMark,
   ServerSessions,
   sqlStateOf,
   type Blocker,
@@ -22,11 +23,15 @@ export const timeoutMsDefault = 30_000;
 export const timeoutMsMin = 100;
 const heartbeatsPerTimeout = 6;
 const READ_ONLY_SQL_TRANSACTION = '25006';
+const INSUFFICIENT_PRIVILEGE = '42501';
 /** A rollback that takes longer is waiting behind a statement whose result nobody needs. */
 const rollbackMsMax = 1_000;
 
 /** The pools in which a transaction has timed out. Their next transaction first ends any silent peer. */
 const poolsAfterTimeout = new WeakSet<PgPool>();
+
+/** The pools whose role may not take the advisory lock that marks a transaction. */
+const poolsWithoutMarks = new WeakSet<PgPool>();
 
 const ignore = (): void => {};
 const ignoreErrorEvents = (client: PgClient): void => void client.on('error', ignore);
@@ -125,12 +130,7 @@ export class PostgresTransactions {
     const peerTimer = endsPeersAfterMs && setInterval(() => void locks.look(), endsPeersAfterMs);
     signal?.addEventListener('abort', close);
     try {
-      await runner.startTransaction(isolation);
-      // The timeout makes PostgreSQL release the locks of an instance that is frozen or cut off.
-      const all = Object.entries({ ...settings, idle_in_transaction_session_timeout: timeoutMs });
-      [session] = (await runner.query(
-        `SELECT ${selectSession(timeoutMs)}, ${all.map(selectSetting).join(', ')}`,
-      )) as [Session];
+      session = await this.begin(runner, pool, isolation, settings);
       if (poolsAfterTimeout.delete(pool)) await endSilentPeers(runner);
       const result = await work(runner.manager);
       await runner.commitTransaction();
@@ -152,6 +152,33 @@ export class PostgresTransactions {
       stopHeartbeats();
       await runner.release();
       await closing;
+    }
+  }
+
+  private async begin(
+    runner: QueryRunner,
+    pool: PgPool,
+    isolation: 'READ COMMITTED' | undefined,
+    settings: TransactionOptions['settings'],
+  ): Promise<Session> {
+    const { timeoutMs } = this;
+    // The timeout makes PostgreSQL release the locks of an instance that is frozen or cut off.
+    const all = Object.entries({ ...settings, idle_in_transaction_session_timeout: timeoutMs });
+    const beginWith = async (...marks: string[]): Promise<Session> => {
+      await runner.startTransaction(isolation);
+      const selects = [SELECT_SESSION, ...marks, ...all.map(selectSetting)];
+      return ((await runner.query(`SELECT ${selects.join(', ')}`)) as [Session])[0];
+    };
+    if (poolsWithoutMarks.has(pool)) return beginWith();
+    try {
+      return await beginWith(selectMark(timeoutMs));
+    } catch (error) {
+      // PostgreSQL checks the privilege even in a branch that is not taken, so no statement can test it.
+      if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error;
+      await runner.rollbackTransaction();
+      const session = await beginWith();
+      poolsWithoutMarks.add(pool);
+      return session;
     }
   }
 

@@ -4,7 +4,8 @@
  * PostgreSQL's `idle_in_transaction_session_timeout` does not cover a client that falls silent within a
  * statement, and its TCP keepalives do not reach past a pooler. So the transaction that waits for such a
  * session ends it. Each transaction holds a shared advisory lock that marks it as the client's and carries
- * its `timeoutMs`. A session without that mark, or of another role, is never ended.
+ * its `timeoutMs`. A session without that mark, or of another role, is never ended. A role that may not take
+ * advisory locks runs its transactions without the mark.
  */
 import type { QueryRunner } from 'typeorm';
 import { rejectOnAbort } from '../call/abort.js';
@@ -31,10 +32,12 @@ const formatTime = (time: string): string =>
   `to_char(${time} AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISSUS')`;
 const IS_SESSION = `pid = $1 AND ${formatTime('xact_start')} = $2`;
 
-/** Returns a select list that marks the current transaction, and yields its `Session`. */
-export const selectSession = (timeoutMs: number): string =>
-  `pg_backend_pid() AS pid, ${formatTime('now()')} AS "startedAt",
-    pg_advisory_xact_lock_shared(${MARK}, ${timeoutMs})`;
+/** A select list that yields the `Session` of the current transaction. */
+export const SELECT_SESSION = `pg_backend_pid() AS pid, ${formatTime('now()')} AS "startedAt"`;
+
+/** Returns an expression that marks the current transaction. */
+export const selectMark = (timeoutMs: number): string =>
+  `pg_advisory_xact_lock_shared(${MARK}, ${timeoutMs})`;
 
 const MARKS = `SELECT pid, objid::bigint * interval '1 ms' AS timeout FROM pg_locks
   WHERE locktype = 'advisory' AND classid = ${MARK} AND objsubid = 2
