@@ -98,8 +98,12 @@ describeWith(missingKeyStores(), 'metactl mirror', () => {
         'service/main/initialize': '7312345678901234567',
         'service/main/config': '{"ttl":30,"postgresql":{"use_slots":true},"standby_cluster":null}',
       });
-      for (const [key, value] of keys) await store.put(key, value);
       const verb = ['mirror', store.name, store.url, '--map', map, '-n', namespace];
+      await eventually('a verification without any matching key fails', async () => {
+        const { code, err } = await operator.metactl(...verb, '--verify');
+        return code === 7 && err.includes('nothing was compared');
+      });
+      for (const [key, value] of keys) await store.put(key, value);
       const dataOf = async (kind: string, id: string) =>
         ((await operator.json('get', kind, id, '-n', namespace)) as { item: Row }).item['data'];
 

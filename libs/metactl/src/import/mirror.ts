@@ -88,6 +88,11 @@ async function verify(
   if (differences.length > 0) {
     throw new CheckFailedError(`not in sync with ${compared}, ${differences.length} differences`);
   }
+  if (mapped.size === 0) {
+    throw new CheckFailedError(
+      `nothing was compared with ${source.name}; check the address and the key patterns of the map`,
+    );
+  }
   printer.note(`in sync with ${compared}`);
 }
 
