@@ -1101,7 +1101,11 @@ function fileRows(): Row[] {
       count(ofImport('repeated-key-detector', 'rememberedKeysMax')),
       'The import stops',
     ],
-    ['Lines searched for a CSV header', count(ofImport('csv', 'headerLinesMax')), rejected],
+    [
+      'CSV header, with the lines above it',
+      `${count(ofImport('text-lines', 'headChars'))} characters`,
+      rejected,
+    ],
     ['CSV columns', count(ofImport('column-matcher', 'columnsMax')), rejected],
     ['`.xlsx` workbook, unpacked', bytes(ofImport('workbook', 'workbookBytesMax')), rejected],
     ['Cells in a workbook', count(ofImport('workbook', 'workbookCellsMax')), rejected],

@@ -162,6 +162,7 @@ describe('an unknown key', () => {
   });
 
   it('causes a warning in a NATS context', async () => {
+    await cluster.client.command('PlaceTenant', { tenantId: 'a', cell: 'b' });
     const context = { url: cluster.broker.url, description: 'A test', nsc: '', namspace: 'x' };
     file('nats/context/test.json', JSON.stringify(context));
     const { code, err } = await metactl('get tenant a --context test', {

@@ -343,7 +343,7 @@ export function requireNoDeletion<Change extends RecordChange>(change: Change): 
   const { kind, namespace, id } = desired;
   throw new DocumentError(
     '',
-    `${formatRecordName(desired)} is being deleted; apply it again when it is gone, which metactl wait ${kind.kind} ${id} -n ${namespace} --for delete reports`,
+    `${formatRecordName(desired)} is being deleted; apply it again when it is gone (metactl wait ${kind.kind} ${id} -n ${namespace} --for delete)`,
   );
 }
 

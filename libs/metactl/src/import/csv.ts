@@ -2,7 +2,7 @@
  * Reads CSV as RFC 4180 defines it and as people save it. Each row keeps the text of its lines, from
  * which its command id is derived.
  */
-import { pipeline } from 'node:stream';
+import { pipeline, Readable } from 'node:stream';
 import { CsvError, parse, type Options } from 'csv-parse';
 import { parse as parseSync } from 'csv-parse/sync';
 import { UsageError } from '@metad/terminal/errors.js';
@@ -15,7 +15,7 @@ import {
   type Table,
   type TableRow,
 } from './column-matcher.js';
-import { entryCharsMax, peek, readLines, type TextEntry } from './text-lines.js';
+import { entryCharsMax, headChars, peekText, readLines, type TextEntry } from './text-lines.js';
 
 interface Dialect {
   readonly separator: string;
@@ -26,8 +26,8 @@ interface Dialect {
 const DIALECTS: readonly Dialect[] = [',', ';', '\t', '|'].flatMap((separator) =>
   [false, true].map((isPadded) => ({ separator, isPadded })),
 );
-/** Number of lines at the start of a file that are searched for the header. */
-const headerLinesMax = 200;
+/** Maximum number of lines in a header whose cells contain line breaks. */
+const headerLinesMax = 100;
 
 const AMBIGUOUS_QUOTES =
   'the quotation marks of a cell are ambiguous: enclose the cell in quotes and double each quote inside it';
@@ -40,13 +40,21 @@ export async function readCsv(
   chunks: AsyncIterable<string>,
   matcher: ColumnMatcher,
 ): Promise<Table | null> {
-  const { head, all } = await peek(readLines(chunks), headerLinesMax);
-  const lines = head.flat().slice(0, headerLinesMax);
-  const first = lines.find(({ text }) => !/^[\s,;|]*$/.test(text));
-  if (first === undefined && lines.length < headerLinesMax) return null;
-  const candidates = DIALECTS.flatMap((dialect) =>
-    findHeaderCandidates(lines.slice((first?.line ?? 1) - 1), dialect),
-  ).sort((one, other) => one.line - other.line || other.cells.length - one.cells.length);
+  const { head, all } = await peekText(chunks);
+  const lines: TextEntry[] = [];
+  for await (const group of readLines(Readable.from([head])))
+    for (const line of group) lines.push(line);
+  const first = lines.findIndex(({ text }) => !/^[\s,;|]*$/.test(text));
+  if (first === -1 && head.length < headChars) return null;
+  const candidates = lines
+    .slice(first)
+    .filter(({ text }) => text.trim() !== '')
+    .slice(0, headerRowsMax)
+    .flatMap(({ line }) =>
+      DIALECTS.flatMap(
+        (dialect) => readAsHeader(lines.slice(line - 1, line - 1 + headerLinesMax), dialect) ?? [],
+      ).sort((one, other) => other.cells.length - one.cells.length),
+    );
   const header = chooseHeader(candidates, matcher);
   if (header === undefined) {
     throw new UsageError(
@@ -54,37 +62,25 @@ export async function readCsv(
     );
   }
   const lastLine = header.line + countLineFeeds(header.text);
-  return { header, separator: header.separator, rows: readRows(all, lastLine, header) };
+  return { header, separator: header.separator, rows: readRows(readLines(all), lastLine, header) };
 }
 
-function findHeaderCandidates(
-  lines: readonly TextEntry[],
-  dialect: Dialect,
-): (TableRow & Dialect)[] {
+/** Returns the row with which the lines begin, or null if it cannot be a header in this dialect. */
+function readAsHeader(lines: readonly TextEntry[], dialect: Dialect): (TableRow & Dialect) | null {
   const { separator, isPadded } = dialect;
   const builder = new RowBuilder(dialect);
-  const rows: TableRow[] = [];
+  let row: TableRow;
   try {
-    parseSync(builder.addLines(lines), {
-      ...optionsOf(dialect),
-      on_record: (cells) => void rows.push(builder.takeRow(cells)),
-    });
+    const [cells = []] = parseSync(builder.addLines(lines), { ...optionsOf(dialect), to: 1 });
+    row = builder.takeRow(cells);
   } catch (error) {
-    // The dialect may be wrong, or the last line may end inside a cell.
-    if (!(error instanceof CsvError || error instanceof UsageError)) throw error;
+    if (error instanceof CsvError || error instanceof UsageError) return null;
+    throw error;
   }
-  const hasPadding = ({ text }: TableRow): boolean =>
-    text.includes(separator) &&
-    text
-      .split(separator)
-      .slice(1)
-      .every((cell) => cell.startsWith(' '));
-  return rows
-    .filter(({ text }) => text.trim() !== '')
-    .slice(0, headerRowsMax)
-    .filter((row) => !isBlank(row.cells) && row.cells.length <= columnsMax)
-    .filter((row) => hasPadding(row) === isPadded)
-    .map((row) => ({ ...row, ...dialect }));
+  const [, ...later] = row.text.split(separator);
+  const hasPadding = later.length > 0 && later.every((cell) => cell.startsWith(' '));
+  const fits = hasPadding === isPadded && !isBlank(row.cells) && row.cells.length <= columnsMax;
+  return fits ? { ...row, ...dialect } : null;
 }
 
 /** Yields the rows after a line. Empty lines are omitted, but rows of empty cells are not. */

@@ -116,10 +116,15 @@ const readEntries = (file: string): Set<string> =>
 
 function describeEarlierRun(before: ImportState, isResumed: boolean): string {
   const { lines, counts, commandDigest } = before;
+  // After a rejection, the user probably wants to retry, and a new label would repeat the other lines.
+  const hint =
+    counts.rejected === 0
+      ? '; if they are new commands with the same text, pass a new --label'
+      : '';
   const earlier = isResumed
     ? `the import was resumed after line ${lines}, and the counts include the earlier lines`
     : `${lines} lines were skipped, because an earlier run handled them and rejected ` +
-      `${counts.rejected}; if they are new commands with the same text, pass a new --label`;
+      `${counts.rejected}${hint}`;
   if (commandDigest !== undefined) return earlier;
   return (
     `${earlier}\nwarning: an earlier release saved that progress without its namespace and ` +

@@ -121,6 +121,7 @@ describe('a table as people save it', () => {
     ['quotes around every cell', CLEAN.replace(/[^,\n]+/g, '"$&"')],
     ['a line break in the header', CLEAN.replace('depotId', '"Depot\nID"')],
     ['title rows', `Depots; by town, 2026\n"Area",,,\n,,,\n\n${CLEAN}`],
+    ['a title with an unclosed quote', `"Depots\n${CLEAN}`],
     ['empty rows', `\n${CLEAN.replace('\nsö', '\n,,,\n  \nsö')},,,\n`],
     ['empty columns', CLEAN.replaceAll('\n', ',,\n')],
     ['a repeated header', CLEAN.replace('\nsö', `\n\uFEFF${HEADER}\nsö`)],

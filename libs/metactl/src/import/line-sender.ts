@@ -375,7 +375,8 @@ export class LineSender {
         return await this.sendRequest(seed, content, isOverwrite, dryRun);
       } catch (error) {
         if (!hasCode(error, 'COMMAND_ID_REUSED')) throw error;
-        if (this.options.isFirstRun === true && this.options.isCumulative === true) {
+        // An import that 0.10 began may already have sent the line under the id below.
+        if (this.options.isCumulative === true && this.options.inputId !== undefined) {
           throw new KnownInputError(
             'the cluster has received the same lines with another command or other columns, so they could be applied twice\n' +
               'Hint: pass a new --label only if all lines are new commands',

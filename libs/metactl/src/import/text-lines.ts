@@ -6,8 +6,8 @@ import { UsageError } from '@metad/terminal/errors.js';
  * largest command with escaped characters and indentation.
  */
 export const entryCharsMax = 4 * 1024 * 1024;
-/** Number of leading characters that determine the line ending and the layout of a file. */
-const headChars = 64 * 1024;
+/** Number of leading characters that determine the line ending, the layout and the header of a file. */
+export const headChars = 256 * 1024;
 
 /** A line of text or a JSON value. */
 export interface TextEntry {

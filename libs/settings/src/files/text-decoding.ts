@@ -3,13 +3,11 @@
  * never replaced and encodings never guessed, because that would store different text than the user wrote.
  */
 
+const REMEDY = 'save it as UTF-8 ("CSV UTF-8" in a spreadsheet)';
+
 /** The bytes are not text in a supported encoding. The message does not name the file. */
 export class EncodingError extends Error {
   override readonly name = 'EncodingError';
-
-  constructor() {
-    super('the file is not UTF-8 text; save it as UTF-8 ("CSV UTF-8" in a spreadsheet)');
-  }
 }
 
 /** Returns the encoding of a file that begins with `head`. */
@@ -29,10 +27,13 @@ export function createDecoder(head: Uint8Array): (chunk: Uint8Array, isLast: boo
     try {
       text = decoder.decode(chunk, { stream: !isLast });
     } catch {
-      throw new EncodingError();
+      throw new EncodingError(`the file is not UTF-8 text; ${REMEDY}`);
     }
     // Binary data, UTF-32, and UTF-16 without a mark can be valid UTF-8, but they have zero bytes.
-    if (text.includes('\0')) throw new EncodingError();
+    if (text.includes('\0'))
+      throw new EncodingError(
+        `the file has a NUL character, so it is binary or not UTF-8; ${REMEDY}`,
+      );
     return text;
   };
 }
