@@ -90,7 +90,7 @@ export class CommandDispatcher {
   }
 
   async forward(
-    { partition, namespace, command }: RoutedCommand,
+    { partition, namespace, command }: Pick<RoutedCommand, 'partition' | 'namespace' | 'command'>,
     submission: InFlightCommand,
     ticket: AdmissionTicket,
   ): Promise<PreEncodedJsonReply> {

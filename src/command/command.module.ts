@@ -28,6 +28,7 @@ import { CommandReporter } from './command-reporter.js';
 import { CommandRouter } from './command-router.js';
 import { CommandSealer } from './command-sealer.js';
 import { CommandController } from './command.controller.js';
+import { InvalidCommandResponder } from './invalid-command-responder.js';
 import { KeysResponder } from './keys-responder.js';
 import { LeaderRouter } from './leader-router.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
@@ -69,6 +70,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     PartAdmission,
     DiskReserveGuard,
     RejectedBytesQuota,
+    InvalidCommandResponder,
     KeysResponder,
     LeaderRouter,
     LeaderWaitQueue,

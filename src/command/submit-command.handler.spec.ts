@@ -2,7 +2,9 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
 import { MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { DEFAULT_NAMESPACE_QUOTA } from '@metad/state-machine';
+import { StateMachineHarness } from '@metad/state-machine/testing';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/state/known-kinds.js';
@@ -15,6 +17,7 @@ import { CommandReporter } from './command-reporter.js';
 import { CommandRejectionEmitter, type CommandRejection } from './command-rejection-emitter.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
 import { FairQueue } from './admission/fair-queue.js';
+import { InvalidCommandResponder } from './invalid-command-responder.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 import { SubmitCommand } from './submit-command.js';
@@ -39,6 +42,8 @@ interface NodeOptions {
   readonly forward?: () => Uint8Array | MetadError;
   readonly quota?: object;
   readonly isGathered?: boolean;
+  /** Returns this node's replica of partition 1, given the partitions that it has read. */
+  readonly replica?: (reads: unknown[]) => object;
 }
 
 /** Returns a handler with test doubles for consensus, and a record of its calls. */
@@ -48,6 +53,7 @@ function node({
   forward,
   quota,
   isGathered = false,
+  replica,
 }: NodeOptions = {}) {
   const clock = new ManualClock();
   const proposed: string[] = [];
@@ -82,24 +88,31 @@ function node({
   const leaderWaitQueue = new LeaderWaitQueue(clock);
   const workQueue = new WorkQueue({ fairWindow }, clock, { onWork: null }, nodeLoad);
   const keys = new FieldKeyStore({ fieldKeysFile: null }, null, null);
-  const router = new CommandRouter(known, {
+  const directory = {
     partitionOf: () => 1,
     isGathered: () => isGathered,
-    cluster: () => ({ featureLevel: 10 }),
-  } as never);
-  const consensus = { serves: () => forward === undefined };
+    cluster: () => ({ featureLevel: 10, incarnation: 'aa' }),
+  };
+  const router = new CommandRouter(known, directory);
+  const consensus = { serves: () => forward === undefined, linearize };
+  const replicas = {
+    has: () => replica !== undefined,
+    localPartitions: () => (replica ? [1] : []),
+    user: () => replica(reads),
+  };
   const forwarder = { forward: async () => forward?.() };
   const metrics = { commandAnswered: (_command, outcome) => counted.push(outcome) };
   const fairQueue = new FairQueue({ fairWindow }, clock, machines, nodeLoad);
+  const dispatcher = new CommandDispatcher(consensus, router, proposer, forwarder, proposer);
   const handler = new SubmitCommandHandler(
     new CommandSealer(known, keys, workQueue),
     router,
     new CommandAdmission(limits, workQueue, fairQueue),
-    new CommandDispatcher(consensus, router, proposer, forwarder, proposer),
+    dispatcher,
     new CommandReporter(metrics, rejections, null),
     new KindsRefresher({ linearize }, known),
     leaderWaitQueue,
-    machines,
+    new InvalidCommandResponder(known, directory, replicas, consensus, dispatcher),
   );
   const slots = open.mock.results[0].value;
   /** Resolves with the reply, or with the error. */
@@ -176,6 +189,35 @@ describe('a large command of a kind with checks', () => {
     ends[0]?.();
     await clock.advance(1);
     expect(proposed.slice(2)).toEqual(['prod/PutGpuPool']);
+  });
+});
+
+describe('the retry of a command that a change of its kind has made invalid', () => {
+  const data = { region: 'eu', pool: 'a', size: 8, state: 'ready' };
+  const fields = { ...GPU_POOL_TEST_KIND.fields, size: { type: 'integer', max: 4 } };
+  const learn = (known) => {
+    applyTestKind(known, GPU_POOL_TEST_KIND);
+    applyTestKind(known, { ...GPU_POOL_TEST_KIND, fields });
+  };
+  const retry = (options, more = {}) =>
+    node({ learn, ...options }).send(['prod', 'PutGpuPool'], { commandId, data, ...more });
+
+  it('gets the first outcome, even from a replica that must catch up first', async () => {
+    const [behind, current] = [0, 1].map(() => new StateMachineHarness(BUILT_IN_KINDS));
+    current.kinds({ type: 'ApplyKind', written: GPU_POOL_TEST_KIND });
+    current.send('PutGpuPool', data, { commandId });
+    const replica = (reads) => (reads.includes(1) ? current : behind).machine;
+    expect(await retry({ replica })).toMatchObject({ outcome: 'duplicate', version: 1 });
+    for (const other of [
+      { commandId: commandId.replace(/1$/, '2') },
+      { data: { ...data, size: 9 } },
+    ])
+      expect(await retry({ replica }, other)).toMatchObject({ code: 'INVALID_ARGUMENT' });
+  });
+
+  it('goes to the leader from a node without a replica', async () => {
+    const forward = () => Buffer.from('{"outcome":"duplicate"}');
+    expect(await retry({ forward })).toEqual({ outcome: 'duplicate' });
   });
 });
 

@@ -1,9 +1,7 @@
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
-import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
-import { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import type { AdmissionTicket } from './admission/admission-ticket.js';
@@ -13,6 +11,7 @@ import { CommandReporter } from './command-reporter.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
 import { CommandSealer } from './command-sealer.js';
 import { InFlightCommand } from './in-flight-command.js';
+import { InvalidCommandResponder } from './invalid-command-responder.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { SubmitCommand } from './submit-command.js';
 
@@ -32,7 +31,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     private readonly reporter: CommandReporter,
     private readonly kindsRefresher: KindsRefresher,
     private readonly leaderWaitQueue: LeaderWaitQueue,
-    private readonly machines: PartitionStateMachines,
+    private readonly invalidCommands: InvalidCommandResponder,
   ) {}
 
   async execute({ request, partition }: SubmitCommand): Promise<PreEncodedJsonReply> {
@@ -49,7 +48,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       this.reporter.reportSuccess(submission);
       return reply;
     } catch (exception) {
-      const error = this.errorFor(submission, asMetadError(exception));
+      const error = asMetadError(exception);
       ticket?.recordFailure(error);
       this.reporter.reportFailure(submission, error);
       throw error;
@@ -57,21 +56,6 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       ticket?.release();
       submission.sealing?.end();
     }
-  }
-
-  /**
-   * Makes the lack of a key retryable if a local replica has applied the command, so that a node with the
-   * key can answer. A final rejection would wrongly say that the stored command had no effect.
-   */
-  private errorFor(submission: InFlightCommand, error: MetadError): MetadError {
-    if (error.details['rule'] !== 'secret-key-missing') return error;
-    const { namespace, envelope } = submission;
-    const hasApplied = (partition: PartitionId): boolean =>
-      partition !== SYSTEM_PARTITION &&
-      this.machines.user(partition).outcomeOf(namespace, envelope.commandId)?.accepted === true;
-    if (!this.machines.localPartitions().some(hasApplied)) return error;
-    const message = `a command with this commandId has taken effect, but cannot be compared with this one: ${error.message}`;
-    return new MetadError('OUTCOME_UNKNOWN', message);
   }
 
   private attemptOnAnyNode(
@@ -98,8 +82,8 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
         sealer.seal(submission);
         routed = router.route(submission.namespace, submission.command, submission.envelope);
       } catch (error) {
-        if (hasRefreshedKinds) throw error;
-        await this.kindsRefresher.refreshOrRethrow(error);
+        if (hasRefreshedKinds || !(await this.kindsRefresher.refreshAfter(error)))
+          return this.invalidCommands.answerOrRethrow(submission, ticket, error);
         hasRefreshedKinds = true;
         continue;
       }

@@ -64,6 +64,7 @@ import type { KindChoice } from './records/kind-namespace-pairs.js';
 import type { CascadeParent } from './records/cascade-index.js';
 import { RecordStore } from './records/record-store.js';
 import { unparsedRecordToJson } from './record-text.js';
+import type { NamespacedCommandRequest } from './deduplication/repeated-command.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
 import {
   countRecordsInScope,
@@ -363,6 +364,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   /** Returns true if the results that are kept for retries have values of a namespace from before the horizon. */
   hasTrimmedOutcomes(namespace: string): boolean {
     return this.state.remembered.hasFullOutcomeUpTo(namespace, this.horizonIndex());
+  }
+
+  /** Returns the answer to a command whose id has been used, or null. The command need not be valid. */
+  answerRetry(addressed: NamespacedCommandRequest): ApplyResult | null {
+    return this.rules.executor.answerUnvalidated(addressed);
   }
 
   /**

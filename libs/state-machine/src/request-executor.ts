@@ -154,6 +154,15 @@ export class RequestExecutor {
     return this.runAndUndo(payload.namespace, deduplicatedRequestOf(payload), now, run);
   }
 
+  /** Answers a retry whose data has not been validated. Changes nothing. */
+  answerUnvalidated(addressed: NamespacedCommandRequest): ApplyResult | null {
+    const { remembered, index, clock } = this.state;
+    const known = remembered.find(addressed.request.commandId, addressed.namespace);
+    if (known !== null) return answerDuplicateCommand(known, addressed, () => undefined);
+    const context = { index, now: clock.time };
+    return detectRetryOfEvictedCommand(addressed, remembered.forgotten, { context });
+  }
+
   /** The leader has checked `afterInPartitions` before it proposed the entry. */
   private isEarly({ namespace, request: { after } }: NamespacedCommandRequest): boolean {
     return after?.some((id) => this.state.remembered.find(id, namespace) === null) === true;

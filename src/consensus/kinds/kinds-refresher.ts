@@ -52,11 +52,11 @@ export class KindsRefresher {
   }
 
   /**
-   * Refreshes the kind declarations if outdated ones could have caused `refusal`. Rethrows it unless
+   * Refreshes the kind declarations if outdated ones could have caused `refusal`. Returns true if
    * they have changed.
    */
-  async refreshOrRethrow(refusal: unknown): Promise<void> {
-    if (!mayBeCausedByStaleKinds(refusal) || !(await this.refresh())) throw refusal;
+  async refreshAfter(refusal: unknown): Promise<boolean> {
+    return mayBeCausedByStaleKinds(refusal) && (await this.refresh());
   }
 
   /**
@@ -67,7 +67,7 @@ export class KindsRefresher {
     try {
       return await ask();
     } catch (refusal) {
-      await this.refreshOrRethrow(refusal);
+      if (!(await this.refreshAfter(refusal))) throw refusal;
       return ask();
     }
   }

@@ -111,7 +111,7 @@ export function answerDuplicateCommand(
 export function detectRetryOfEvictedCommand(
   { namespace, request: { commandId } }: DeduplicatedRequest,
   forgotten: EvictedCommandIds,
-  { context }: EntryExecution,
+  { context }: { readonly context: Pick<EntryExecution['context'], 'index' | 'now'> },
 ): ApplyResult | null {
   const madeAt = commandIdTimestamp(commandId);
   if (madeAt === null || !forgotten.mayContain(namespace, madeAt)) return null;

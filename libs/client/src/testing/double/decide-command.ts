@@ -10,6 +10,7 @@ import {
   withRequestValue,
 } from '@metad/contract/requests';
 import {
+  answerInvalidCommand,
   checkRecordBytesPerCommand,
   dryRunReply,
   encodeJsonLogEntry,
@@ -25,6 +26,7 @@ import {
   sealRequest,
   secretsRemovedIn,
   validateCommand,
+  type ValidatedCommand,
 } from '@metad/kinds/rules';
 import { asPartitionId } from '@metad/foundation';
 import type { MemoryPartitions } from './memory-partitions.js';
@@ -64,13 +66,29 @@ export async function decideCommand(
   const command = resolveRequestName('command', named, value['command']);
   const envelope = parseCommandEnvelope(value, command);
   requireSingleNamespaceForCommand(namespace);
-  const request = sealRequest(registry, namespace, command, envelope, partitions.keys);
+  let request = envelope;
+  let checked: ValidatedCommand;
+  try {
+    request = sealRequest(registry, namespace, command, envelope, partitions.keys);
+    checked = validateCommand(registry, namespace, command, request, ({ key, prefix }) =>
+      partitions.map.partitionOf(key, prefix, namespace),
+    );
+  } catch (error) {
+    const partition = [...partitions.partitions()].find(
+      (one) => partitions.machine(one).outcomeOf(namespace, request.commandId) !== null,
+    );
+    if (partition === undefined || !(error instanceof MetadError)) throw error;
+    const addressed = { namespace, command, request };
+    const result = answerInvalidCommand(partitions.machine(partition), addressed, error);
+    return toCommandReply(
+      result,
+      { incarnation: partitions.incarnation, partition },
+      request.brief,
+    );
+  }
   // A sealed text is longer than its value, and the limit on bytes applies to the sealed request too.
   const { body } =
     request === envelope ? received : withRequestValue(received, { ...request }, requestBytesMax);
-  const checked = validateCommand(registry, namespace, command, request, ({ key, prefix }) =>
-    partitions.map.partitionOf(key, prefix, namespace),
-  );
   const warnings = partitions.map.isGathered(namespace) ? undefined : checked.warnings;
   const spansKeys = checked.warnings?.find(({ code }) => code === 'BATCH_SPANS_PARTITION_KEYS');
   if (strictBatches && spansKeys) {
