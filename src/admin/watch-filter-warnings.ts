@@ -1,5 +1,5 @@
 import { isJsonEqual } from '@metad/eventsourcing';
-import { fieldAtPath, fieldPaths, selectorFieldOf, type KindDeclaration } from '@metad/kinds';
+import { fieldAtPath, fieldPaths, type KindDeclaration } from '@metad/kinds';
 import type { ActiveKinds } from '@metad/kinds/rules';
 import type { PeerAdminClient } from '../transport/nats/peer-admin-client.js';
 
@@ -54,26 +54,13 @@ export async function findWatchFilterWarnings(
     ),
   );
   const groups = groupAffectedWatches(replies.flatMap((reply) => reply?.items ?? []));
-  const warnings = [
-    ...groups.map((group) => describeAffectedWatches(after.kind, group)),
-    ...describeMovedSelector(before, after),
-  ];
+  const warnings = groups.map((group) => describeAffectedWatches(after.kind, group));
   const silent = nodes.filter((_node, at) => replies[at] === null);
   const removed = fieldPaths(before).flatMap(([path]) => (fieldAtPath(after, path) ? [] : [path]));
   if (silent.length === 0 || removed.length === 0) return warnings;
   return [
     ...warnings,
     `the watches on ${silent.join(', ')} were not checked for filters on ${removed.join(', ')} of ${after.kind}`,
-  ];
-}
-
-/** A selector names no field, so it stays valid when it comes to test another one. In a rename, both are equal. */
-function describeMovedSelector(before: KindDeclaration, after: KindDeclaration): string[] {
-  const [former, next] = [selectorFieldOf(before), selectorFieldOf(after)];
-  if (former === null || next === null || former === next) return [];
-  if ([before, after].some(({ fields }) => fields[next]?.from !== undefined)) return [];
-  return [
-    `the label selectors of ${after.kind}, also those of open watches and caches, will test ${next} instead of ${former}`,
   ];
 }
 

@@ -202,12 +202,6 @@ describe('the warnings of a change to a kind', () => {
       'the change affects 10 more open watches or caches of site',
     ]);
   });
-
-  it('say when selectors come to test an unrelated field', async () => {
-    expect(await startNode({ labels, notes: labels }).warningsFor({ notes: labels })).toEqual([
-      expect.stringContaining('will test notes instead of labels'),
-    ]);
-  });
 });
 
 it('an HTTP watch does not take a dropped field for an unrelated parameter', () => {

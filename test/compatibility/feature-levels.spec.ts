@@ -59,6 +59,7 @@ const GOLDEN_FILE_OF = {
   changeOrigins: 'change-origins',
   raisesDuringPause: 'raise-during-pause',
   evaluationCauses: 'evaluation-causes',
+  formerEvents: 'former-events',
   commandEvents: 'write-rules',
   lastingMoves: 'write-rules',
   boundSecrets: 'write-rules',

@@ -66,7 +66,8 @@ async function declaredCommands(cluster: RecordingCluster) {
     'applied',
     ids,
   );
-  await cluster.change(site({ MoveSite: { ...MOVE, event: 'SiteRelocated' } }));
+  const dropEvents = Object.values(COMMANDS).map(({ event }) => event);
+  await cluster.change(site({ MoveSite: { ...MOVE, event: 'SiteRelocated' } }), [], dropEvents);
   await cluster.send('MoveSite', { name: 'c', to: 'free' });
   await cluster.backUp();
 }

@@ -113,8 +113,8 @@ export class RecordingCluster extends TransactingCluster {
   }
 
   /** Runs a whole change, which exactly the records `blockers` must block. */
-  async change(written, blockers: string[] = []) {
-    await this.declare(written);
+  async change(written, blockers: string[] = [], dropEvents: string[] = []) {
+    await this.changeKinds({ type: 'ApplyKind', written, dropEvents });
     while (this.kinds.find(written.kind).next !== undefined) await this.finishStep(written.kind);
     expect(this.kinds.find(written.kind).refused?.records.map(({ id }) => id) ?? []).toEqual(
       blockers,

@@ -113,6 +113,11 @@ const CONSTRAINT_RULES: readonly Rule[] = [
     'The record cannot be deleted, because others refer to it. `referrers` counts the references by kind; the reply to a retry may omit it.',
   ],
   [
+    'kind-without-parent',
+    'RULE_VIOLATED',
+    'The parent kind of `kind` was removed under release 0.9. Export the records of `kind`, and remove that kind.',
+  ],
+  [
     'kind-without-referrers',
     'RULE_VIOLATED',
     'The kind cannot be removed, because another kind refers to it.',

@@ -5,6 +5,7 @@ import type { ChangeCause, ChangeMessage, MetadClient } from '@metad/client';
 import { commandsOf, eventsOf, type TenantPlaced } from '@metad/client/cqrs';
 import type { EventFeedMessage } from '@metad/client/nest';
 import { MemoryMetad } from '@metad/client/testing';
+import type { DeclarationOf } from '@metad/kinds';
 import {
   BerthChanged,
   MoveShip,
@@ -136,4 +137,35 @@ export async function written(): Promise<number | undefined> {
   // @ts-expect-error The input is required.
   await counters.command('Increment', { name: 'a' });
   return (await counters.command('Increment', { name: 'a', by: 1 })).record?.data.count;
+}
+
+const SeatKind = {
+  kind: 'seat',
+  about: 'A seat',
+  key: ['name'],
+  fields: { row: { type: 'id' } },
+  commands: {
+    MoveSeat: {
+      input: { to: { type: 'id' } },
+      set: { row: 'input.to' },
+      event: 'SeatRelocated',
+      formerEvents: ['SeatMoved', { event: 'SeatRelocated', input: { by: { type: 'integer' } } }],
+    },
+    PingSeat: { retired: true, input: { ms: { type: 'integer' } }, event: 'SeatPinged' },
+  },
+} as const;
+
+export function former(
+  seat: DeclarationOf<typeof SeatKind>,
+  change: ChangeMessage,
+): string | number | undefined {
+  const { SeatMoved, SeatPinged, SeatRelocated } = eventsOf(seat);
+  // @ts-expect-error The command is retired.
+  void commandsOf(seat).PingSeat;
+  if (SeatMoved.matches(change)) return change.intent.input.to;
+  if (SeatPinged.matches(change)) return change.intent.input.ms;
+  const { input } = new SeatRelocated({}, change);
+  // @ts-expect-error The earlier events lack this input.
+  void input.to;
+  return 'by' in input ? input.by : input.to;
 }

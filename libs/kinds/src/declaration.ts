@@ -61,7 +61,12 @@ export interface DeclaredCommand {
   readonly set: Readonly<Record<string, AssignedValue>>;
   /** The name under which readers get the change. The change keeps the type of its standard event. */
   readonly event: string;
+  /** The events that the command had earlier, and that the history may still contain. */
+  readonly formerEvents?: readonly FormerEvent[];
 }
+
+/** The name of an event that had the command's present inputs, or an event with the inputs that it had. */
+export type FormerEvent = string | Pick<DeclaredCommand, 'event' | 'input'>;
 
 export type DeclaredCommands = Readonly<Record<string, DeclaredCommand>>;
 
@@ -256,6 +261,8 @@ export interface KindDeclaration {
   readonly commands: Readonly<Record<string, CommandVerb>>;
   /** The submitted `commands`. `commands` lists each of them with the verb `rule`. Never empty. */
   readonly declaredCommands?: DeclaredCommands;
+  /** The submitted `commands` that have `retired`. They set nothing, and `commands` omits them. Never empty. */
+  readonly retiredCommands?: DeclaredCommands;
   readonly events: Readonly<Record<string, EventEffectOnRecord>>;
   /**
    * True if a client can claim ownership of a record of this kind. An ownership has a fencing token

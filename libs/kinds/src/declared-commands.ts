@@ -1,7 +1,7 @@
 // Reads the commands that a kind declares. `rules/declared-commands` validates and runs them.
 import type { DeclaredCommand, KindDeclaration } from './declaration.js';
 
-type WithCommands = Pick<KindDeclaration, 'declaredCommands'>;
+type WithCommands = Pick<KindDeclaration, 'declaredCommands' | 'retiredCommands'>;
 
 /** Returns undefined for a standard command, and for a command that is implemented in code. */
 export const findDeclaredCommand = (
@@ -12,9 +12,23 @@ export const findDeclaredCommand = (
     ? declaredCommands[name]
     : undefined;
 
-/** Returns the distinct events of a kind's declared commands. They are not among the kind's `events`. */
-export const declaredEventNames = ({ declaredCommands = {} }: WithCommands): string[] => [
-  ...new Set(Object.values(declaredCommands).map(({ event }) => event)),
+/** An event that a command has or had, with the inputs that it has in the history. */
+export interface EventForm extends Pick<DeclaredCommand, 'event' | 'input'> {
+  readonly command: string;
+}
+
+/** Lists the present and former events of a kind's commands, including the retired ones. */
+export const eventFormsOf = ({ declaredCommands, retiredCommands }: WithCommands): EventForm[] =>
+  Object.entries({ ...declaredCommands, ...retiredCommands }).flatMap(
+    ([command, { event, input, formerEvents = [] }]) =>
+      [event, ...formerEvents].map((one) =>
+        typeof one === 'string' ? { command, event: one, input } : { command, ...one },
+      ),
+  );
+
+/** Returns the distinct names in `eventFormsOf`. They are not among the kind's `events`. */
+export const declaredEventNames = (kind: WithCommands): string[] => [
+  ...new Set(eventFormsOf(kind).map(({ event }) => event)),
 ];
 
 /** Returns the top-level field in which a path of `set` begins. */

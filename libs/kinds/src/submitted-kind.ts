@@ -95,14 +95,33 @@ type WrittenCommands<K> = K extends { readonly commands: infer Commands }
   ? Commands
   : Record<never, never>;
 
+type Retired = { readonly retired: true };
+
+/** The names of the commands that are retired, or of the others. */
+type CommandNames<K, IsRetired, All = WrittenCommands<K>> = {
+  [C in keyof All]: (All[C] extends Retired ? true : false) extends IsRetired ? C : never;
+}[keyof All];
+
+type ParsedCommands<K, IsRetired> = {
+  readonly [C in CommandNames<K, IsRetired>]: ParsedCommand<WrittenCommands<K>[C]>;
+};
+
+type ParsedInput<C> = C extends { readonly input: infer F }
+  ? ParsedFields<F, never>
+  : Record<never, never>;
+
+type ParsedFormerEvent<E> = E extends { readonly event: infer Event }
+  ? { readonly event: Event; readonly input: ParsedInput<E> }
+  : E;
+
 type ParsedCommand<C> = {
   readonly effect: C extends { readonly effect: infer Effect } ? Effect : 'update';
-  readonly input: C extends { readonly input: infer F }
-    ? ParsedFields<F, never>
-    : Record<never, never>;
+  readonly input: ParsedInput<C>;
   readonly set: Record<never, never>;
   readonly event: C extends { readonly event: infer Event } ? Event : string;
-};
+} & (C extends { readonly formerEvents: readonly (infer E)[] }
+  ? { readonly formerEvents: readonly ParsedFormerEvent<E>[] }
+  : unknown);
 
 type Completed<K extends AnyKindDeclaration, F = K['fields']> = As<
   {
@@ -119,10 +138,9 @@ type Completed<K extends AnyKindDeclaration, F = K['fields']> = As<
     readonly numbered: IntegerKeyFields<K['fields'], K['key'][number]>;
     readonly commands: {
       readonly [V in Verbs<K> as `${Capitalize<V>}${PascalCase<K['kind']>}`]: V;
-    } & { readonly [C in keyof WrittenCommands<K>]: 'rule' };
-    readonly declaredCommands: {
-      readonly [C in keyof WrittenCommands<K>]: ParsedCommand<WrittenCommands<K>[C]>;
-    };
+    } & { readonly [C in CommandNames<K, false>]: 'rule' };
+    readonly declaredCommands: ParsedCommands<K, false>;
+    readonly retiredCommands: ParsedCommands<K, true>;
     readonly events: {
       readonly [E in keyof Effects<K> & string as `${PascalCase<K['kind']>}${E}`]: Effects<K>[E];
     };

@@ -354,17 +354,22 @@ commands:
 });
 
 it.each(['kind diff', 'kind apply --dry-run', 'apply'])(
-  'warns in %s of changes that concern applications',
+  'refuses in %s to lose an event without the flag, and warns of loosened rules',
   async (subcommand) => {
     const changed = KINDS.replace(/ {2}DropTenant.*\n/, '')
       .replace(/ {4}require:\n.*\n/, '')
       .replace('id, commandsOnly: true', 'id')
       .replace('ticket:', 'reason:');
-    const { out, err } = await metactl(`${subcommand} -f`, file('changed.yaml', changed));
+    const path = file('changed.yaml', changed);
+    expect(await metactl(`${subcommand} -f`, path)).toMatchObject({
+      code: 4,
+      err: expect.stringContaining(
+        '"DropTenant: { retired: true, effect: delete, event: TenantDropped }"',
+      ),
+    });
+    const { out, err } = await metactl(`${subcommand} --drop-event TenantDropped -f`, path);
     expect(out).toContain('DropTenant');
     expect(err.trim().split('\n')).toEqual([
-      expect.stringContaining('warning: placement removes the command DropTenant'),
-      expect.stringContaining('TenantMoved: MoveTenant removes input.ticket, adds input.reason'),
       expect.stringContaining('loosens fields.cell.commandsOnly'),
       expect.stringContaining('loosens commands.MoveTenant.require.elsewhere'),
     ]);

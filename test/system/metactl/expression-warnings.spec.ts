@@ -33,43 +33,33 @@ async function run(line, ...documents) {
   return { code, out, lines: err.split('\n').filter(Boolean) };
 }
 
-const unknown = (value, values) =>
-  `the condition open of placement names "${value}", which is not a value of the field state of cell; its values are ${values}`;
-const disabled =
-  'cell loosens fields.state.values: the condition open of placement can no longer reject a write';
-
-it('lists the values for a mistyped rule, in a new, an unchanged and a changed kind', async () => {
+it('refuses a mistyped rule, and lists the values', async () => {
   const mistyped = placement("target.state != 'drained'");
-  const warning = unknown('drained', 'active, draining');
-  const warned = { code: 0, lines: [`warning: ${warning}`] };
-  const created = await run('kind apply -o json', cell(), mistyped);
-  expect(created).toMatchObject(warned);
-  expect(JSON.parse(created.out)[1]).toMatchObject({ outcome: 'created', warnings: [warning] });
-  expect(await run('apply -n prod', mistyped)).toMatchObject(warned);
-
-  const corrected = await run('kind apply', placement("target.state != 'draining'"));
-  expect(corrected.lines).toEqual([expect.stringContaining('loosens references.0.whenSet.open')]);
-  const refused = await run('kind apply --no-loosening', mistyped);
-  expect([refused.code, refused.lines[0]]).toEqual([4, warned.lines[0]]);
+  const refused = {
+    code: 4,
+    lines: expect.arrayContaining([
+      expect.stringContaining(
+        'references.0.whenSet.open.rule  names "drained", which is not a value of the field state of cell; its values are active, draining',
+      ),
+    ]),
+  };
+  expect(await run('kind apply', cell(), mistyped)).toMatchObject(refused);
+  const correct = placement("target.state != 'draining'");
+  expect(await run('kind apply', cell(), correct)).toMatchObject({ code: 0, lines: [] });
+  expect(await run('apply -n prod', mistyped)).toMatchObject(refused);
 });
 
-it("counts the removal of a value that another kind's rule needs as loosening", async () => {
-  const warning = `warning: ${unknown('draining', 'active')}`;
+it("refuses the removal of a value that another kind's rule names", async () => {
   const narrowed = cell(['active']);
   for (const input of [[narrowed], [narrowed, placement("target.state != 'draining'")]]) {
-    expect(await run('kind apply --no-loosening', ...input)).toMatchObject({
+    expect(await run('kind apply', ...input)).toMatchObject({
       code: 4,
       lines: [
-        warning,
         expect.stringContaining('nothing was changed'),
-        expect.stringContaining(disabled),
+        expect.stringContaining('the condition open of placement names "draining"'),
       ],
     });
   }
-  expect(await run('kind apply --dry-run', narrowed)).toMatchObject({
-    code: 0,
-    lines: [warning, `warning: ${disabled}`],
-  });
 });
 
 it('judges a rule against its target as the input leaves it', async () => {

@@ -178,7 +178,6 @@ describe('a kind that PostgreSQL could not store literally', () => {
   it('has a table despite reserved names and a NUL in its description', async () => {
     const kind = await ModelledKind.create({
       kind: 'schema-node',
-      plural: 'services',
       about: 'a\0b',
       key: ['ctid'],
       fields: { xmin: { type: 'integer', about: '\0' } },
@@ -189,7 +188,6 @@ describe('a kind that PostgreSQL could not store literally', () => {
     expect(await sql('SELECT ctid_, xmin_ FROM schema_node_')).toEqual([
       { ctid_: 'a', xmin_: '7' },
     ]);
-    expect(await query('ListServices', {})).toEqual([]);
   });
 
   it('cannot have the name of any relation that metad creates for itself', async () => {

@@ -5,7 +5,7 @@ import { systemClock } from '@metad/client/wire/system-clock.js';
 import { asPartitionId } from '@metad/foundation';
 import { PgDatabase } from '@metad/projection';
 import { Client } from 'pg';
-import { findDependentViewWarnings } from '../../../src/admin/dependent-view-warnings.js';
+import { requireNoDependentViews } from '../../../src/admin/dependent-views.js';
 import { AdminRouter } from '../../../src/admin/admin-router.js';
 import { PendingTableOperations } from '../../../src/admin/projections/pending-table.operations.js';
 import { arePendingTablesReady } from '../../../src/consensus/kind-changes/pending-tables.js';
@@ -281,7 +281,7 @@ describe('a reader that keeps its transaction open', () => {
 });
 
 describe("a user's objects", () => {
-  it('are named before a column that they read is removed', async () => {
+  it('prevent the removal of a column that they read', async () => {
     await node.sql(`CREATE VIEW large AS SELECT name FROM disk WHERE gb > 100;
       CREATE MATERIALIZED VIEW indirect AS SELECT * FROM large;
       CREATE VIEW past AS SELECT gb FROM disk_as_of('infinity');
@@ -289,12 +289,12 @@ describe("a user's objects", () => {
     const declared = () => kinds.now.registry.kind('disk').declaration;
     const before = declared();
     const warn = (after, database = node.projections.session.database) =>
-      findDependentViewWarnings(database, systemClock, before, after);
+      requireNoDependentViews(database, systemClock, before, after);
     expect(await warn(before)).toEqual([]);
     const views = ['indirect', 'large', 'past'].map((name) => `${node.schema}.${name}`).join(', ');
-    expect(await warn({ ...before, fields: {} })).toEqual([
-      `the column disk.gb becomes null, and these views depend on it: ${views}`,
-    ]);
+    await expect(warn({ ...before, fields: {} })).rejects.toThrow(
+      `would leave the column disk.gb null in these views: ${views}; change or drop them first`,
+    );
     expect(await warn({ ...before, fields: {} }, null)).toEqual([
       expect.stringContaining('not checked'),
     ]);

@@ -52,7 +52,15 @@ it('three nodes keep their shared table readable through expand, roll back, expa
       gb: { ...gb, from: 'int(self.size)' },
       size: { type: 'text', from: 'string(self.gb)' },
     });
-    await apply({ size: { type: 'text' } }, { dropped: ['gb'] });
+    const contracted = { fields: { size: { type: 'text' } }, dropped: ['gb'] };
+    const written = { kind: 'disk', about: 'Disks', key: ['name'], ...contracted };
+    const { error } = await cluster.admin('_any', 'kind.apply', { written });
+    expect(error.message).toContain('would leave the column disk.gb null in these views');
+    await cluster.rows(
+      'n1',
+      'CREATE OR REPLACE VIEW report AS SELECT name, 0::bigint AS gb FROM disk',
+    );
+    await apply(contracted.fields, { dropped: ['gb'] });
   };
   await Promise.all([read(), change().finally(() => (isOver = true))]);
 

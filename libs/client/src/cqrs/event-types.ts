@@ -122,17 +122,36 @@ type CommandEvent<
   readonly input: CommandInputOf<Command>;
 };
 
-/** Has one member for each command with this event. */
-type DeclaredEvent<Event extends string, K extends KindDeclaration, All = DeclaredCommandsOf<K>> = {
-  [Name in keyof All & string]: All[Name] extends { readonly event: Event }
-    ? CommandEvent<K, Name, All[Name], Event>
-    : never;
+type AllCommandsOf<K> = DeclaredCommandsOf<K> &
+  (K extends { readonly retiredCommands: infer Retired } ? Retired : unknown);
+
+/** The command as it is, and as it was when it had each of its former events. */
+type FormsOf<Command> =
+  | Command
+  | (Command extends { readonly formerEvents: readonly (infer Former)[] }
+      ? Former extends string
+        ? Omit<Command, 'event'> & { readonly event: Former }
+        : Omit<Command, 'event' | 'input'> & Former
+      : never);
+
+type EventOfForm<
+  K extends KindDeclaration,
+  Name extends string,
+  Form,
+  Event extends string,
+> = Form extends { readonly event: Event } ? CommandEvent<K, Name, Form, Event> : never;
+
+/** Has one member for each command that has or had this event, and for each form of its inputs. */
+type DeclaredEvent<Event extends string, K extends KindDeclaration, All = AllCommandsOf<K>> = {
+  [Name in keyof All & string]: EventOfForm<K, Name, FormsOf<All[Name]>, Event>;
 }[keyof All & string];
 
-export type DeclaredEventName<K, All = DeclaredCommandsOf<K>> = {
-  [Name in keyof All]: All[Name] extends { readonly event: infer Event extends string }
-    ? Event
-    : never;
+type EventNameOf<Form> = Form extends { readonly event: infer Event extends string }
+  ? Event
+  : never;
+
+export type DeclaredEventName<K, All = AllCommandsOf<K>> = {
+  [Name in keyof All]: EventNameOf<FormsOf<All[Name]>>;
 }[keyof All] &
   string;
 

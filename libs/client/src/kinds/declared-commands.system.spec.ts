@@ -1,6 +1,9 @@
+import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { parseKindDeclaration } from '@metad/kinds/rules';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import { BerthKind, CraneKind, kinds } from '../../../../test/types/generated/metad-kinds.js';
+import { eventsOf } from '../cqrs/index.js';
 import { MemoryMetad } from '../testing/index.js';
 
 let [memory, metad, berths] = [] as any[];
@@ -108,4 +111,36 @@ it('sends the commands of a declaration that is written in TypeScript', async ()
   const counters = metad.kind({ ...CounterKind, keepUnknownFields: true });
   await counters.put({ name: 'a' });
   expect((await counters.command('Increment', { name: 'a' })).record.data.count).toBe(1);
+});
+
+it('answers the retry of a command that is no longer valid, and keeps its former events', async () => {
+  const by = { type: 'integer' };
+  const add = { input: { by }, set: { count: 'self.count + input.by' }, event: 'Added' };
+  const fields = { count: { type: 'integer', default: 0 } };
+  const counter = (commands) => ({
+    kind: 'counter',
+    about: 'A counter',
+    key: ['name'],
+    fields,
+    commands,
+  });
+  await memory.applyKind(counter({ Add: add }));
+  await metad.command('PutCounter', { name: 'a' });
+  const commandId = randomUUID();
+  const send = (options = {}) => metad.command('Add', { name: 'a', by: 5 }, options);
+  const { version } = await send({ commandId });
+  const retired = counter({ Add: { retired: true, event: 'Raised', formerEvents: ['Added'] } });
+  for (const [kind, code, dropEvents] of [
+    [counter({ Add: { ...add, input: { by: { ...by, max: 1 } } } }), 'INVALID_ARGUMENT'],
+    [retired, 'UNKNOWN_COMMAND'],
+    [parseKindDeclaration(retired, []), 'UNKNOWN_COMMAND'],
+    [counter({}), 'UNKNOWN_COMMAND', ['Added', 'Raised']],
+  ]) {
+    await memory.applyKind(kind, { dropEvents });
+    expect(await send({ commandId })).toMatchObject({ outcome: 'duplicate', version });
+    await expect(send()).rejects.toMatchObject({ code });
+  }
+  const { items } = await metad.query('GetHistory', { kind: 'counter', id: 'a' });
+  const { Added, Raised } = eventsOf(parseKindDeclaration(retired, []));
+  expect([Added, Raised].map((event) => event.matches(items.at(-1)))).toEqual([true, false]);
 });

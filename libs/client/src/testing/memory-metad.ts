@@ -176,8 +176,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
    * checked and rewritten. Throws RULE_VIOLATED if records block the change. Clients keep the
    * declarations of the option `kinds`; pass the new one to `client.kind`.
    */
-  async applyKind(kind: KindDeclaration | UnparsedKind): Promise<void> {
-    await applyKind(this.partitions, copyData(kind));
+  async applyKind(
+    kind: KindDeclaration | UnparsedKind,
+    { dropEvents }: { readonly dropEvents?: readonly string[] } = {},
+  ): Promise<void> {
+    await applyKind(this.partitions, copyData(kind), dropEvents);
   }
 
   /**

@@ -166,6 +166,8 @@ export interface AdminOperations {
   'kind.apply': Operation<{
     readonly written: object;
     readonly dryRun?: boolean;
+    /** The events of declared commands that the declaration need not keep. */
+    readonly dropEvents?: readonly string[];
     /** Declarations that a dry run treats as applied, in order. */
     readonly assume?: readonly object[];
   }>;

@@ -114,6 +114,7 @@ export function validateCommand(
     return splitIntoParts(namespace, validateSteps(registry, request, 'transaction'), partitionOf);
   const registered = registry.command(command);
   if (registered === null) throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry));
+  registry.requireParentKind(registered.kind.kind);
   return checkOne(registered, namespace, request, partitionOf);
 }
 
@@ -168,6 +169,7 @@ function resolveSetRecord(registry: KindRegistry, data: Data): RegisteredCommand
     const reason = 'cannot be _lock; change a lock with _AcquireLock or _ReleaseLock';
     throw invalidArgumentError([{ field: 'kind', reason }]);
   }
+  registry.requireParentKind(data['kind'] as string);
   const registered = registry.setRecordCommand(data);
   if (registered !== null) return registered;
   const known = registry.kinds.map(({ kind }) => kind);
@@ -333,6 +335,7 @@ function validateStep(
     });
     return null;
   }
+  registry.requireParentKind(registered.kind.kind);
   if (command === CHECK_STEP_NAME && expect === undefined) {
     faults.push({ field: `${path}.expect`, reason: 'is required in a check step' });
   }

@@ -192,7 +192,7 @@ export class ApplyPlanner {
     }
     this.throwProblems();
     const kinds = await new KindReviewer(this.session, this.options).review(
-      await planKinds(this.session, sources),
+      await planKinds(this.session, sources, this.options.dropEvent),
     );
     for (const { source, planned } of kinds) {
       if (planned.outcome === 'unchanged') continue;

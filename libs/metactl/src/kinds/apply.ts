@@ -69,7 +69,7 @@ export const applyKinds = subcommandWithRequestTimeout(
 );
 
 export const diffKinds = subcommandWithRequestTimeout(
-  { file: FILES, recursive: RECURSIVE, records: RECORDS },
+  { file: FILES, recursive: RECURSIVE, records: RECORDS, dropEvent: REVIEW_FLAGS.dropEvent },
   async (session, { file: files = [], ...options }) => {
     if (options.records === '-' && files.includes('-'))
       throw new UsageError('--file and --records cannot both read stdin');
@@ -89,7 +89,9 @@ async function planFiles(
   { recursive = false, ...options }: ReviewOptions & { readonly recursive?: boolean },
 ): Promise<readonly KindPlan[]> {
   const sources = await sortDeclarations(sourcesIn(files, recursive), session.kinds);
-  return new KindReviewer(session, options).review(await planKinds(session, sources));
+  return new KindReviewer(session, options).review(
+    await planKinds(session, sources, options.dropEvent),
+  );
 }
 
 /** Reads the declarations from files. Throws a `UsageError` that lists every syntax error. */

@@ -2,6 +2,7 @@
 // and every command, query and event with a capital one, so the two cannot collide.
 import {
   declaredEventNames,
+  eventFormsOf,
   findDeclaredCommand,
   queryNames,
   type KindDeclaration,
@@ -56,10 +57,12 @@ export type ${identifier} = ${instanceType}<typeof ${identifier}>;
 }
 
 function describe(kind: KindDeclaration, name: string): string | undefined {
-  const commands = Object.entries(kind.declaredCommands ?? {}).flatMap(([command, { event }]) =>
-    event === name ? [command] : [],
+  const commands = new Set(
+    eventFormsOf(kind).flatMap(({ command, event }) => (event === name ? command : [])),
   );
-  if (commands.length > 0) return `The event of ${commands.join(' and ')}.`;
+  const isPresent = [...commands].some((one) => findDeclaredCommand(kind, one)?.event === name);
+  if (commands.size > 0)
+    return `${isPresent ? 'The' : 'A former'} event of ${[...commands].join(' and ')}.`;
   return findDeclaredCommand(kind, name)?.about;
 }
 

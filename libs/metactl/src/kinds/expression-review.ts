@@ -14,6 +14,7 @@ import { parseKindSource, type KindSource } from './kind-source.js';
 
 export interface ExpressionFindings {
   readonly warnings: readonly string[];
+  readonly lostValues: readonly string[];
   readonly loosens: readonly LoosenedRule[];
 }
 
@@ -63,6 +64,7 @@ export async function reviewExpressions(
   const reviews = [...own, ...others];
   return {
     warnings: reviews.flatMap(({ warnings }) => warnings),
+    lostValues: reviews.flatMap(({ lostValues }) => lostValues),
     loosens: reviews
       .flatMap(({ loosens }) => loosens)
       .filter((rule) => rule.kind === kind.is.kind)

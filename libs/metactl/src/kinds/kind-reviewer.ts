@@ -10,7 +10,7 @@ import {
   type RawKindDeclaration,
 } from '@metad/kinds/rules';
 import { CliError, CliRejectedError } from '@metad/terminal/errors.js';
-import { booleanFlag } from '../flags.js';
+import { booleanFlag, stringListFlag } from '../flags.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { mayHaveExpressions, reviewExpressions } from './expression-review.js';
 import { parseKindSource } from './kind-source.js';
@@ -24,6 +24,7 @@ import { isPermissionDeniedError } from '../session/kind-declaration-resolver.js
 const reportedRecordsMax = 10;
 
 export const REVIEW_FLAGS = {
+  dropEvent: stringListFlag('<events...>', 'give up these events of declared commands for good'),
   noLoosening: booleanFlag('refuse a declaration that removes or weakens a rule'),
   noRecordCheck: booleanFlag(
     'leave the check of existing records to the cluster, one kind at a time',
@@ -31,6 +32,7 @@ export const REVIEW_FLAGS = {
 };
 
 export interface ReviewOptions {
+  readonly dropEvent?: readonly string[] | undefined;
   readonly noLoosening?: true;
   readonly noRecordCheck?: true;
   /** Asks for a report on every kind, from the cluster's records or from an export file. */
@@ -73,6 +75,13 @@ export class KindReviewer {
       loosens.map(({ field, effect }) => `${kind} loosens ${field}: ${effect}`),
     );
     const refusals = records === undefined ? await this.describeBlockedKinds(reviewed) : [];
+    // The cluster receives one declaration at a time, so it cannot refuse a value that another kind names.
+    const lost = new Set(reviewed.flatMap(({ planned }) => planned.lostValues ?? []));
+    if (lost.size > 0)
+      refusals.unshift(
+        'nothing was changed; change these rules in the same input, or keep the values',
+        ...lost,
+      );
     if (noLoosening && loosened.length > 0)
       refusals.unshift('--no-loosening refuses the input; nothing was changed', ...loosened);
     if (refusals.length > 0) throw new CliRejectedError(refusals.join('\n'));
@@ -139,6 +148,7 @@ export class KindReviewer {
       const added = {
         ...(warnings.length > 0 && { warnings }),
         ...(loosens.length > 0 && { loosens }),
+        ...(found?.lostValues.length && { lostValues: found.lostValues }),
       };
       reviewed.push({ source, planned: { ...planned, ...added } });
     }

@@ -12,17 +12,20 @@ export interface KindSource extends KindDeclarationWithLocations {
   readonly parent?: { readonly kind?: unknown } | undefined;
   /** The kinds in the same input whose declarations must take effect before this one. */
   readonly follows?: readonly unknown[];
+  /** The value of `--drop-event`. */
+  readonly dropEvents?: readonly string[] | undefined;
 }
 
 export const submitKind = (
   session: MetactlSession,
-  { written }: KindSource,
+  { written, dropEvents }: KindSource,
   dryRun: boolean,
   prerequisites: readonly KindSource[] = [],
 ): Promise<KindOutcome> =>
   session.admin('_any', 'kind', 'apply', {
     written,
     dryRun,
+    ...(dropEvents && { dropEvents }),
     ...(prerequisites.length > 0 && { assume: prerequisites.map((each) => each.written) }),
   });
 

@@ -1,5 +1,5 @@
-import type { KindOutcome } from '@metad/contract';
-import type { LoosenedRule } from '@metad/kinds/rules';
+import { invalidArgumentError, type KindOutcome } from '@metad/contract';
+import { refusalsOf, type LoosenedRule } from '@metad/kinds/rules';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { findPrerequisites } from './declaration-order.js';
 import { fetchMigrationHint } from './migration-hint.js';
@@ -15,6 +15,7 @@ import type { RecordReport } from './record-check.js';
 /** The server's outcome, with what metactl has found out about the change. */
 export interface ReviewedOutcome extends KindOutcome {
   readonly loosens?: readonly LoosenedRule[];
+  readonly lostValues?: readonly string[];
   readonly records?: RecordReport;
 }
 
@@ -29,8 +30,10 @@ export interface KindPlan {
  */
 export async function planKinds(
   session: MetactlSession,
-  sources: readonly KindSource[],
+  given: readonly KindSource[],
+  dropEvents?: readonly string[],
 ): Promise<readonly KindPlan[]> {
+  const sources = given.map((source) => ({ ...source, dropEvents }));
   const plans: KindPlan[] = [];
   const faults: string[] = [];
   /**
@@ -84,6 +87,8 @@ async function validateLocally(
   source: KindSource,
   sources: readonly KindSource[],
 ): Promise<KindPlan> {
-  const { kind } = await parseKindSource(session, source, sources);
-  return { source, planned: { kind, outcome: 'created', changes: [] } };
+  const declaration = await parseKindSource(session, source, sources);
+  const errors = refusalsOf(null, declaration);
+  if (errors.length > 0) throw invalidArgumentError(errors);
+  return { source, planned: { kind: declaration.kind, outcome: 'created', changes: [] } };
 }

@@ -97,7 +97,7 @@ ${Object.entries(withClientOptions(kind))
  * The properties of a kind declaration whose entries each get their own line in the generated
  * TypeScript.
  */
-const LISTED = new Set(['fields', 'commands', 'declaredCommands', 'events']);
+const LISTED = new Set(['fields', 'commands', 'declaredCommands', 'retiredCommands', 'events']);
 const SECRET_COMMENT =
   '/** Secret: write the clear value. Reads give a sealed text, and only `reveal` gives the value. */';
 const asValue = (value: unknown): string => JSON.stringify(value);

@@ -99,8 +99,8 @@ describe('a declared command in YAML', () => {
     expect(() => read(withCommand(lines))).toThrow(new RegExp(`^line ${line}: .*${reason}`));
   });
 
-  it.each(["'null'", "'now'", "'5'", 'no'])('gets a warning for the value %s', (value) => {
-    expect(read(withCommand(`set: { s: ${value} }`)).warnings).toMatchObject([{ line: 9 }]);
+  it('gets a warning for a text that YAML 1.1 reads as a Boolean', () => {
+    expect(read(withCommand('set: { s: no }')).warnings).toMatchObject([{ line: 9 }]);
   });
 
   it('keeps null, literals and quoted expressions', () => {

@@ -56,7 +56,6 @@ export function findChangedExpressions(document: Document, text: string): Change
 function findChangedValue(node: unknown): ChangedExpression[] {
   if (!isScalar(node) || !node.range) return [];
   const {
-    type,
     value,
     source = '',
     range: [offset],
@@ -67,9 +66,7 @@ function findChangedValue(node: unknown): ChangedExpression[] {
       : 'the value is missing; write null to remove the field';
     return [{ offset, reason, isCertain: true }];
   }
-  if (type !== 'QUOTE_SINGLE' || !/^(null|true|false|now|-?[\d.]{1,30})$/.test(source)) return [];
-  const reason = `YAML drops these quotes, so the value is ${source} and not a text; write ${source} or "'${source}'"`;
-  return [{ offset, reason, isCertain: false }];
+  return [];
 }
 
 /** In `{ a: f(b, c) }`, YAML ends the value at the comma, and reads the rest as a key without a value. */

@@ -514,8 +514,9 @@ export class RecordStore {
   private countDependent({ kind, namespace, value }: StoredRecord, step: number): void {
     const { declaration } = this.ofKind(kind).kind;
     const { parent } = declaration;
-    if (parent === undefined) return;
-    const { dependents } = this.ofKind(parent.kind);
+    // The parent kind of an orphan is not registered.
+    const dependents = parent && this.kinds.get(parent.kind)?.dependents;
+    if (dependents === undefined) return;
     const key = dependentsKey(namespace, parentKeyOf(declaration, value));
     const counts = dependents.get(kind) ?? new Map<string, number>();
     const count = (counts.get(key) ?? 0) + step;

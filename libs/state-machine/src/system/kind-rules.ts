@@ -35,6 +35,7 @@ import {
   referenceName,
   referencesOnlyIn,
   referenceTargetErrors,
+  refusalsOf,
   rememberedFieldNames,
   storedDefaultHistoryOf,
   type AppliedKind,
@@ -54,7 +55,12 @@ const removedWithoutHistoryMax = 1_000;
  * A command that creates, changes or removes an applied kind (a record type declared at run time).
  */
 export type KindDeclarationCommand =
-  | { readonly type: 'ApplyKind'; readonly written: RawKindDeclaration }
+  | {
+      readonly type: 'ApplyKind';
+      readonly written: RawKindDeclaration;
+      /** The events of declared commands that the declaration need not keep. */
+      readonly dropEvents?: readonly string[] | undefined;
+    }
   | { readonly type: 'RemoveKind'; readonly kind: string; readonly withRecords: boolean }
   | {
       /**
@@ -106,7 +112,7 @@ type CommandOf<T extends KindDeclarationCommand['type']> = Extract<
 
 function applyKind(
   state: ActiveKinds,
-  { written }: CommandOf<'ApplyKind'>,
+  { written, dropEvents }: CommandOf<'ApplyKind'>,
   featureLevel: number,
 ): AppliedKindSet {
   const { registry } = state;
@@ -131,9 +137,13 @@ function applyKind(
     if (after.history !== false && state.removedWithoutHistory?.includes(kind)) {
       throw invalidArgumentError([HISTORY_RESUMED_ERROR]);
     }
+    // A new kind would adopt the orphans of its name, whose records may be in other partitions.
+    for (const related of [findChildKind(kind, declared)?.kind, after.parent?.kind])
+      if (related !== undefined) registry.requireParentKind(related);
     assertParentRemains(state, after);
     assertNoPendingCapacityChange(state, [after]);
     assertValidReferences(state, after);
+    assertWorkable(state, null, after);
     return becomes(state, { kind, written, since: generation, generation });
   }
   if (isSame && known.refused === undefined) return state;
@@ -147,6 +157,7 @@ function applyKind(
   ];
   if (faults.length > 0) throw invalidArgumentError(faults);
   assertValidReferences(state, after);
+  assertWorkable(state, before, after, dropEvents);
   if (featureLevel < LEVEL_OF.enumChanges && changesFieldType(before, after)) {
     throw featureLevelError('a change between text and enum', LEVEL_OF.enumChanges, featureLevel);
   }
@@ -287,6 +298,18 @@ function assertValidReferences(state: ActiveKinds, declaration: KindDeclaration)
     const target = state.find(kind);
     if (target?.next === null) assertNoPendingChange(target);
   }
+}
+
+/** A condition may name the values that the pending change of its target adds. */
+function assertWorkable(
+  { registry }: ActiveKinds,
+  before: KindDeclaration | null,
+  after: KindDeclaration,
+  dropEvents?: readonly string[],
+): void {
+  const targets = registry.kinds.map((kind) => (kind.next ?? kind).declaration);
+  const errors = refusalsOf(before, after, { targets, dropEvents });
+  if (errors.length > 0) throw invalidArgumentError(errors);
 }
 
 /** Rejects a TTL on a parent kind, because expiring a parent would orphan its child records. */

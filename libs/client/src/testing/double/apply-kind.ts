@@ -17,14 +17,18 @@ import type { MemoryPartitions } from './memory-partitions.js';
 import { toWrittenKind } from './written-kind.js';
 
 /** Creates or changes a kind through the same steps as a cluster, and throws the same errors. */
-export async function applyKind(partitions: MemoryPartitions, declaration: unknown): Promise<void> {
+export async function applyKind(
+  partitions: MemoryPartitions,
+  declaration: unknown,
+  dropEvents?: readonly string[],
+): Promise<void> {
   const written = writtenFormOf(partitions, declaration);
   const kind = String(written['kind']);
   const commit = (command: KindDeclarationCommand): AppliedKind => {
     partitions.changeKinds(decideKindCommand(partitions.now, command, partitions.level));
     return partitions.now.find(kind) as AppliedKind;
   };
-  let state = commit({ type: 'ApplyKind', written });
+  let state = commit({ type: 'ApplyKind', written, dropEvents });
   while (state.next !== undefined) {
     const refused = (await runStep(partitions, state)).toRejection();
     state = commit({ type: 'SettleKind', kind, generation: state.generation, refused });

@@ -1,7 +1,7 @@
-import { invalidFieldError, MetadError } from '@metad/contract';
+import { invalidArgumentError, invalidFieldError, MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import { parseNewKindDeclaration } from '@metad/kinds/rules';
+import { parseNewKindDeclaration, refusalsOf } from '@metad/kinds/rules';
 
 /** Parses the declarations that have the form of a YAML file, and keeps the generated ones. */
 export function parseKinds(kinds: readonly unknown[]): KindDeclaration[] {
@@ -22,5 +22,8 @@ export function parseKinds(kinds: readonly unknown[]): KindDeclaration[] {
 function parseKind(kind: object, others: readonly KindDeclaration[]): KindDeclaration {
   if ('partitionKey' in kind) return kind as KindDeclaration;
   if ('rules' in kind) throw invalidFieldError('rules', 'run only in a real node');
-  return parseNewKindDeclaration(kind, others);
+  const declaration = parseNewKindDeclaration(kind, others);
+  const errors = refusalsOf(null, declaration, { targets: others });
+  if (errors.length > 0) throw invalidArgumentError(errors);
+  return declaration;
 }

@@ -9,6 +9,7 @@ const DERIVED_OPTIONS = [
   'partitionKey',
   'commands',
   'declaredCommands',
+  'retiredCommands',
   'events',
   'numbered',
   'keyPatterns',
@@ -29,10 +30,14 @@ export function toWrittenKind(
     ([name, field]) =>
       [name, { ...field, ...writtenUses(kind, name) }] as [string, FieldDeclaration],
   );
+  const retired = Object.entries(kind.retiredCommands ?? {}).map(
+    ([name, command]) => [name, { ...command, retired: true }] as const,
+  );
+  const commands = { ...kind.declaredCommands, ...Object.fromEntries(retired) };
   const written = {
     ...omit(declaration, DERIVED_OPTIONS),
     ...writtenUses(kind),
-    ...(kind.declaredCommands && { commands: kind.declaredCommands }),
+    ...(Object.keys(commands).length > 0 && { commands }),
     fields: { ...kind.numbered, ...kind.keyPatterns, ...writtenFields(Object.fromEntries(fields)) },
     indexes: [...indexedPaths(kind.fields), ...(kind.indexes ?? [])],
     ...(kind.ttl === true && { ttl: 'required' }),

@@ -12,7 +12,7 @@ const { consumedNamesMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
 const { namespaceConstraintsMax, expressionCharsMax, referencesMax, checksMax } =
   DECLARATION_LIMITS;
-const { commandsMax, assignmentsMax } = COMMAND_LIMITS;
+const { commandsMax, assignmentsMax, formerEventsMax } = COMMAND_LIMITS;
 const finalizersMax = DELETION_FIELDS.finalizers.max;
 
 const NAME = '[a-z][a-zA-Z0-9_]{0,29}';
@@ -265,6 +265,19 @@ const declaredCommand = z.strictObject({
   require: namedChecks(check),
   set: namedFields(fieldPathSchema, pathRule, assignedValue, assignmentsMax).default({}),
   event: messageName,
+  formerEvents: z
+    .array(
+      z.union(
+        [
+          messageName,
+          z.strictObject({ event: messageName, input: topLevelFieldsSchema.default({}) }),
+        ],
+        'must be the name of an event, or an object with its event and input',
+      ),
+    )
+    .max(formerEventsMax, `must have at most ${formerEventsMax} entries`)
+    .optional(),
+  retired: z.boolean().optional(),
 });
 
 const declaredCommands = z

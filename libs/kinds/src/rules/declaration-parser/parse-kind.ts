@@ -3,7 +3,6 @@ import {
   isScalarField,
   itemDeclaration,
   type CommandVerb,
-  type DeclaredCommands,
   type EventEffectOnRecord,
   type FieldDeclaration,
   type KindDeclaration,
@@ -16,7 +15,11 @@ import { filterNameOf, lastKeyFieldAdvice, toPascalCase } from '../../names.js';
 import { checkErrors } from '../checks/declaration-errors.js';
 import { computedFieldErrors } from '../computed-fields/declaration-errors.js';
 import { declaredCommandErrors } from '../declared-commands/declaration-errors.js';
-import { commandNameErrors, parseDeclaredCommands } from '../declared-commands/parse-commands.js';
+import {
+  commandNameErrors,
+  parseDeclaredCommands,
+  type ParsedCommands,
+} from '../declared-commands/parse-commands.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
 import { referenceErrors } from '../references/declaration-errors.js';
 import { hasDefaultAtPath } from '../unique-in-namespace.js';
@@ -41,7 +44,7 @@ type ParsedKindDeclaration = Omit<
   ValidatedKindProperties,
   'fields' | 'uniqueInNamespace' | 'commands'
 > & {
-  readonly commands: DeclaredCommands | undefined;
+  readonly commands: ParsedCommands;
   readonly uniqueInNamespace: readonly string[][];
   readonly fields: DeclaredFields;
 };
@@ -246,9 +249,9 @@ function completed(
     fields: withIndexes(form.fields, alone),
     commands: Object.fromEntries([
       ...commandsOf(form),
-      ...Object.keys(form.commands ?? {}).map((name) => [name, 'rule'] as const),
+      ...Object.keys(form.commands.declaredCommands ?? {}).map((name) => [name, 'rule'] as const),
     ]),
-    ...(form.commands && { declaredCommands: form.commands }),
+    ...form.commands,
     events: Object.fromEntries(eventsOf(form)),
     ...(owner && { owner }),
     ...(ttl !== undefined && { ttl: ttl === 'required' || ttl }),
@@ -351,7 +354,7 @@ function nameErrors(form: ParsedKindDeclaration, taken: TakenNames): FieldError[
       field: 'kind',
       reason: `${reason}; ${adviceOnTakenName(form, isAvailable)}`,
     })),
-    ...commandNameErrors(form.commands ?? {}, namesOfKind(withStandardNames(form)), taken),
+    ...commandNameErrors(form.commands, namesOfKind(withStandardNames(form)), taken),
   ];
 }
 

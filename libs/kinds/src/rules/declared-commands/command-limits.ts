@@ -1,7 +1,9 @@
 /** The limits of declared commands. These limits are replicated rules. */
 export const COMMAND_LIMITS = {
-  /** Declared commands of a kind. */
+  /** Declared commands of a kind, including the retired ones. */
   commandsMax: 64,
+  /** Entries of one command's `formerEvents`. */
+  formerEventsMax: 16,
   /** Entries of one command's `set`. */
   assignmentsMax: 64,
   /** Length of the expressions in all commands of a kind. */

@@ -1,6 +1,7 @@
 // Parses the option `commands`. Stored declarations pass through this file too, so it compiles no expression.
-import type { FieldError } from '@metad/contract';
-import type { DeclaredCommand, DeclaredCommands } from '../../declaration.js';
+import { invalidFieldError, type FieldError } from '@metad/contract';
+import type { DeclaredCommand, KindDeclaration } from '../../declaration.js';
+import { eventFormsOf } from '../../declared-commands.js';
 import type { ValidatedKindProperties } from '../declaration-parser/declaration-schema.js';
 import { parseFields } from '../declaration-parser/parse-fields.js';
 import type { TakenNames } from '../registry/shared-names.js';
@@ -30,24 +31,42 @@ export const RESERVED_MESSAGE_NAMES: ReadonlySet<string> = new Set([
   'ResolveShard',
 ]);
 
-/** Returns undefined if the kind declares no command. Throws INVALID_ARGUMENT for a malformed input. */
-export function parseDeclaredCommands(
-  submitted: ValidatedKindProperties['commands'] = {},
-): DeclaredCommands | undefined {
-  const commands = Object.entries(submitted).map(
-    ([name, { about, effect, input, require, set, event }]): [string, DeclaredCommand] => [
-      name,
-      {
-        ...(about !== undefined && { about }),
-        effect,
-        input: parseFields(input, `commands.${name}.input`),
-        ...(require && { require }),
-        set,
-        event,
-      },
-    ],
+type SubmittedCommands = NonNullable<ValidatedKindProperties['commands']>;
+export type ParsedCommands = Pick<KindDeclaration, 'declaredCommands' | 'retiredCommands'>;
+
+/** Throws INVALID_ARGUMENT for a malformed input, and for a retired command that still does something. */
+export function parseDeclaredCommands(submitted: SubmittedCommands = {}): ParsedCommands {
+  const parsed: Record<string, Record<string, DeclaredCommand>> = {};
+  for (const [name, command] of Object.entries(submitted)) {
+    const group = (parsed[command.retired ? 'retiredCommands' : 'declaredCommands'] ??= {});
+    group[name] = parseCommand(command, `commands.${name}`);
+  }
+  return parsed;
+}
+
+function parseCommand(
+  { about, effect, input, require, set, event, formerEvents, retired }: SubmittedCommands[string],
+  path: string,
+): DeclaredCommand {
+  if (retired && (require !== undefined || Object.keys(set).length > 0))
+    throw invalidFieldError(
+      `${path}.${require ? 'require' : 'set'}`,
+      'is not allowed in a retired command',
+    );
+  const former = formerEvents?.map((one, at) =>
+    typeof one === 'string'
+      ? one
+      : { event: one.event, input: parseFields(one.input, `${path}.formerEvents.${at}.input`) },
   );
-  return commands.length === 0 ? undefined : Object.fromEntries(commands);
+  return {
+    ...(about !== undefined && { about }),
+    effect,
+    input: parseFields(input, `${path}.input`),
+    ...(require && { require }),
+    set,
+    event,
+    ...(former && { formerEvents: former }),
+  };
 }
 
 /**
@@ -55,7 +74,7 @@ export function parseDeclaredCommands(
  * names of the kind. Several commands of the kind may have the same event.
  */
 export function* commandNameErrors(
-  commands: DeclaredCommands,
+  parsed: ParsedCommands,
   own: readonly string[],
   taken: TakenNames,
 ): Generator<FieldError> {
@@ -63,11 +82,16 @@ export function* commandNameErrors(
     if (RESERVED_MESSAGE_NAMES.has(name)) return 'metad itself uses';
     return own.includes(name) ? 'this kind already has' : taken.get(name);
   };
-  for (const [name, { event }] of Object.entries(commands)) {
-    const [field, user] = [`commands.${name}`, userOf(name)];
-    if (user !== undefined) yield { field, reason: `needs the name ${name}, which ${user}` };
-    const eventUser = Object.hasOwn(commands, event) ? 'a command already has' : userOf(event);
-    if (eventUser !== undefined)
-      yield { field: `${field}.event`, reason: `needs the name ${event}, which ${eventUser}` };
+  const commands = { ...parsed.declaredCommands, ...parsed.retiredCommands };
+  const forms = eventFormsOf(parsed);
+  for (const name of Object.keys(commands)) {
+    const [path, user] = [`commands.${name}`, userOf(name)];
+    if (user !== undefined) yield { field: path, reason: `needs the name ${name}, which ${user}` };
+    for (const [at, { event }] of forms.filter(({ command }) => command === name).entries()) {
+      const eventUser = Object.hasOwn(commands, event) ? 'a command already has' : userOf(event);
+      const field = `${path}.${at === 0 ? 'event' : `formerEvents.${at - 1}`}`;
+      if (eventUser !== undefined)
+        yield { field, reason: `needs the name ${event}, which ${eventUser}` };
+    }
   }
 }

@@ -17,6 +17,7 @@ import type { UniqueConstraint } from '../unique-in-namespace.js';
 import { declarationLevel } from '../declaration-parser/declaration-level.js';
 import { withRecordValidation } from '../kind-changes/record-validation.js';
 import { parseKindDeclaration } from '../declaration-parser/parse-kind.js';
+import { findOrphans, standInParentsOf } from './orphans.js';
 import { namesTakenBy, type TakenNames } from './shared-names.js';
 
 /** An applied kind's declaration as the application submitted it: plain JSON, already validated. */
@@ -270,8 +271,13 @@ export class ActiveKinds implements AppliedKindSet {
       const before = isNew.has(one.kind) ? null : this.registry.kind(one.kind);
       definitions.push(before ?? definitionOf(one, definitions, taken));
     }
+    const declarations = definitions.map(({ declaration }) => declaration);
+    const first = definitions.length - applied.length;
     return new ActiveKinds(
-      new KindRegistry(definitions),
+      new KindRegistry(
+        definitions,
+        findOrphans(declarations.slice(0, first), declarations.slice(first)),
+      ),
       this.builtIn,
       generation,
       applied,
@@ -284,7 +290,7 @@ const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
 
 /**
  * Builds the validators and command logic of a kind that is declared at run time. If the kind has a
- * parent kind, `before` must contain the parent's definition.
+ * parent kind, `before` has the parent's definition, unless the kind is an orphan.
  */
 function definitionOf(
   applied: AppliedKind,
@@ -293,7 +299,8 @@ function definitionOf(
 ): KindDefinition {
   const { written, next, claiming, releasing, recomputing } = applied;
   const { fieldHistory, defaultHistory, droppedSecrets } = applied;
-  const others = before.map(({ declaration }) => declaration);
+  const earlier = before.map(({ declaration }) => declaration);
+  const others = [...earlier, ...standInParentsOf(written, earlier)];
   const made = (one: RawKindDeclaration, recomputed?: readonly string[]): KindDefinition => {
     const parsed = withRecomputedFields(parseKindDeclaration(one, others, taken), recomputed);
     return Object.assign(

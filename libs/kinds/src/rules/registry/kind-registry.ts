@@ -5,6 +5,7 @@ import {
   type SetRecordCommandData,
 } from '../standard-commands/set-record.js';
 import type { CommandDefinition, KindDefinition } from '../kind.js';
+import { orphanError } from './orphans.js';
 import { LOCK_KIND } from '../built-in/lock.js';
 import { secretFieldNames } from '../../secret-fields.js';
 
@@ -29,7 +30,11 @@ export class KindRegistry {
   readonly hasUniqueInNamespace: boolean;
   readonly hasSecrets: boolean;
 
-  constructor(readonly kinds: readonly KindDefinition[]) {
+  constructor(
+    readonly kinds: readonly KindDefinition[],
+    /** See `findOrphans`. */
+    private readonly orphans: ReadonlyMap<string, string> = new Map(),
+  ) {
     this.kindsWithLocks = [...kinds, LOCK_KIND];
     this.kindsWithoutHistory = new Set(
       kinds.filter(({ declaration }) => declaration.history === false).map(({ kind }) => kind),
@@ -59,6 +64,12 @@ export class KindRegistry {
 
   kind(name: string): KindDefinition | null {
     return this.byKind.get(name) ?? null;
+  }
+
+  /** Throws RULE_VIOLATED if the kind's parent kind no longer exists, so that its records' partitions are unknown. */
+  requireParentKind(name: string): void {
+    const missing = this.orphans.get(name);
+    if (missing !== undefined) throw orphanError(name, missing);
   }
 
   command(name: string): RegisteredCommand | null {

@@ -8,7 +8,10 @@ import type { KindDeclaration } from '../../declaration.js';
 import { declaredEventNames } from '../../declared-commands.js';
 import { queryNames } from '../../names.js';
 
-type NamedKind = Pick<KindDeclaration, 'kind' | 'commands' | 'events' | 'declaredCommands'> & {
+type NamedKind = Pick<
+  KindDeclaration,
+  'kind' | 'commands' | 'events' | 'declaredCommands' | 'retiredCommands'
+> & {
   readonly plural?: string | undefined;
 };
 
@@ -26,6 +29,7 @@ export const namesOfKind = (kind: NamedKind): string[] => [
   kind.kind,
   ...Object.values(queryNames(kind)),
   ...Object.keys(kind.commands),
+  ...Object.keys(kind.retiredCommands ?? {}),
   ...Object.keys(kind.events),
   ...declaredEventNames(kind),
 ];

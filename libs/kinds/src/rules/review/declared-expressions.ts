@@ -28,6 +28,8 @@ export interface FieldPlace {
 export interface DeclaredExpression {
   /** Names the expression in a sentence, as in `the check placed of machine`. */
   readonly title: string;
+  /** The path of the expression in the declaration. */
+  readonly path: string;
   readonly source: string;
   readonly root: SyntaxNode;
   /** The value of `self` and `oldSelf`. */
@@ -85,9 +87,20 @@ export function* ownExpressionsOf(kind: KindDeclaration): Generator<DeclaredExpr
     const { checks = {}, from } = place.field;
     const owner = place === record ? kind.kind : `the field ${place.name} of ${kind.kind}`;
     for (const [name, { rule }] of Object.entries(checks))
-      yield { title: `the check ${name} of ${owner}`, ...parse(rule), self: place };
+      yield {
+        title: `the check ${name} of ${owner}`,
+        path: join(place.path, `checks.${name}.rule`),
+        ...parse(rule),
+        self: place,
+      };
     if (from !== undefined)
-      yield { title: `the expression of ${owner}`, ...parse(from), self: record, result: place };
+      yield {
+        title: `the expression of ${owner}`,
+        path: `${place.path}.from`,
+        ...parse(from),
+        self: record,
+        result: place,
+      };
   }
   for (const [name, command] of Object.entries(kind.declaredCommands ?? {}))
     yield* expressionsOfCommand(kind, name, command);
@@ -105,7 +118,14 @@ function* expressionsOfCommand(
   let assumptions: readonly SyntaxNode[] = [];
   for (const [check, { rule }] of Object.entries(command.require ?? {})) {
     const parsed = parse(rule);
-    yield { title: `the requirement ${check} of ${name}`, ...parsed, self, input, assumptions };
+    yield {
+      title: `the requirement ${check} of ${name}`,
+      path: `commands.${name}.require.${check}.rule`,
+      ...parsed,
+      self,
+      input,
+      assumptions,
+    };
     assumptions = [...assumptions, parsed.root];
   }
   for (const { path, source } of compiledCommandOf(kind, command).assignments) {
@@ -117,7 +137,15 @@ function* expressionsOfCommand(
       field: assignedFieldOf(kind, path) as FieldDeclaration,
     };
     const parsed = parse(String(command.set[path]));
-    yield { title: `the value of ${path} in ${name}`, ...parsed, self, input, assumptions, result };
+    yield {
+      title: `the value of ${path} in ${name}`,
+      path: `commands.${name}.set.${path}`,
+      ...parsed,
+      self,
+      input,
+      assumptions,
+      result,
+    };
   }
 }
 
@@ -126,10 +154,11 @@ export function* conditionsOn(
   kind: KindDeclaration,
   target: KindDeclaration,
 ): Generator<DeclaredExpression> {
-  for (const { kind: name, whenSet = {} } of kind.references ?? []) {
+  for (const [at, { kind: name, whenSet = {} }] of (kind.references ?? []).entries()) {
     for (const [condition, { rule }] of Object.entries(name === target.kind ? whenSet : {})) {
       yield {
         title: `the condition ${condition} of ${kind.kind}`,
+        path: `references.${at}.whenSet.${condition}.rule`,
         ...parse(rule),
         self: recordPlace(kind, recordAsField(kind)),
         target: recordPlace(target, targetAsField(target)),

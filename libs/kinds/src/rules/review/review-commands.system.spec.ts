@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { parseNewKindDeclaration, reviewOwnExpressions } from '../index.js';
+import { parseNewKindDeclaration, refusalsOf, reviewOwnExpressions } from '../index.js';
 
 const state = { type: 'enum', values: ['open', 'shut'] };
 const count = { type: 'integer', optional: true };
@@ -41,13 +41,45 @@ describe('the expressions of a command', () => {
     expect(review(withRules(rules, set)).warnings).toEqual([expect.stringContaining(warning)]);
   });
 
+  const reasonsOf = (was, is) =>
+    refusalsOf(was, is).map(({ field, reason }) => `${field} ${reason}`);
+  const note = { note: { type: 'text', optional: true }, endsAt: { type: 'time' } };
+
   it.each([
+    [["self.state != 'Shut'"], undefined, 'require.r0.rule names "Shut", which is not a value'],
+    [['true'], undefined, 'require.r0.rule is always true'],
+    [["self.state == 'open'", "self.state == 'shut'"], undefined, 'require.r1.rule is never true'],
+    [["now > timestamp('2026-01-01')"], undefined, 'require.r0.rule has a part that always fails'],
+    [[], { endsAt: "now + duration('1' + 'w')" }, 'set.endsAt has a part that always fails: dur'],
+    [[], { count: 'self.count % 0' }, 'set.count has a part that always fails: a number is div'],
+    [[], { note: 'null' }, 'set.note is null and not a text'],
+  ])('are refused for %j and %j, unless they are unchanged', (rules, set, reason) => {
+    const mistaken = withRules(rules, set, note);
+    for (const was of [null, withRules([], undefined, note)])
+      expect(reasonsOf(was, mistaken)).toEqual([expect.stringContaining(reason)]);
+    expect(reasonsOf(mistaken, withRules(rules, set, { ...note, added: count }))).toEqual([]);
+  });
+
+  it('are refused if an enum loses a value that they name, but not if they only become redundant', () => {
+    const rules = ["self.state != 'shut'", 'has(self.count)'];
+    const changed = (fields) => reasonsOf(withRules(rules), withRules(rules, OPEN.set, fields));
+    expect(changed({ state: { type: 'enum', values: ['open'] } })).toEqual([
+      expect.stringContaining('r0.rule names "shut"'),
+    ]);
+    expect(changed({ count: { type: 'integer' } })).toEqual([]);
+  });
+
+  it.each([
+    [['has(self.extra.value)'], undefined],
+    [["['a'][0] == self.name && 'a'.matches('a')"], { endsAt: "now + duration('168h')" }],
     [['input.to != self.state'], { state: 'input.to', count: 'input.by' }],
     [['has(self.count)', 'self.count < 9'], { count: 'self.count + 1' }],
     [['!has(input.by) || input.by > 0'], { count: 'has(input.by) ? input.by : null' }],
     [["now > timestamp('2026-01-01T00:00:00Z')"], { state: 'shut' }],
   ])('get none for %j and %j', (rules, set) => {
-    expect(review(withRules(rules, set)).warnings).toEqual([]);
+    const extra = { type: 'object', fields: { value: { type: 'json' } } };
+    const kind = withRules(rules, set, { ...note, extra });
+    expect([review(kind).warnings, refusalsOf(null, kind)]).toEqual([[], []]);
   });
 
   it('count as loosened if the enum of a field loses the value that they refuse', () => {
@@ -75,26 +107,4 @@ it('warns of a field with commandsOnly that no command sets, unless one sets its
   expect(review(door({ OpenDoor: OPEN }, fields)).warnings).toEqual([
     expect.stringContaining('the field count of door has commandsOnly, but no command sets it'),
   ]);
-});
-
-describe('a change of the commands', () => {
-  const was = door({ OpenDoor: OPEN });
-  const other = { to: { ...state, optional: true }, why: { type: 'text' } };
-
-  it.each([
-    [{}, 'door removes the command OpenDoor'],
-    [{ OpenDoor: { ...OPEN, event: 'Opened' } }, 'event of OpenDoor from DoorOpened to Opened'],
-    [
-      { OpenDoor: { ...OPEN, input: other } },
-      'DoorOpened: OpenDoor changes input.to, removes input.by, adds input.why;',
-    ],
-    [{ OpenDoor: OPEN, Force: { ...OPEN, input: { to: state } } }, 'Force removes input.by;'],
-  ])('to %j gets a warning', (commands, warning) => {
-    expect(review(door(commands), was).warnings).toEqual([expect.stringContaining(warning)]);
-  });
-
-  it('gets none for a description, or for a new command with the known inputs', () => {
-    const input = { by: { ...count, about: 'How far' }, to: state };
-    expect(review(door({ OpenDoor: { ...OPEN, input }, Force: OPEN }), was).warnings).toEqual([]);
-  });
 });

@@ -1,17 +1,13 @@
-// Finds what is valid in the declared commands of a kind, but probably unintended or a risk for applications.
-import { canonicalJson } from '@metad/foundation';
+// Finds what is valid in the declared commands of a kind, but probably unintended.
 import type { DeclaredCommand, KindDeclaration } from '../../declaration.js';
-import { commandsThatSet, findDeclaredCommand } from '../../declared-commands.js';
+import { commandsThatSet } from '../../declared-commands.js';
 import { computedFieldsOf } from '../computed-fields/computed-field.js';
 import { assignedFieldOf, compiledCommandOf } from '../declared-commands/compile-command.js';
-import { walkFields } from '../declaration-parser/parse-fields.js';
 
-/** `was` and `is` are the kind before and after a change. Returns the warnings. */
-export const reviewCommands = (was: KindDeclaration, is: KindDeclaration): string[] => [
-  ...describeFrozenFields(is),
-  ...describeUnstorableInputs(is),
-  ...describeRemovedCommands(was, is),
-  ...describeChangedEvents(was, is),
+/** Returns the warnings. */
+export const reviewCommands = (kind: KindDeclaration): string[] => [
+  ...describeFrozenFields(kind),
+  ...describeUnstorableInputs(kind),
 ];
 
 const commandsOf = (kind: KindDeclaration): [string, DeclaredCommand][] =>
@@ -44,50 +40,3 @@ function* describeUnstorableInputs(kind: KindDeclaration): Generator<string> {
     }
   }
 }
-
-function* describeRemovedCommands(was: KindDeclaration, is: KindDeclaration): Generator<string> {
-  for (const [name, { event }] of commandsOf(was)) {
-    const after = findDeclaredCommand(is, name);
-    if (after === undefined)
-      yield `${is.kind} removes the command ${name}; applications that still send it get UNKNOWN_COMMAND`;
-    else if (after.event !== event)
-      yield `${is.kind} changes the event of ${name} from ${event} to ${after.event}; the history keeps the old name, so handlers must list both`;
-  }
-}
-
-/** Several commands may have one event, so its handlers already expect the inputs of each. */
-function* describeChangedEvents(was: KindDeclaration, is: KindDeclaration): Generator<string> {
-  for (const [name, command] of commandsOf(is)) {
-    const former = commandsOf(was).filter(([, { event }]) => event === command.event);
-    const [, closest] = former.find(([other]) => other === name) ?? former[0] ?? [];
-    if (!closest || former.some(([, one]) => compareInputs(one, command).length === 0)) continue;
-    yield (
-      `${is.kind} changes the inputs of the event ${command.event}: ${name} ${compareInputs(closest, command).join(', ')}; ` +
-      'the history keeps the old inputs, so handlers must accept both forms'
-    );
-  }
-}
-
-/** Returns one phrase for each input that differs in more than its description. */
-function compareInputs(was: DeclaredCommand, is: DeclaredCommand): string[] {
-  const [before, after] = [formsOf(was), formsOf(is)];
-  return [...new Set([...before.keys(), ...after.keys()])].flatMap((path) => {
-    if (before.get(path) === after.get(path)) return [];
-    if (!before.has(path)) return `adds ${path}`;
-    return after.has(path) ? `changes ${path}` : `removes ${path}`;
-  });
-}
-
-/** Maps the path of each input, at any depth, to its own options. */
-const formsOf = ({ input }: DeclaredCommand): Map<string, string> =>
-  new Map(
-    [...walkFields(input, 'input')].map(([path, field]) => {
-      const options = Object.entries(field).filter(
-        ([option, value]) =>
-          option !== 'about' &&
-          option !== 'fields' &&
-          (option !== 'of' || typeof value === 'string'),
-      );
-      return [path, canonicalJson(Object.fromEntries(options))];
-    }),
-  );

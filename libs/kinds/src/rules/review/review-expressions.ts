@@ -1,5 +1,5 @@
-// Finds expressions that are valid, but cannot mean what they say. The results are only advice for
-// people: no decider may use them, so they can change between releases.
+// Reviews expressions for metactl, which sees all declarations of an input. No decider may use the
+// results, so they can change between releases.
 import type { FieldDeclaration, KindDeclaration } from '../../declaration.js';
 import type { LoosenedRule } from '../kind-changes/options/declaration-option.js';
 import { someFieldPair } from '../kind-changes/options/field-pairs.js';
@@ -10,9 +10,10 @@ import {
   type DeclaredExpression,
   type FieldPlace,
 } from './declared-expressions.js';
-import { findEnumUses, valuesOf } from './enum-uses.js';
+import { findEnumUses } from './enum-uses.js';
+import { describeUnknownValues, findUnchanged, MistakeFinder } from './mistakes.js';
 import { reviewCommands } from './review-commands.js';
-import { findUnguardedReads, isUnreachable, neverHolds, neverRejects } from './rule-explorer.js';
+import { findUnguardedReads, neverRejects } from './rule-explorer.js';
 
 /** A kind before and after a change. Both are the same declaration if the kind stays as it is. */
 export interface KindVersions {
@@ -21,7 +22,10 @@ export interface KindVersions {
 }
 
 export interface ExpressionReview {
+  /** They include the mistakes of stored expressions, which no change of something else is refused for. */
   readonly warnings: readonly string[];
+  /** The values that unchanged expressions name, and that the change removes from their enums. */
+  readonly lostValues: readonly string[];
   /** The rules that can no longer reject, each with the kind that has removed the value. */
   readonly loosens: readonly (LoosenedRule & { readonly kind: string })[];
 }
@@ -29,8 +33,8 @@ export interface ExpressionReview {
 /** Reviews the checks, computed fields and declared commands of a kind. */
 export function reviewOwnExpressions(kind: KindVersions): ExpressionReview {
   const { was, is } = kind;
-  const { warnings, loosens } = review(kind, [...ownExpressionsOf(was)], [...ownExpressionsOf(is)]);
-  return { warnings: [...warnings, ...reviewCommands(was, is)], loosens };
+  const found = review(kind, [...ownExpressionsOf(was)], [...ownExpressionsOf(is)]);
+  return { ...found, warnings: [...found.warnings, ...reviewCommands(is)] };
 }
 
 /** Reviews the conditions on a kind's references to one target kind. */
@@ -72,7 +76,16 @@ function review(
     const effect = `${rule.title} can no longer reject a write`;
     return [{ kind: place.kind, field: `${place.path}.values`, effect }];
   });
-  return { warnings: [...new Set(after.flatMap(describeMistakes))], loosens };
+  const finder = new MistakeFinder();
+  const describeAll = (describe: (one: DeclaredExpression) => string[]): string[] => [
+    ...new Set(after.flatMap((one) => describe(one).map((text) => `${one.title} ${text}`))),
+  ];
+  const lostValues = describeAll((one) => {
+    const former = findUnchanged(before, one);
+    return former ? describeUnknownValues(one, former) : [];
+  });
+  const warnings = describeAll((one) => [...finder.findIn(one), ...describeUnguardedReads(one)]);
+  return { warnings: warnings.filter((one) => !lostValues.includes(one)), lostValues, loosens };
 }
 
 /** Returns an enum that the rule reads and that has lost a value. A text has lost those that the rule names. */
@@ -94,34 +107,14 @@ function findNarrowedEnum(
   );
 }
 
-function describeMistakes(expression: DeclaredExpression): string[] {
-  const { title, target, input, result } = expression;
-  const unknown = findEnumUses(expression).unknownValues.map(
-    ({ place, value }) =>
-      `${title} names ${JSON.stringify(value)}, which is not a value of the field ${place.name} of ${place.kind}; ` +
-      `its values are ${valuesOf(place).join(', ')}`,
-  );
-  if (target === undefined && input === undefined) return unknown;
-  const unguarded = findUnguardedReads(expression)
+function describeUnguardedReads(expression: DeclaredExpression): string[] {
+  const { target, input } = expression;
+  if (target === undefined && input === undefined) return [];
+  return findUnguardedReads(expression)
     .filter((path) => input !== undefined || path.startsWith('target.'))
     .map(
       (path) =>
-        `${title} reads ${path}, which may be absent, and then rejects the write because it cannot be evaluated; ` +
+        `reads ${path}, which may be absent, and then rejects the write because it cannot be evaluated; ` +
         'test the field with has() first',
     );
-  // An unknown value already explains a constant result.
-  const isRequirement = input !== undefined && result === undefined;
-  const constant = isRequirement && unknown.length === 0 ? describeConstantResult(expression) : [];
-  return [...unknown, ...unguarded, ...constant];
-}
-
-function describeConstantResult(requirement: DeclaredExpression): string[] {
-  const { title, assumptions = [] } = requirement;
-  if (isUnreachable(requirement)) return [];
-  const condition = assumptions.length === 0 ? '' : ' if the earlier requirements hold';
-  if (neverHolds(requirement))
-    return [`${title} is never true${condition}, so the command is always rejected`];
-  return neverRejects(requirement)
-    ? [`${title} is always true${condition}, so it has no effect`]
-    : [];
 }

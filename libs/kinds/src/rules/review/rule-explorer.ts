@@ -11,8 +11,12 @@ import {
   type FieldPlace,
 } from './declared-expressions.js';
 
-/** The syntax nodes that all evaluations of one rule may visit. Beyond that, nothing more is reported. */
+/** The syntax nodes that all evaluations with one budget may visit. Beyond that, nothing more is reported. */
 const stepsMax = 500_000;
+
+export class StepBudget {
+  steps = 0;
+}
 
 type NodeOf<Case> = Extract<SyntaxNode['exprKind'], { case: Case }>['value'];
 
@@ -52,21 +56,21 @@ type Value = Scalar | typeof UNKNOWN | Failure | Stored | MapKey | List | Readon
 type Variables = ReadonlyMap<string, Value>;
 
 /** Returns true only if the rule provably holds for all records. */
-export function neverRejects(rule: DeclaredExpression): boolean {
-  for (const result of explore(rule, false)) if (result !== true) return false;
+export function neverRejects(rule: DeclaredExpression, budget?: StepBudget): boolean {
+  for (const result of explore(rule, false, budget)) if (result !== true) return false;
   return true;
 }
 
 /** Returns true only if the rule provably fails for all records for which it is evaluated. */
-export function neverHolds(rule: DeclaredExpression): boolean {
-  for (const result of explore(rule, false))
+export function neverHolds(rule: DeclaredExpression, budget: StepBudget): boolean {
+  for (const result of explore(rule, false, budget))
     if (result !== false && !(result instanceof Failure)) return false;
   return true;
 }
 
 /** Returns true if the assumptions of an expression provably contradict each other. */
-export const isUnreachable = (rule: DeclaredExpression): boolean =>
-  explore(rule, false).next().done === true;
+export const isUnreachable = (rule: DeclaredExpression, budget: StepBudget): boolean =>
+  explore(rule, false, budget).next().done === true;
 
 /** Returns the paths of the fields whose absence keeps the rule from being evaluated. */
 export function findUnguardedReads(rule: DeclaredExpression): string[] {
@@ -77,13 +81,17 @@ export function findUnguardedReads(rule: DeclaredExpression): string[] {
 }
 
 /** Yields the result for each combination of choices that meets the assumptions, and `UNKNOWN` if too many remain. */
-function* explore(rule: DeclaredExpression, sharesItems: boolean): Generator<Value> {
+function* explore(
+  rule: DeclaredExpression,
+  sharesItems: boolean,
+  budget = new StepBudget(),
+): Generator<Value> {
   const choices: Choice[] = [];
-  for (let steps = 0; steps < stepsMax;) {
+  while (budget.steps < stepsMax) {
     const evaluation = new Evaluation(choices, sharesItems);
     const result = evaluation.run(rule);
+    budget.steps += evaluation.steps;
     if (result !== null) yield result;
-    steps += evaluation.steps;
     while (choices.at(-1)?.remaining === 0) choices.pop();
     const last = choices.at(-1);
     if (last === undefined) return;
@@ -266,7 +274,8 @@ class Evaluation {
     if (owner instanceof Map && isScalar(key)) return owner.has(key);
     if (!(owner instanceof Stored) || typeof key !== 'string') return this.chooseBoolean();
     const field = memberPlace(owner.place, key)?.field;
-    if (field && field.optional !== true) return true;
+    // `has` takes the null of a `json` field for an absent value.
+    if (field && field.optional !== true && field.type !== 'json') return true;
     return this.chooseBoolean(`has ${keyPath(owner.id, key)}`);
   }
 

@@ -160,6 +160,7 @@ it.each([
   ['calls the unknown function isURL', { ...string, ...rules('isURL(self)') }],
   ['has a syntax error', { ...string, ...rules('self ==') }],
   ['is not a string', { ...string, ...rules(null) }],
+  ['names "c", which is not a value', { ...string, enum: ['a', 'b'], ...rules("self != 'c'") }],
   ['has optionalOldSelf', { ...string, ...rules({ rule: 'true', optionalOldSelf: true }) }],
   ['has more than 4096 characters', { ...string, ...rules('!'.repeat(5_000)) }],
   ['cannot use oldSelf inside a list', list({ ...integer, ...rules('self > oldSelf') })],

@@ -1,6 +1,7 @@
 // Adds checks to a finished draft, so that `--checks` never changes the type of a field.
+import type { FieldError } from '@metad/contract';
 import type { CheckDeclaration, KindDeclaration } from '@metad/kinds';
-import { checkErrors, DECLARATION_LIMITS } from '@metad/kinds/rules';
+import { checkErrors, DECLARATION_LIMITS, newMistakeErrors } from '@metad/kinds/rules';
 import type { CheckedValue, DraftCheck, DraftField, DraftKind, Loss } from './draft.js';
 
 type Holder = DraftKind | DraftField;
@@ -37,16 +38,18 @@ export function addChecks(
     }
   }
 
-  const removeInvalid = (variant: Holder, obstacle?: string): void => {
-    for (const { field, reason } of [...checkErrors(variant as unknown as KindDeclaration)]) {
+  const asKind = (variant: Holder): KindDeclaration => variant as unknown as KindDeclaration;
+  const remove = (errors: Iterable<FieldError>, obstacle?: string): void => {
+    for (const { field, reason } of [...errors]) {
       const [holder, check] = added.get(field) as readonly [Holder, DraftCheck];
       obstacles.set(check, obstacle ?? reason);
       delete holder.checks?.[check.name];
       if (Object.keys(holder.checks ?? {}).length === 0) delete holder.checks;
     }
   };
-  removeInvalid(structuredClone(draft));
-  removeInvalid(withOpaqueJson(draft), 'reads unchecked json');
+  remove(checkErrors(asKind(structuredClone(draft))));
+  remove(checkErrors(asKind(withOpaqueJson(draft))), 'reads unchecked json');
+  remove(newMistakeErrors(null, asKind(structuredClone(draft))));
 
   return values.flatMap(({ path, checks }) =>
     checks.flatMap((check): Loss[] => {

@@ -1,13 +1,29 @@
 import { LEVEL_OF } from '@metad/contract';
 import type { DeclaredCommand, KindDeclaration } from '../../../declaration.js';
 import { findDeclaredCommand } from '../../../declared-commands.js';
+import type { ValidatedKindProperties } from '../../declaration-parser/declaration-schema.js';
 import { CHECKS_OPTION } from './checks-option.js';
-import { CHANGES_FREELY, rulesUnder, type DeclarationOption } from './declaration-option.js';
+import {
+  CHANGES_FREELY,
+  rulesUnder,
+  type DeclarationOption,
+  type LevelRequirement,
+} from './declaration-option.js';
 import { withCommonRules } from './moved-rules.js';
 
+function* levelsIn({ commands = {} }: ValidatedKindProperties): Generator<LevelRequirement> {
+  for (const [name, { effect, set, formerEvents, retired }] of Object.entries(commands)) {
+    if (formerEvents) yield [`commands.${name}.formerEvents`, LEVEL_OF.formerEvents];
+    if (retired !== undefined) yield [`commands.${name}.retired`, LEVEL_OF.formerEvents];
+    if (effect === 'update' && Object.keys(set).length === 0)
+      yield [`commands.${name} without set`, LEVEL_OF.commandEvents];
+  }
+}
+
 /** The option `commands`. A command that is removed permits nothing new, so it loosens no rule. */
-export const COMMANDS_OPTION: DeclarationOption<KindDeclaration> = {
+export const COMMANDS_OPTION: DeclarationOption<KindDeclaration> & { levelsIn: typeof levelsIn } = {
   level: LEVEL_OF.declaredCommands,
+  levelsIn,
   ...CHANGES_FREELY,
   loosens: (was, is) => {
     const asChecks = ({ require }: DeclaredCommand) => withCommonRules(was, is, require);

@@ -283,16 +283,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     loosens: loosenedChecks,
     permanentInTypeScript: none,
   },
-  commands: {
-    ...COMMANDS_OPTION,
-    levelsIn: ({ commands = {} }) =>
-      Object.entries(commands).flatMap(([name, { effect, set }]) =>
-        effect === 'update' && Object.keys(set).length === 0
-          ? [[`commands.${name} without set`, LEVEL_OF.commandEvents] as const]
-          : [],
-      ),
-    permanentInTypeScript: none,
-  },
+  commands: { ...COMMANDS_OPTION, permanentInTypeScript: none },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,
     isStricter: changesUniqueInNamespace,

@@ -1,3 +1,4 @@
+import { invalidArgumentError, type FieldError } from '@metad/contract';
 import { viewColumns, viewNameForKind, type KindDeclaration } from '@metad/kinds';
 import type { Clock } from '@metad/foundation';
 import { describeFailure, findDependentViews, type SqlSession } from '@metad/projection';
@@ -5,8 +6,11 @@ import { describeFailure, findDependentViews, type SqlSession } from '@metad/pro
 /** Maximum wait for the database, on which a change to a kind must not depend. */
 const searchMsMax = 2_000;
 
-/** Returns one warning for each column that a change removes although a user's view reads it. */
-export async function findDependentViewWarnings(
+/**
+ * Throws INVALID_ARGUMENT if a change removes a column that a user's view reads, because the view would
+ * then read null. Returns a warning if the database could not be searched.
+ */
+export async function requireNoDependentViews(
   database: SqlSession | null,
   clock: Clock,
   before: KindDeclaration,
@@ -22,24 +26,20 @@ export async function findDependentViewWarnings(
     `the views that depend on the removed columns of ${view} were not checked: ${reason}`,
   ];
   if (database === null) return unchecked('the database is not open');
-  const search = async (): Promise<string[]> => {
-    const warnings: string[] = [];
+  const search = async (): Promise<FieldError[]> => {
+    const errors: FieldError[] = [];
     for (const { name } of removed) {
       const views = await findDependentViews(database, view, name);
-      if (views.length > 0)
-        warnings.push(
-          `the column ${view}.${name} becomes null, and these views depend on it: ${views.join(', ')}`,
-        );
+      const reason = `would leave the column ${view}.${name} null in these views: ${views.join(', ')}; change or drop them first`;
+      if (views.length > 0) errors.push({ field: 'fields', reason });
     }
-    return warnings;
+    return errors;
   };
-  return new Promise((resolve) => {
-    const cancel = clock.after(searchMsMax, () =>
-      resolve(unchecked('the database did not answer')),
-    );
-    void search()
-      .catch((error: unknown) => unchecked(describeFailure(error)))
-      .then(resolve)
-      .finally(cancel);
+  const found = await new Promise<FieldError[] | string>((resolve) => {
+    const cancel = clock.after(searchMsMax, () => resolve('the database did not answer'));
+    void search().catch(describeFailure).then(resolve).finally(cancel);
   });
+  if (typeof found === 'string') return unchecked(found);
+  if (found.length > 0) throw invalidArgumentError(found);
+  return [];
 }
