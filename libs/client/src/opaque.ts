@@ -2,8 +2,7 @@ import { inspect } from 'node:util';
 
 /**
  * Makes the instances of a class show only its name when they are logged or serialized. A class needs this
- * if applications hold its instances, and these are circular or lead to a TypeORM data source, which shows
- * its password.
+ * if applications hold its instances, and these lead to a TypeORM data source, which shows its password.
  */
 export function makeOpaque({ name, prototype }: { name: string; prototype: object }): void {
   const describe = { value: (): string => `[${name}]` };

@@ -7,6 +7,7 @@ import { checkOptions, checks, integer, optional } from '../coordination/check-o
 import { timerMsMax } from '../coordination/lease.js';
 import type { MetadClient } from '../metad-client.js';
 import { currentReconcileCall, type ReconcileCall } from '../reconcile/current-call.js';
+import { makeOpaque } from '../opaque.js';
 import { ON_MEMORY_METAD } from '../test-marks.js';
 import { AdministratorRequests } from './administrator-requests.js';
 import { findDatabaseWarnings } from './database-warnings.js';
@@ -312,3 +313,5 @@ export class ReadModelInstance implements ReadModelHandle {
     });
   }
 }
+
+makeOpaque(ReadModelInstance);

@@ -147,7 +147,7 @@ describe.each([
 
   it("the application's handles do not show the database's URL", () => {
     const store = new TypeOrmCheckpointStore(service.app.get(DataSource));
-    const handles = [service.app.get(EventSubscriptions), store];
+    const handles = [service.model, service.app.get(EventSubscriptions), store];
     const text = inspect(handles, { depth: null }) + JSON.stringify(handles);
     expect(text.includes(database.url)).toBe(false);
   });
