@@ -92,7 +92,11 @@ export function providerInstancesOf(application: object): unknown[] {
   const container: unknown = Reflect.get(application, 'container');
   if (!isObject(container) || typeof container['getModules'] !== 'function')
     throw unknownShapeError('Nest', 'the container of a testing module');
-  const modules = container['getModules']() as Map<string, { providers: Map<unknown, object> }>;
+  const getModules = container['getModules'] as () => Map<
+    string,
+    { providers: Map<unknown, object> }
+  >;
+  const modules = getModules.call(container);
   return [...modules.values()].flatMap(({ providers }) =>
     Array.from(providers.values(), (wrapper) => describeProvider(wrapper).instance),
   );
