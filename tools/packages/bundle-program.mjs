@@ -7,7 +7,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
 import { collectLicences } from './licences.mjs';
-import { repository } from './package.mjs';
+import { BUNDLE_ALIASES, repository } from './package.mjs';
 import { omitUnusedCode } from './unused-code.mjs';
 
 /**
@@ -111,8 +111,7 @@ export async function bundleProgram({ entry, folder, v8Flags = [] }) {
     absWorkingDir: repository,
     metafile: true,
     external: EXTERNAL_PACKAGES,
-    // The package's main file is a UMD module, whose imports esbuild cannot follow.
-    alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
+    alias: BUNDLE_ALIASES,
     minifyWhitespace: true,
     keepNames: true,
     legalComments: 'none',

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import { bundleCel, withBundledCel } from './cel-library.mjs';
 import { collectLicences } from './licences.mjs';
-import { writePackageFiles, repository } from './package.mjs';
+import { BUNDLE_ALIASES, writePackageFiles, repository } from './package.mjs';
 
 /**
  * Server-only packages that metactl must not depend on. The libraries import them only in code that
@@ -56,7 +56,7 @@ export async function buildMetactlPackage(target) {
     target: 'node20.15',
     tsconfig: join(repository, 'tsconfig.json'),
     absWorkingDir: repository,
-    alias: { '@node-rs/crc32': join(repository, 'tools/packages/crc32c.mjs') },
+    alias: { ...BUNDLE_ALIASES, '@node-rs/crc32': join(repository, 'tools/packages/crc32c.mjs') },
     inject: [join(repository, 'tools/packages/uncaught-errors.mjs')],
     external: SERVER_ONLY_PACKAGES,
     plugins: [requireBundledCel],

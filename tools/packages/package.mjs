@@ -6,6 +6,9 @@ import { fileURLToPath } from 'node:url';
 export const repository = fileURLToPath(new URL('../..', import.meta.url));
 export const about = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
 
+/** The main file of `jsonc-parser` is a UMD module, whose imports esbuild cannot follow. */
+export const BUNDLE_ALIASES = { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' };
+
 /** Writes a package's manifest, its licence and the files in `texts` into `target`. */
 export function writePackageFiles(target, { name, description, texts, ...rest }) {
   mkdirSync(target, { recursive: true });
