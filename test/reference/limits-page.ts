@@ -111,7 +111,8 @@ function declaredCommandRows(): Row[] {
   const { commandsMax, assignmentsMax, allCharsMax, inputBytesMax } = COMMAND_LIMITS;
   const { checksMax, allFieldsMax, allPatternsSizeMax } = DECLARATION_LIMITS;
   return [
-    ['Declared commands of a kind', count(commandsMax), INVALID],
+    ['Declared commands of a kind, including retired ones', count(commandsMax), INVALID],
+    ['Entries of `formerEvents`', count(COMMAND_LIMITS.formerEventsMax), INVALID],
     ['Inputs of all commands of a kind, at all depths', count(allFieldsMax), INVALID],
     ['Conditions in `require`', count(checksMax), INVALID],
     ['Entries of `set`', count(assignmentsMax), INVALID],

@@ -139,7 +139,7 @@ export async function written(): Promise<number | undefined> {
   return (await counters.command('Increment', { name: 'a', by: 1 })).record?.data.count;
 }
 
-const SeatKind = {
+export const SeatKind = {
   kind: 'seat',
   about: 'A seat',
   key: ['name'],

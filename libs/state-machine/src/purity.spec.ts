@@ -44,6 +44,7 @@ const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
   'libs/kinds/src/rules/checks/kind-checks.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/rules/checks/run-checks.ts': 'the keys of a map are sorted',
   'libs/kinds/src/rules/expressions/value-types.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/expressions/evaluation-error.ts': 'constants are collected in a set',
   'libs/kinds/src/rules/expressions/values.ts': 'the names are sorted',
   'libs/kinds/src/declared-commands.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/field-paths.ts': 'a declaration is the same text everywhere',
