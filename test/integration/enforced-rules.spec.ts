@@ -126,7 +126,9 @@ describe.each([
       const { value, version } = cluster.find('cart', name);
       expect(value).toMatchObject({ count: 2, generation: version });
       expect(cluster.find('cart', 'empty')).toEqual(empty);
-      expect(cluster.kinds.find('cart')).not.toHaveProperty('recomputing');
+      await change(cart({ ...doubled, max: 9 }));
+      const { recomputing, recomputed } = cluster.kinds.find('cart');
+      expect([recomputing, recomputed]).toEqual([undefined, ['count']]);
     });
 
     it('follows an input that gains a default', async () => {

@@ -83,6 +83,10 @@ function declarationOf(kind, options, isGathered) {
     about: 'A kind',
     key: KEYS[kind],
     ...(parent && { parent: { kind: parent, by: KEYS[parent], required: true } }),
+    // A command that is removed must keep its event.
+    commands: {
+      [`Grow${toPascalCase(kind)}`]: { retired: true, event: `${toPascalCase(kind)}Grown` },
+    },
     ...Object.assign({}, ...parts),
     fields: Object.assign(fields, ...parts.map((part) => part.fields)),
   };

@@ -101,12 +101,12 @@ describe('cmd', () => {
     expect(await read('acme')).toMatchObject({ weight: 13 });
   });
 
-  it('names the events of steps, unless a step may have made none', async () => {
+  it('names the events of steps, unless a standard step writes the same record', async () => {
     const step = (by) => ({ command: 'ReleaseWeight', data: { tenant: 'acme', by } });
     const batch = (...commands) => succeed('cmd Batch -f', file('batch.json', { commands }));
     expect(await batch(step('1'), step(1))).toMatch(/^applied: 2 WeightReleased acme/);
     const patch = { command: 'PatchPlacement', data: { tenant: 'acme', note: 'n' } };
-    expect(await batch(step(0), patch)).toMatch(/^applied: PlacementChanged acme/);
+    expect(await batch(step(0), patch)).toMatch(/^applied: 2 PlacementChanged acme/);
   });
 
   it('lists the declared commands and their inputs in its help', async () => {

@@ -10,6 +10,7 @@ import {
   RESERVED_MESSAGE_NAMES,
   withDefaultHistory,
   withFieldHistory,
+  withRecomputedFields,
   type DefaultHistory,
   type FieldHistory,
 } from '@metad/kinds/rules';
@@ -149,12 +150,16 @@ export class KindDeclarationResolver {
 
   private async show(kind: string): Promise<KindDeclaration | null> {
     try {
-      const { declaration, fieldHistory, defaultHistory } = await this.ask('show', { kind });
+      const { declaration, fieldHistory, defaultHistory, recomputed } = await this.ask('show', {
+        kind,
+      });
+      // A past version or an exported record may have its values from an earlier expression.
+      const current = withRecomputedFields(
+        declaration as KindDeclaration,
+        recomputed as string[] | undefined,
+      );
       return withFieldHistory(
-        withDefaultHistory(
-          declaration as KindDeclaration,
-          defaultHistory as DefaultHistory | undefined,
-        ),
+        withDefaultHistory(current, defaultHistory as DefaultHistory | undefined),
         fieldHistory as FieldHistory | undefined,
       );
     } catch (error) {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseKindDeclaration, withFieldHistory } from '@metad/kinds/rules';
+import { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import { completeEarlierStates } from './earlier-states.js';
 import { selectReverts } from './select-reverts.js';
 
@@ -94,4 +95,20 @@ describe('an undo of a deletion that preceded a remembered change', () => {
   it('uses the default of a field that did not replace the dropped one', () => {
     expect(restore({ mb }, {}, 500)).toEqual({ name: 'a', mb: 1024 });
   });
+});
+
+it.each([
+  [undefined, 7],
+  [['mb'], 2_048],
+])('undoes a deletion with the fields %j computed again', async (recomputed, mb) => {
+  const fields = { gb: { type: 'integer' }, mb: { type: 'integer', from: 'self.gb * 1024' } };
+  const written = { kind: 'volume', about: 'Volumes', key: ['name'], fields };
+  const declaration = parseKindDeclaration(written, []);
+  const kind = await new KindDeclarationResolver(async () => ({ declaration, recomputed })).find(
+    'volume',
+  );
+  const before = { version: 1, data: { name: 'a', gb: 2, mb: 7 } };
+  const record = { kind: 'volume', namespace: 'prod', id: 'a', before, now: null, last: {} };
+  const { writes } = selectReverts([record as never], new Map([['volume', kind]]));
+  expect(writes[0].after).toEqual({ name: 'a', gb: 2, mb });
 });

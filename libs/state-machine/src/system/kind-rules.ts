@@ -189,6 +189,7 @@ export const withoutChange = (
     fieldHistory,
     defaultHistory,
     droppedSecrets,
+    recomputed,
   }: AppliedKind,
   generation: number,
 ): AppliedKind => ({
@@ -201,6 +202,7 @@ export const withoutChange = (
   ...(fieldHistory && { fieldHistory }),
   ...(defaultHistory && { defaultHistory }),
   ...(droppedSecrets && { droppedSecrets }),
+  ...(recomputed && { recomputed }),
 });
 
 /** Stores the default history, because a new generation no longer shows that the kind was never changed. */
@@ -403,8 +405,11 @@ function afterStep(
   if (!definition?.next) return { ...current, written: next };
   const [before, after] = [definition.declaration, definition.next.declaration];
   let settled = withDeclaration(current, next, [before, after], featureLevel);
-  if (recomputing !== undefined && !isInFinalRewrite(known))
-    settled = { ...settled, next, recomputing };
+  if (recomputing !== undefined && !isInFinalRewrite(known)) {
+    const earlier = (known.recomputed ?? []).filter((name) => name in after.fields);
+    const recomputed = [...new Set([...earlier, ...recomputing])];
+    settled = { ...settled, next, recomputing, recomputed };
+  }
   // Even a last step without work brings this generation to every partition, as a restore requires.
   if (changesReferences(before, after)) {
     const referencesSince = { ...known.referencesSince };

@@ -54,6 +54,8 @@ export interface AppliedKind {
   readonly releasing?: readonly UniqueConstraint[];
   /** In both steps of a pending change, the fields that it computes again. Never empty. */
   readonly recomputing?: readonly string[];
+  /** The fields that any change has computed again, so that their past values may be outdated. Never empty. */
+  readonly recomputed?: readonly string[];
   /** The generation in which each constraint that was added through `claiming` took effect, by name. */
   readonly constraintsSince?: Readonly<Record<string, number>>;
   /** The generation in which each reference that a change added took effect, by `referenceName`. */
