@@ -77,7 +77,9 @@ export class DiskCluster {
 
   async erase(id: string): Promise<void> {
     const effects = this.oracle.present.parts.flatMap((part) => part.effects);
-    if (!effects.some((effect) => effect.id === id)) return;
+    const own = effects.filter((effect) => effect.id === id);
+    // A replay would omit a broken write, and so handle the others of its command, which the tables have skipped.
+    if (own.length === 0 || own.some((one) => one.type === 'put' && one.disk.broken)) return;
     await this.delete(id);
     this.note(`erase ${id}`);
     await this.oracle.record([{ type: 'erase', id }], () =>
