@@ -74,7 +74,6 @@ async function eraseWithoutHistoryRows(history: boolean) {
       return true;
     });
   }
-  await command('hosts', 'PutLoad', { host: 'b' });
   await completed(await admin<TrimReply>('retention.trim', { before: 'now' }));
   // The results that are kept for retries still have the record, and cannot be searched.
   await previews(record, { found: null });
