@@ -88,7 +88,7 @@ export interface EraseReply {
   readonly children?: ChildHistory | undefined;
 }
 
-export interface ErasedDescendants {
+interface ErasedDescendants {
   readonly count: number;
   /** The first 100 descendants. */
   readonly items: readonly { readonly kind: string; readonly id: string }[];
