@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { possibleDataFolders } from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
+import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { LauncherUnderTest } from '../../fixtures/launcher.js';
 import { describeWith, missingPostgres } from '../../fixtures/needs.js';
@@ -216,6 +217,22 @@ describe('--reset', () => {
 });
 
 describe('--apply', () => {
+  it('keeps a seeded record that a command has changed, and creates a new one', async () => {
+    const env = { ...NO_TABLES, ...REAL_NODES };
+    const kind = KIND.replace('type: text', 'type: text, commandsOnly: true');
+    const commands = `commands: { SignNote: { about: Signs a note, set: { text: "'signed'" }, event: NoteSigned } }`;
+    const seed = `${kind}${commands}\n---\n${note('a')}`;
+    const metactl = (line: string) =>
+      runMetactl(`nats://127.0.0.1:${ports[3]}`, [...line.split(' '), '-n', 'prod']);
+    const first = await start(['--apply', write('seed.yaml', seed)], env);
+    expect(await metactl('cmd SignNote --set name=a')).toMatchObject({ code: 0 });
+    await first.stop();
+
+    const second = await start(['--apply', write('seed.yaml', `${seed}---\n${note('b')}`)], env);
+    expect(second.text).toMatch(/prod\/a skipped, because it exists[^]*prod\/b created/);
+    expect((await metactl('get note a')).out).toContain('signed');
+  });
+
   it('names the place of an error, and stops the cluster', async () => {
     const file = write('bad.yaml', `${KIND}---\n${note('a').replace('hello', '5')}`);
     const text = await refusal(['--apply', file], { ...NO_TABLES, ...REAL_NODES });

@@ -33,7 +33,10 @@ export function checkFilesToApply(paths: readonly string[]): void {
     throw new Error('--apply needs metactl on the PATH; install the package metactl');
 }
 
-/** Applies all paths together, so that a record may precede the declaration of its kind. */
+/**
+ * Applies all paths together, so that a record may precede the declaration of its kind. Existing records
+ * stay, because a start must neither undo the commands of the last run nor fail where rules forbid that.
+ */
 export async function applyFiles(
   paths: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -45,7 +48,7 @@ export async function applyFiles(
   onNotice(`applying ${names} …`);
   // The argument "-" would mean standard input.
   const flags = paths.map((path) => `--file=${shown(path).replace(/^-/, './-')}`);
-  const command = [...metactlCommand(), 'apply', ...flags];
+  const command = [...metactlCommand(), 'apply', '--keep-existing', ...flags];
   const [file = '', ...args] = withParentDeathSignal('TERM', command);
   const child = spawn(file, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
   signal.addEventListener('abort', () => child.kill('SIGKILL'));

@@ -1,4 +1,5 @@
 import { MetadError, type RecordBody } from '@metad/contract';
+import { mapInGroups } from '@metad/foundation';
 import { desiredStateOf, isBeingDeleted, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
 import { describeMissingTarget, capacityKindNames } from '@metad/kinds/rules';
 import { CliRejectedError } from '@metad/terminal/errors.js';
@@ -54,12 +55,15 @@ export interface ApplyPlan {
   readonly records: readonly PlannedChange[];
   /** The records that were being deleted when their documents were written. */
   readonly skipped: readonly DesiredRecord[];
+  /** The records that `--keep-existing` leaves as they are. */
+  readonly kept: readonly DesiredRecord[];
 }
 
 interface PlanOptions extends ReviewOptions {
   /** The value of `--namespace`, which no document may contradict. */
   readonly namespace?: string;
   readonly ignoreVersions?: true;
+  readonly keepExisting?: true;
   readonly atomic?: true;
   readonly dryRun?: true;
   readonly manifestKind?: string;
@@ -90,7 +94,9 @@ export class ApplyPlanner {
     const kinds = await this.planDeclarations(sources);
     const resolved = await this.resolveRecords(documents.records);
     const isSkipped = ({ kind, data }: DesiredRecord): boolean => isBeingDeleted(kind, data);
-    const desired = sortParentsFirst(resolved.filter((record) => !isSkipped(record)));
+    const wanted = resolved.filter((record) => !isSkipped(record));
+    const kept = new Set(this.options.keepExisting ? await this.findExisting(wanted) : []);
+    const desired = sortParentsFirst(wanted.filter((record) => !kept.has(record)));
     for (const record of desired) this.inputs.set(formatRecordName(record), record);
     const records: PlannedChange[] = [];
     for (let start = 0; start < desired.length; start += planConcurrency) {
@@ -107,7 +113,18 @@ export class ApplyPlanner {
     this.throwProblems();
     const requests = await this.planRequests(records);
     const ordered = requests.flatMap(writesOf).map(({ change }) => change);
-    return { kinds, requests, records: ordered, skipped: resolved.filter(isSkipped) };
+    return {
+      kinds,
+      requests,
+      records: ordered,
+      skipped: resolved.filter(isSkipped),
+      kept: [...kept],
+    };
+  }
+
+  private async findExisting(records: readonly DesiredRecord[]): Promise<DesiredRecord[]> {
+    const stored = await mapInGroups(records, (record) => this.readTarget(record));
+    return records.filter((_, at) => stored[at] !== null);
   }
 
   private async planRequests(changes: readonly PlannedChange[]): Promise<ApplyRequest[]> {

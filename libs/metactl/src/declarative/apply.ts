@@ -43,6 +43,7 @@ const FLAGS = {
   ...INPUT_FLAGS,
   dryRun: booleanFlag('show the differences without changing anything'),
   atomic: booleanFlag('write all records in one transaction, after the declarations'),
+  keepExisting: booleanFlag('create the missing records, and leave the others as they are'),
   ignoreVersions: booleanFlag('write a record even if the version in its document is stale'),
   ...REVIEW_FLAGS,
   ...HISTORY_FLAGS,
@@ -59,6 +60,7 @@ export const applyDocuments = subcommandWithRequestTimeout(
     const report = new ApplyReport(session.printer, dryRun === true);
     try {
       for (const record of plan.skipped) report.addSkipped(record);
+      for (const record of plan.kept) report.addSkipped(record, 'it exists');
       if (dryRun === true) {
         for (const { planned } of plan.kinds) report.addKind(planned);
         for (const change of plan.records) report.addRecord(change);
@@ -173,14 +175,14 @@ class ApplyReport {
     for (const warning of changeWarnings(change)) this.printer.note(warning);
   }
 
-  addSkipped(record: DesiredRecord): void {
+  addSkipped(record: DesiredRecord, reason = 'its document has deletingAt'): void {
     const { kind, namespace, id } = record;
     if (this.printer.format !== 'table') {
       this.outcomes.push({ kind: kind.kind, namespace, id, outcome: 'skipped' });
       return;
     }
     const name = formatTableCell(formatRecordName(record));
-    this.printer.text(`${name} skipped, because its document has deletingAt`);
+    this.printer.text(`${name} skipped, because ${reason}`);
   }
 
   end(): void {
