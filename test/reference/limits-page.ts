@@ -312,6 +312,11 @@ function applicationRows(): Row[] {
       'The live tables go on, and the job tries again',
     ],
     [
+      "Wait of a reconciler's read for a read model",
+      seconds(ofClient('read-model/read-model-instance', 'waitMsDefault')),
+      `The read fails with ${error('DEADLINE_EXCEEDED')}, and the call is retried`,
+    ],
+    [
       'Messages that the controllers of server modules handle at once',
       count(sourceConstant('src/application/application-nats-server.ts', 'inFlightMax')),
       'A request gets an error; an event is dropped and logged',
