@@ -19,7 +19,6 @@ export { appliedKindTableDefinition, tableDefinitionForKind } from './table.js';
 export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/history-queries.js';
 export {
   changeLeavesFilter,
-  changeMatchesFilter,
   erasureMatchesFilter,
   filterCoversKind,
   isReplayWatch,
