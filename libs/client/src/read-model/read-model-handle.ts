@@ -33,13 +33,10 @@ export interface ReadModelProgress {
   readonly handled: number;
   /** The number of log entries that the job has yet to read. Null while it reads a snapshot. */
   readonly lag: number | null;
-  /**
-   * The number of records and log entries that the job has read. Its progress is `done / total`. A model
-   * always sets both fields. They are optional because applications also create statuses, as in mocks.
-   */
-  readonly done?: number;
+  /** The number of records and log entries that the job has read. Its progress is `done / total`. */
+  readonly done: number;
   /** The number that the job must read in all, or null while that is unknown. It grows with the log. */
-  readonly total?: number | null;
+  readonly total: number | null;
 }
 
 export interface ReadModelStatus {
@@ -61,13 +58,10 @@ export interface ReadModelStatus {
   readonly waitingReason: string | null;
   /** The time of the horizon if the live tables were built from a trimmed log, or null. */
   readonly historySince: string | null;
-  /**
-   * What `resume` has passed since the tables were built, or null. A model always sets this field and the
-   * next. They are optional because applications also create statuses, as in mocks.
-   */
-  readonly gap?: ReadModelGap | null;
+  /** What `resume` has passed since the tables were built, or null. */
+  readonly gap: ReadModelGap | null;
   /** What `resume` would pass now, or null if the model cannot resume. */
-  readonly gapIfResumed?: ReadModelGap | null;
+  readonly gapIfResumed: ReadModelGap | null;
 }
 
 export interface ReadModelReport {
