@@ -1,4 +1,5 @@
-// @covers libs/kinds/src/rules/review
+// @covers libs/kinds/src/rules/review src/command/invalid-command-responder.ts
+import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -78,4 +79,34 @@ it('warns of an optional field of the target that a rule reads without has', asy
   expect(await reads(cell(['active', 'closed'], { optional: true }))).toEqual(warned);
   expect(await reads(placement("target.region != 'us'"))).toEqual(warned);
   expect(await reads(placement("!has(target.region) || target.region != 'us'"))).toEqual([0, []]);
+});
+
+it('answers the retry of a command that a change has tightened or retired', async () => {
+  const by = { type: 'integer' };
+  const fields = { count: { type: 'integer', default: 0 } };
+  const add = { input: { by }, set: { count: 'self.count + input.by' }, event: 'Added' };
+  const apply = async (Add) => {
+    const counter = {
+      kind: 'counter',
+      about: 'Counters',
+      key: ['name'],
+      fields,
+      commands: { Add },
+    };
+    expect(await run('kind apply', counter)).toMatchObject({ code: 0 });
+  };
+  const send = (commandId, command = 'Add', data: object = { name: 'a', by: 5 }) =>
+    cluster.request(`cmd.prod.${command}`, { commandId, data });
+  const first = randomUUID();
+  await apply(add);
+  await send(randomUUID(), 'PutCounter', { name: 'a' });
+  const { version } = await send(first);
+  for (const [changed, code] of [
+    [{ ...add, input: { by: { ...by, max: 1 } } }, 'INVALID_ARGUMENT'],
+    [{ retired: true, event: 'Added' }, 'UNKNOWN_COMMAND'],
+  ]) {
+    await apply(changed);
+    expect(await send(first)).toMatchObject({ outcome: 'duplicate', version });
+    expect(await send(randomUUID())).toMatchObject({ error: { code } });
+  }
 });
