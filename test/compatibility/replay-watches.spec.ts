@@ -22,14 +22,14 @@ async function watchFromBase(batchBytesMax: number) {
     log.append(1, { key, value: {} }, { kind: 'tenant', key, value: {} });
   log.compact(1, 2);
   log.append(1, { key: 'a', value: null });
-  for (const erased of [{ namespace: 'prod', kind: 'resource', key: 'a' }, { namespace: 'prod' }]) {
-    const [entry] = await log.read(1, log.append(1) - 1, 1);
-    entry.erased = erased;
-  }
   const node = new WatchTestNode(log);
   const filter = parseWatchFilter('prod', {}, node.kinds, { kinds: ['resource'], erasures: true });
   const consumer = Object.assign(new TestWatchConsumer(), { batchBytesMax });
   consumer.watcher = node.sessions.open(filter, 'base', consumer);
+  await node.settle();
+  // The erasures come after the watch has read their targets, which it would otherwise omit.
+  log.erase(1, { namespace: 'prod', kind: 'resource', key: 'a' });
+  log.erase(1, { namespace: 'prod' });
   await node.settle();
   return consumer.received;
 }
@@ -43,4 +43,16 @@ it('sends a base and erasures, and reads the requests of peers, as level 9 does'
   expect(messages).toEqual(golden.messages);
   for (const request of golden.peerRequests)
     expect(openStreamSchema.parse({ caller: 'n4', request }).request).toEqual(request);
+});
+
+it('sends the deletion of an erased record as release 0.11 does', async () => {
+  const log = new FakeWatchLog(1);
+  log.append(1, { key: 'acme/db', value: { node: 'n1' } });
+  log.append(1, { key: 'acme/db', value: null, reason: 'closed' });
+  log.erase(1, { namespace: 'prod', kind: 'resource', key: 'acme/db' });
+  const node = new WatchTestNode(log);
+  const { received } = node.watch('m1.aa.1.1');
+  await node.settle();
+  expect(received).toMatchObject([{ event: 'change', erased: true }]);
+  expect(received).toEqual(await readGoldenJson('erased-deletion', 11, () => received));
 });
