@@ -184,11 +184,13 @@ describe('an intent', () => {
       steps(...names.map((name) => ['RenameSite', { name, to: name }])),
       { meta },
     );
+    const change = (commands, dropped) =>
+      cluster.changeKinds({ type: 'ApplyKind', written: site(commands), dropEvents: [dropped] });
     cluster.afterNextEntry = () =>
-      cluster.declare(site({ RenameSite: { ...RENAME, event: 'HostSet' } }));
+      change({ RenameSite: { ...RENAME, event: 'HostSet' } }, 'SiteRenamed');
     await cluster.send('RenameSite', { name: 'a', to: 'x' });
     await cluster.send('RenameSite', { name: 'a', to: 'y' });
-    cluster.declare(site(undefined));
+    change(undefined, 'HostSet');
     return cluster;
   }
 

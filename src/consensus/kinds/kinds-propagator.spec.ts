@@ -10,7 +10,8 @@ const kind = (name, commands) => ({ kind: name, about: 'A kind', key: ['name'], 
 
 it('refuses a command until its partition knows that the name has passed to another kind', () => {
   const [newest, log] = [1, 2].map(() => new StateMachineHarness(BUILT_IN_KINDS));
-  const apply = (harness, written) => harness.kinds({ type: 'ApplyKind', written });
+  const apply = (harness, written) =>
+    harness.kinds({ type: 'ApplyKind', written, dropEvents: ['Opened'] });
   for (const harness of [newest, log]) apply(harness, kind('shop', open));
   for (const written of [kind('shop', undefined), kind('site', open)]) apply(newest, written);
   const proposed = [];
