@@ -54,6 +54,10 @@ const installedKeys = () => folder.read('etc/metad/field-keys').trim().split('\n
 function checkRemovalOfAllBut(...keys: string[]) {
   const list = `field-keys: ${JSON.stringify(keys)}\n`;
   folder.replace('setup/secrets.yaml', /^field-keys:.*\n(?: .*\n)*/m, list);
+  return runPrintedCheck();
+}
+
+function runPrintedCheck() {
   const [printed] = folder.begin('update').commands;
   return check(`setup setup ${/--revision \d+/.exec(printed)[0]} --timeout ${patienceMs}`);
 }
@@ -173,7 +177,7 @@ describeWith(missingNatsServer() ?? missingHistory(commit), 'metactl check setup
       /^7 degraded: the folder lacks the active field key \w{8}, so do not install it: copy the key/,
     );
     await activateLastKey();
-    expect(await checkRemovalOfAllBut(installedKeys()[2])).toMatch(
+    expect(await runPrintedCheck()).toMatch(
       /^7 degraded: the folder lacks the field key \w{8}, which seals 1 value, so do not install it/,
     );
     await succeeds('secret rotate');
