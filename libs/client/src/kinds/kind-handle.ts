@@ -189,10 +189,12 @@ export class KindHandle<K extends AnyKindDeclaration> {
 
   /** Returns a local copy of the kind's records. See `MetadClient.cache`. */
   cache(options: KindCacheOptions<K> = {}): RecordCache<KindRecord<K>> {
+    // A saved file has the hash of this object, so the list that only puts need must not be part of it.
+    const { declaredFields: _, ...identity } = this.kind;
     const declared =
       options.persist === undefined
         ? options
-        : extendOptions(options, { [CACHED_DECLARATION]: this.kind });
+        : extendOptions(options, { [CACHED_DECLARATION]: identity });
     const cache = this.client.cache(this.kind.kind as KindName, declared as object);
     return cache as unknown as RecordCache<KindRecord<K>>;
   }
