@@ -119,7 +119,7 @@ export class SlowNode {
       new CommandReporter({ commandAnswered() {} }, new CommandRejectionEmitter(console), null),
       createStubKindsRefresher(known),
       new LeaderWaitQueue(clock),
-      { answerOrRethrow: (_submission, _ticket, error) => Promise.reject(error as Error) },
+      { answerOrRethrow: (_submission, _ticket, error: Error) => Promise.reject(error) },
     );
     this.setRecordService = new SetRecordService(
       router,
