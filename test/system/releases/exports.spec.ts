@@ -140,6 +140,7 @@ const CATALOGS = /type (Commands|Queries|Events|KindRecords|AdminOperations)$/;
 const ANNOUNCED_MEMBERS = [
   '@metad/client: type ReconcileContext.client',
   '@metad/client: type ReconcileContext.position',
+  '@metad/client: type ReconcileContextWithClient.position',
   '@metad/client/read-model: type ReadModelHandle.resume',
   '@metad/client/read-model: type Erasure.namespace',
 ];
