@@ -34,7 +34,7 @@ describe('the control plane', () => {
       type(
         command
           .replace(/(?<=:)300[01]/, (port) => ports[port])
-          .replace('curl ', 'curl --retry 9 ')
+          .replace('curl ', 'curl --retry 9 --retry-connrefused ')
           .replace(/^metactl wait.*/, '$& --timeout 200000'),
       ).then((output) => output.replace(/\{"statusCode":(429|50[34]),.*?\}/g, ''));
     return expectGuideOutput(`${EXAMPLE}/README.md`, shell, cluster.httpOf('n1'), section);

@@ -47,7 +47,7 @@ export function tutorialChapter(folder: GuideFolder): void {
       shell.type = async (shown) => {
         const command = shown
           .replace(/(?<=:)300[01]/, (port) => ports[port] ?? port)
-          .replace('curl ', 'curl --retry 9 ');
+          .replace('curl ', 'curl --retry 9 --retry-connrefused ');
         if (/^\w+\(\)/.test(command)) functions.push(command);
         return (await type(command)).replace(/\{"statusCode":(429|50[34]),.*?\}/g, '');
       };
