@@ -155,9 +155,9 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
     'backup.enabled=true,backup.place=s3://backups/metad,backup.settings.AWS_REGION=eu,extraCa.secret=ca',
     'buckets.url=tls://buckets:4222,secrets.fieldKeys=keys,databaseCa.configMap=ca',
   ])('give the same objects with the current chart and %s', async (values) => {
-    const render = async (chart) => {
+    const render = async (chart, ...flags) => {
       const command = ['helm', 'template', 'metad', chart, '--set', `image.tag=same,${values}`];
-      const text = await run(command);
+      const text = await run([...command, ...flags]);
       const manifests = manifestsIn(text);
       return JSON.parse(JSON.stringify(manifests), (key, value) => {
         // The order of a container's variables has no effect.
@@ -167,7 +167,9 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
     const released = await render(join(root, CHART));
     const [chart, valuesFile] = [join(folder, 'chart'), join(root, CHART, 'values.yaml')];
     cpSync(join(currentBuild.root, CHART), chart, { recursive: true, dereference: true });
-    expect(await render(chart)).toEqual(released);
+    // The changelog announces that the jobs have a deadline by default.
+    const withDeadline = await render(join(root, CHART), '--set', 'backup.deadlineSeconds=14400');
+    expect(await render(chart)).toEqual(withDeadline);
     // `helm upgrade --reuse-values` ignores the defaults of the new chart.
     cpSync(valuesFile, join(chart, 'values.yaml'));
     expect(await render(chart)).toEqual(released);
