@@ -28,6 +28,8 @@ it('updates the other fields of a record whose key is gone', async () => {
   const { data: before } = await customers.get('ann');
   writeKeys(cluster, [generateFieldKey()]);
   await cluster.admin('_any', 'secret.activate');
+  // A running node keeps a key that is in use.
+  await cluster.restart('n1');
   await expect(customers.reveal('ann')).rejects.toMatchObject({
     details: { rule: 'secret-key-missing' },
   });
