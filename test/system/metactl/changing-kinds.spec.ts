@@ -156,12 +156,19 @@ describe('renamed, retyped and computed fields', () => {
       { tons: 32, crop: 'corn' },
     ],
     [{ tons: 33, tonsText: '33', site: 'a' }, { sign: 'a' }],
-    [{ tons: 33, site: 'b', sign: 'a' }, { tonsText: '33' }],
   ])('take %j once', async (data, computed) => {
     await apply(silo('s3', data));
     expect((await get('s3')).data).toEqual({ name: 's3', ...data, ...computed });
     expect((await apply(silo('s3', data))).out).toContain('unchanged');
     await succeed(`diff -f ${file([silo('s3', data)])}`);
+  });
+
+  it('follow their input if a file repeats the stored value, which is refused once it is outdated', async () => {
+    const data = { tons: 33, site: 'b', sign: 'a' };
+    await apply(silo('s3', data));
+    expect((await get('s3')).data).toEqual({ name: 's3', ...data, tonsText: '33', sign: 'b' });
+    const repeated = await metactl(`apply -f ${file([silo('s3', data)])}`);
+    expect(repeated).toMatchObject(refusal(/sign is computed/));
   });
 
   it('must agree in a file, but follow each other in an edit', async () => {
