@@ -44,8 +44,8 @@ const SUITES = {
   'test/system/bucket/operations.spec.ts': 'deploy/nats/metad.conf',
   'test/system/deploy/permissions.spec.ts': '.',
   'test/system/transport/one-kind.spec.ts': '.',
-  // `get --reveal` now fails without its private inboxes, which is an upgrade step.
-  'test/system/secrets/access.spec.ts': '^(?!.*with a warning if its user is denied)',
+  // The flat form and `get --reveal` without its private inboxes each have an upgrade step.
+  'test/system/secrets/access.spec.ts': '^(?!.*(flat form|with a warning if its user is denied))',
   'test/system/transport/account-import.spec.ts': '.',
   'test/system/telemetry/observability.spec.ts': 'name only metrics and labels',
 };
@@ -107,16 +107,32 @@ function forwardMovedModules(root: string): void {
   }
 }
 
-/** Some of the release's suites start metactl by a path that its manual does not show. */
-function useDocumentedMetactl(root: string): void {
+function editSuites(root: string, edit: (text: string) => string): void {
   for (const path of [...exampleSuites(), ...Object.keys(SUITES)]) {
-    const text = readFileSync(join(root, path), 'utf8');
-    writeFileSync(
-      join(root, path),
-      text.replaceAll('dist/src/cli/metactl/main.js', 'src/cli/bin/metactl.mjs'),
-    );
+    writeFileSync(join(root, path), edit(readFileSync(join(root, path), 'utf8')));
   }
 }
+
+/** Some of the release's suites use internal paths, which its manual does not show. */
+const replaceInternalPaths = (suite: string): string =>
+  suite
+    .replaceAll('dist/src/cli/metactl/main.js', 'src/cli/bin/metactl.mjs')
+    .replaceAll('@metad/kinds/custom', '@metad/kinds/typescript');
+
+/** On a busy machine, a suite's first request can come before its application listens. */
+const retryRefusedConnections = (suite: string): string =>
+  suite.replaceAll('curl --retry 9 ', '$&--retry-connrefused ');
+
+/** Follows the upgrade note that a script needs `--yes` to make the retention policy stricter. */
+const confirmRetention = (suite: string): string =>
+  suite
+    .replace("metactl('retention set --keep 30d'", "metactl('retention set --keep 30d --yes'")
+    .replace(
+      'const COMPLETIONS = {',
+      `$&
+    'retention set --keep 30d': '--yes',
+    'retention set --keep 30d --max-entries 5000000': '--yes',`,
+    );
 
 /** The rule that each of metad's own messages in the release's manual reports. */
 const RULES_BY_MESSAGE = {
@@ -169,7 +185,8 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
     for (const path of COPIED_PATHS) copy(currentBuild.root, path);
     for (const path of RELEASED_PATHS) copy(release.root, path);
     forwardMovedModules(root);
-    useDocumentedMetactl(root);
+    for (const edit of [replaceInternalPaths, retryRefusedConnections, confirmRetention])
+      editSuites(root, edit);
     expectNamesOfRules(root);
     for (const path of listLinkedPaths().filter((one) => !RELEASED_PATHS.includes(one))) {
       rmSync(join(root, path), { recursive: true, force: true });
