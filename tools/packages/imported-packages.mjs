@@ -19,13 +19,13 @@ function importsOf(file) {
 }
 
 /**
- * Returns the sorted names of the packages that the modules in `dist` of a package import. A bundle
- * repeats those modules, and most test kits are not published, so neither counts.
+ * Returns the sorted names of the packages that the modules and type declarations in `dist` of a package
+ * import. A bundle repeats those modules, and most test kits are not published, so neither counts.
  */
 export function findImportedPackages(folder) {
   const dist = join(folder, 'dist');
   const modules = readdirSync(dist, { recursive: true }).filter(
-    (path) => path.endsWith('.js') && !/\/bundled\/|^(src|libs)\/(.+\/)?testing\//.test(path),
+    (path) => /\.(js|d\.ts)$/.test(path) && !/\/bundled\/|^(src|libs)\/(.+\/)?testing\//.test(path),
   );
   return [...new Set(modules.flatMap((path) => importsOf(join(dist, path))))].sort();
 }
