@@ -1,14 +1,19 @@
 /** Formatters for the numbers and times shown in the dashboard. */
 const grouped = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
-const time = new Intl.DateTimeFormat('en', { timeStyle: 'medium', hourCycle: 'h23' });
-const dateTime = new Intl.DateTimeFormat('en', {
-  year: 'numeric',
-  month: 'short',
-  day: 'numeric',
+/** A time is shown in the browser's zone and names it, because the nodes' logs and messages use UTC. */
+const TIME_OF_DAY = {
   hour: '2-digit',
   minute: '2-digit',
   second: '2-digit',
   hourCycle: 'h23',
+  timeZoneName: 'short',
+} as const;
+const time = new Intl.DateTimeFormat('en', TIME_OF_DAY);
+const dateTime = new Intl.DateTimeFormat('en', {
+  year: 'numeric',
+  month: 'short',
+  day: 'numeric',
+  ...TIME_OF_DAY,
 });
 
 export const UNKNOWN_VALUE_TEXT = '–';
