@@ -36,11 +36,10 @@ interface FrameParts {
 
 /** Renders the page layout: the header, the navigation and the current view. */
 export function PageLayout(parts: FrameParts) {
-  const { seen, live, shown, place } = parts;
-  const { View } = DASHBOARD_VIEWS[shown];
+  const { seen, live, shown } = parts;
   const found = seen ? findClusterProblems(seen) : [];
   const [worst] = found;
-  const isStale = live.link.kind === 'lost' && View !== null;
+  const isStale = live.link.kind === 'lost' && DASHBOARD_VIEWS[shown].View !== null;
   return (
     <>
       <a class="skip" href="#main" onClick={skip}>
@@ -69,15 +68,19 @@ export function PageLayout(parts: FrameParts) {
         <div role="alert">
           <Banner {...parts} />
         </div>
-        <div class={isStale ? 'view stale' : 'view'} key={shown}>
-          {shown === 'records' && <RecordsPage place={place} />}
-          {shown === 'services' && <ServicesPage place={place} />}
-          {View !== null &&
-            (seen ? <View {...seen} /> : <LoadingIndicator what="the first snapshot" />)}
+        <div class={isStale ? 'view stale' : 'view'} key={`${live.session} ${shown}`}>
+          {live.link.kind !== 'denied' && <CurrentView {...parts} />}
         </div>
       </main>
     </>
   );
+}
+
+function CurrentView({ seen, shown, place }: FrameParts) {
+  if (shown === 'records') return <RecordsPage place={place} />;
+  if (shown === 'services') return <ServicesPage place={place} />;
+  const { View } = DASHBOARD_VIEWS[shown];
+  return seen ? <View {...seen} /> : <LoadingIndicator what="the first snapshot" />;
 }
 
 /**
@@ -93,6 +96,7 @@ const LINK_WORDS = {
   live: [<StatusDot tone="ok" />, 'Live'],
   connecting: [<StatusDot tone="" />, 'Connecting'],
   lost: [<StatusDot tone="bad" />, 'Disconnected'],
+  denied: [<StatusDot tone="" />, 'No access'],
 };
 
 const wayIn = (): string => (signInOptions().signIn === null ? 'Enter token' : 'Sign in');
@@ -115,13 +119,13 @@ function Header({ seen, live }: FrameParts) {
  */
 function Banner({ seen, live }: FrameParts) {
   const { link } = live;
-  if (link.kind !== 'lost') return null;
+  if (!('retryAt' in link)) return null;
   const left = link.retryAt - Date.now();
   const needsToken = left === Infinity;
   return (
     <div class="banner">
       <strong>
-        {needsToken ? 'No access' : 'Disconnected'} since {formatTime(link.since)}
+        {link.kind === 'denied' ? 'No access' : 'Disconnected'} since {formatTime(link.since)}
       </strong>
       <span>
         {toSentence(link.reason)} {seen && 'The data shown is from that time.'}

@@ -3,7 +3,7 @@ import { setAccessDeniedListener } from './data/api.js';
 import { DashboardConnection } from './data/dashboard-connection.js';
 import { initializeSignIn } from './data/user-session.js';
 import { applyEventToDashboardState, type DashboardState } from './data/store.js';
-import { openSignInDialog } from './dialogs/access-dialog.js';
+import { closeOtherDialogs, openSignInDialog } from './dialogs/access-dialog.js';
 import { errorMessageForDisplay } from './dialogs/dialog.js';
 import { PageLayout, DASHBOARD_VIEWS } from './frame.js';
 import { toSentence } from './parts/format.js';
@@ -17,7 +17,14 @@ const live = new DashboardConnection(
   '/api/v1/admin/dashboard/stream',
   (event) => (seen = applyEventToDashboardState(seen, event)),
   draw,
+  discardData,
 );
+
+function discardData(): void {
+  seen = null;
+  closeOtherDialogs();
+  document.querySelector('#notices')?.replaceChildren();
+}
 
 function draw(): void {
   const [, name = ''] = place;
@@ -48,7 +55,7 @@ window.addEventListener('hashchange', () => {
 });
 // While the dashboard is disconnected, no server events trigger a redraw. Redraw every second to
 // update the reconnection countdown.
-setInterval(() => live.link.kind === 'lost' && draw(), 1_000);
+setInterval(() => 'retryAt' in live.link && draw(), 1_000);
 draw();
 if (fault !== undefined) openSignInDialog(live, toSentence(fault));
 void live.run();

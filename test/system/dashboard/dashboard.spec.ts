@@ -321,9 +321,7 @@ inBrowser('a token', () => {
     await page.getByRole('button', { name: 'Close' }).click();
     await page.getByRole('button', { name: 'Token held' }).click();
     await page.getByLabel('Token', { exact: true }).fill(tokens.operator);
-    const learned = page.waitForResponse(/access$/);
     await page.getByRole('button', { name: 'Replace token' }).click();
-    await (await learned).finished();
     await page.getByRole('button', { name: 'Actions for tenant' }).click();
     await verify.click();
     await page.getByRole('button', { name: 'Verify', exact: true }).click();

@@ -94,7 +94,7 @@ describeWith(missingChromium(), 'with oidc-provider, the dashboard', () => {
     expect(rejected).toEqual([]);
     expect(desk.faults.filter((fault) => fault.startsWith('script'))).toEqual([]);
     await page.getByRole('button', { name: 'ann@example.com' }).click();
-    await page.getByRole('button', { name: 'Sign out' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Sign out' }).click();
     await page.getByRole('dialog', { name: 'Sign in' }).waitFor();
     expect(await page.evaluate(() => sessionStorage.length)).toBe(0);
   });

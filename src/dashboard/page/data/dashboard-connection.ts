@@ -6,7 +6,8 @@ import { loadPermissions } from './rights.js';
 export type ConnectionState =
   | { readonly kind: 'connecting' | 'live' }
   | {
-      readonly kind: 'lost';
+      /** The state is `denied` if the node does not accept the user's token. */
+      readonly kind: 'lost' | 'denied';
       readonly since: number;
       /**
        * The time of the next connection attempt. Infinity if the user must first provide a token.
@@ -31,6 +32,8 @@ const RECONNECTING = new Error('reconnecting');
  */
 export class DashboardConnection {
   link: ConnectionState = { kind: 'connecting' };
+  /** Counts the calls of `discardData`. A view is rendered afresh when this number changes. */
+  session = 0;
   private failures = 0;
   private attempt = new AbortController();
   private wake: () => void = () => undefined;
@@ -41,6 +44,8 @@ export class DashboardConnection {
     private readonly onEvent: (event: EventSourceMessage) => void,
     /** Called whenever the state of the dashboard's connection to the node changes. */
     private readonly onChange: () => void,
+    /** Called when the page must no longer show the data that it has received. */
+    private readonly onDiscard: () => void,
   ) {}
 
   async run(): Promise<never> {
@@ -48,10 +53,14 @@ export class DashboardConnection {
       const fault = await this.read().catch((error: unknown) => error);
       clearTimeout(this.silence);
       if (this.attempt.signal.reason === RECONNECTING) continue;
-      const needsToken = fault instanceof ApiError && [401, 403].includes(fault.status);
+      const status = fault instanceof ApiError ? fault.status : 0;
+      const needsToken = status === 401 || status === 403;
+      // After many failed attempts from one address, the node answers an invalid token with 429.
+      const kind = needsToken || status === 429 ? 'denied' : 'lost';
       const delay = needsToken ? Infinity : this.nextDelay();
-      const since = this.link.kind === 'lost' ? this.link.since : Date.now();
-      this.link = { kind: 'lost', since, retryAt: Date.now() + delay, reason: describeError(fault) };
+      const since = this.link.kind === kind ? this.link.since : Date.now();
+      this.link = { kind, since, retryAt: Date.now() + delay, reason: describeError(fault) };
+      if (kind === 'denied') this.discardData();
       this.onChange();
       await new Promise<void>((resolve) => {
         this.wake = resolve;
@@ -65,6 +74,19 @@ export class DashboardConnection {
     this.failures = 0;
     this.attempt.abort(RECONNECTING);
     this.wake();
+  }
+
+  /** Discards what the previous token has read, even if the node is unreachable, and reconnects. */
+  restart(): void {
+    this.link = { kind: 'connecting' };
+    this.discardData();
+    this.onChange();
+    this.retry();
+  }
+
+  private discardData(): void {
+    this.session += 1;
+    this.onDiscard();
   }
 
   /**
@@ -81,6 +103,8 @@ export class DashboardConnection {
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     for (;;) {
       const part = await reader?.read();
+      // A part that was already buffered must not reach the page after `restart`.
+      this.attempt.signal.throwIfAborted();
       if (part === undefined || part.done) throw new Error('the node ended the stream');
       this.listenForSilence();
       parser.feed(part.value);

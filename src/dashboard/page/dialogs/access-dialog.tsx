@@ -7,13 +7,32 @@ import { openDialog, type DialogOptions } from './dialog.js';
 
 const WHY =
   'Enter a token if this node requires one. Administrative actions need an operator’s token.';
-/** The dashboard's event stream, which must reconnect after the user's token changes. */
-type Live = Pick<LiveStream, 'retry'>;
+/** The page, which must discard its data after the user's token has changed. */
+type Live = Pick<LiveStream, 'restart'>;
 let open: HTMLDialogElement | null = null;
 
 function use(value: string, live: Live): void {
   storedBearerToken.set(value);
-  live.retry();
+  live.restart();
+}
+
+export const signOut = (live: Live): void => use('', live);
+
+/** Closes every dialog except the one for signing in, which shows no data. */
+export function closeOtherDialogs(): void {
+  for (const dialog of document.querySelectorAll('dialog')) if (dialog !== open) dialog.close();
+}
+
+/** Returns the entered token. Throws if no node could accept it, or if no HTTP header could hold it. */
+function readToken(form: FormData): string {
+  const token = (form.get('token') as string).trim();
+  if (token === '') throw new Error('Enter a token.');
+  const [invalid] = /[^\x21-\x7e]|["']/u.exec(token) ?? [];
+  if (invalid === undefined) return token;
+  const code = invalid.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0');
+  throw new Error(
+    `A token cannot contain the character ${invalid} (U+${code}). Paste it without quotes or spaces.`,
+  );
 }
 
 /**
@@ -39,7 +58,7 @@ const signedIn = (person: string, live: Live, why?: string): DialogOptions => ({
   ),
   cancel: 'Close',
   submit: 'Sign out',
-  onSubmit: () => use('', live),
+  onSubmit: () => signOut(live),
 });
 
 const signedOut = (
@@ -74,13 +93,13 @@ function withToken(live: Live, why = WHY): DialogOptions {
         </LabelledFormField>
         <p class="muted small" id="token-note">
           {isHeld
-            ? 'This tab already has a token. Enter a new one to replace it, or leave the field empty to remove it.'
+            ? 'This tab already has a token. Enter a new one to replace it.'
             : 'The token is sent only to this node, and is deleted when you close this tab.'}
         </p>
         {signInOptions().isAway && <p class="muted small">The sign-in provider is unreachable.</p>}
       </>
     ),
     submit: isHeld ? 'Replace token' : 'Use token',
-    onSubmit: (form) => use((form.get('token') as string).trim(), live),
+    onSubmit: (form) => use(readToken(form), live),
   };
 }

@@ -20,6 +20,14 @@ await initializeSignIn();
 const chosen = (): ApiOperation | undefined =>
   described.calls.find(({ name }) => location.hash === `#/${name}`);
 
+/** Counts the changes of the token. A response is shown only until the next change. */
+let session = 0;
+
+function restart(): void {
+  session += 1;
+  draw();
+}
+
 function draw(): void {
   const shown = chosen();
   document.title = `${shown?.name ?? 'HTTP interface'} · metad`;
@@ -30,7 +38,7 @@ function draw(): void {
 function Docs({ shown }: { readonly shown: ApiOperation | undefined }) {
   return (
     <>
-      <TopBar home="/" access={{ retry: draw }}>
+      <TopBar home="/" access={{ restart }}>
         <a class="link" href="#/">
           All calls
         </a>
@@ -38,7 +46,7 @@ function Docs({ shown }: { readonly shown: ApiOperation | undefined }) {
       <Calls shown={shown} />
       <main id="main" tabIndex={-1}>
         {shown ? (
-          <ApiOperationView key={shown.name} call={shown} described={described} />
+          <ApiOperationView key={`${session} ${shown.name}`} call={shown} described={described} />
         ) : (
           <div class="view">
             <Heading title="HTTP interface">

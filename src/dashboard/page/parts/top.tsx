@@ -1,18 +1,19 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { storedBearerToken } from '../data/api.js';
 import { signInButtonLabel } from '../data/user-session.js';
-import { openSignInDialog } from '../dialogs/access-dialog.js';
+import { openSignInDialog, signOut } from '../dialogs/access-dialog.js';
 import { Icon } from './parts.js';
 import { nextTheme, currentColorTheme } from '../theme.js';
 
 interface TopParts {
   readonly home: string;
-  /** The dashboard's event stream, which must reconnect after the user's token changes. */
+  /** The page, which must discard its data after the user's token has changed. */
   readonly access: Parameters<typeof openSignInDialog>[0];
   readonly children?: ComponentChildren;
 }
 
-/** Renders the top bar of every page: the logo, the sign-in button and the theme switch. */
+/** Renders the top bar of every page: the logo, the buttons for signing in and out, and the theme switch. */
 export function TopBar({ home, access, children }: TopParts) {
   const [chosen, choose] = useState(currentColorTheme());
   return (
@@ -27,6 +28,12 @@ export function TopBar({ home, access, children }: TopParts) {
           <Icon name="key" />
           <span class="tool-name">{signInButtonLabel()}</span>
         </button>
+        {storedBearerToken.get() !== '' && (
+          <button class="tool" type="button" onClick={() => signOut(access)}>
+            <Icon name="sign-out" />
+            <span class="tool-name">Sign out</span>
+          </button>
+        )}
         <button class="tool" type="button" onClick={() => choose(nextTheme())}>
           <Icon name={chosen} />
           <span class="tool-name">Theme: {chosen}</span>
