@@ -36,13 +36,20 @@ describe('a partition', () => {
     expect(view.problems).toEqual(['no-quorum-margin']);
   });
 
+  it('has no margin to warn of once its quorum is lost', () => {
+    const alone = n('n1', sampleReplica('candidate'));
+    expect(only(alone).problems).toEqual(['no-leader', 'replica-away']);
+    const stopped = n('n2', sampleReplica('follower', { state: 'stopped' }));
+    expect(only(alone, stopped).problems).toEqual(['no-leader', 'replica-stopped', 'replica-away']);
+  });
+
   it('flags replicas that lag, have stopped or are installing a snapshot', () => {
     const view = only(
       n('n1', sampleReplica('leader', { applied: 10 })),
       n('n2', sampleReplica('follower', { state: 'corrupt' })),
       n('n3', sampleReplica('follower', { state: 'installing' })),
     );
-    expect(view.problems).toEqual(['replica-stopped', 'replica-installing']);
+    expect(view.problems).toEqual(['replica-stopped', 'no-quorum-margin', 'replica-installing']);
     const far = sampleReplica('follower', { applied: -2_000 });
     expect(only(n('n1', sampleReplica('leader')), n('n2', far), n('n3', far)).problems).toContain(
       'lagging',

@@ -86,9 +86,11 @@ function viewOf(
   const problems = new Set(replicas.flatMap((replica) => problemsOf(replica, answering)));
   if (leader === null) problems.add('no-leader');
   if (hasDiverged(reported)) problems.add('diverged');
-  const working = voters.filter((node) => answering.has(node)).length;
+  const working = replicas.filter(
+    (replica) => voters.includes(replica.node) && replica.state !== null && !hasStopped(replica),
+  ).length;
   const quorum = Math.floor(voters.length / 2) + 1;
-  if (voters.length > 2 && working > 0 && working <= quorum && working < voters.length) {
+  if (voters.length > 2 && working === quorum) {
     problems.add('no-quorum-margin');
     // Do not also report the unreachable replica. The problem `no-quorum-margin` (one more failure
     // would lose quorum) already implies it.
@@ -98,15 +100,14 @@ function viewOf(
   return { partition, leader, term, commit, voters, learners, replicas, problems: worstFirst };
 }
 
-function problemsOf(
-  { node, state, lag, isIncoming }: ReplicaView,
-  answering: ReadonlySet<string>,
-): PartitionProblem[] {
-  const hasStopped = state === 'stopped' || state === 'corrupt';
-  if (isIncoming && answering.has(node)) return hasStopped ? ['replica-stopped'] : [];
+const hasStopped = ({ state }: ReplicaView): boolean => state === 'stopped' || state === 'corrupt';
+
+function problemsOf(replica: ReplicaView, answering: ReadonlySet<string>): PartitionProblem[] {
+  const { node, state, lag, isIncoming } = replica;
+  if (isIncoming && answering.has(node)) return hasStopped(replica) ? ['replica-stopped'] : [];
   if (state === null) return ['replica-away'];
   const isFar = lag > lagEntriesMax ? (['lagging'] as const) : [];
-  if (hasStopped) return ['replica-stopped', ...isFar];
+  if (hasStopped(replica)) return ['replica-stopped', ...isFar];
   const isFilling = state === 'installing' || state === 'joining';
   return isFilling ? ['replica-installing', ...isFar] : [...isFar];
 }
