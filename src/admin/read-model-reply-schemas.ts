@@ -52,6 +52,9 @@ const condition = identity.extend({
   position: text.nullable().describe('The live tables contain the log up to this position'),
   holdsErasedRows: z.boolean().describe('True while the tables have rows of an erased namespace'),
   differingRows: count.describe('What the latest verification has found, until a rebuild'),
+  skippedEntries: count
+    .optional()
+    .describe('The log entries of which the tables lack a skipped command'),
   outsideTables,
   job: z
     .object({

@@ -115,7 +115,8 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     const before = ({ data }) => {
       if (data.node === 'bad') throw new Error(`${AWKWARD}\n${'W'.repeat(1_000)}`);
     };
-    const moves = await start({ hooks: { before } });
+    const hooks = { before };
+    const moves = await start({ hooks });
     await moves.ready();
     await rig.assign('first@bad');
     await rig.assign(`${AWKWARD}@bad`);
@@ -162,11 +163,19 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     await submit('Skip the entry');
     await moves.waitFor(end);
     expect(await rowsOf(moves)).toEqual(['good@1*1']);
+    await untilRow(/Incomplete.*lacks 2 skipped entries/);
+    expect(await cluster.metactl(['read-model', 'list', '-n', namespace])).toMatchObject({
+      out: expect.stringMatching(/skipped.*\nmoves +1 +2 +following/i),
+      err: expect.stringContaining('lacks skipped changes'),
+    });
     await choose('Rebuild');
     await submit('Rebuild');
-    await untilRow(/Following.*Built.*2 entries were skipped/);
+    await untilRow(/Incomplete.*lacks 2 skipped entries.*Built.*2 entries were skipped/);
     await row().getByText('First skipped entries').click();
     await expectSoundLayout();
+    hooks.before = undefined;
+    await moves.rebuild();
+    await row().filter({ hasText: 'Following', hasNotText: 'skipped' }).waitFor();
     await desk.show('overview');
     await page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
     expect(desk.faults).toEqual([]);

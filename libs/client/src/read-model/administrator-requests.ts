@@ -7,6 +7,7 @@ import type {
 } from '@metad/contract';
 import { hasReached } from '../cqrs/checkpoint.js';
 import { dropVersion } from './drop-version.js';
+import { countDifferences } from './job-outcomes.js';
 import { findWaiting, isWhollyErased } from './job-rules.js';
 import { refusal, type ModelRequests } from './model-requests.js';
 import type { ModelRunner } from './model-runner.js';
@@ -95,6 +96,7 @@ export class AdministratorRequests {
       position,
       holdsErasedRows: live.isErased,
       differingRows: countDifferences(model.outcomes),
+      skippedEntries: live.skippedEntries,
       ...describeOutsideWrites(stored),
     };
     return { state, ...tables, job, lastError, waitingReason, gap, gapIfResumed };
@@ -124,15 +126,6 @@ export class AdministratorRequests {
       )
       .finally(() => (this.reading = null)));
   }
-}
-
-/** Returns what the latest verification has found, or 0 if a rebuild has mended it. */
-function countDifferences(outcomes: readonly JobOutcome[]): number {
-  const counts = outcomes.flatMap((one) => {
-    if ('error' in one) return [];
-    return one.type === 'rebuild' ? 0 : (one.report.differingRows ?? []);
-  });
-  return counts.at(-1) ?? 0;
 }
 
 function describeOutcome({ jobId, type, ...result }: JobOutcome): ReadModelJobOutcome {

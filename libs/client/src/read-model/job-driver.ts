@@ -10,6 +10,7 @@ import {
   clearReportsIfErased,
   JOB_FAILED_ERROR,
 } from './erased-reports.js';
+import { keepLatestOutcomes } from './job-outcomes.js';
 import {
   findJobCause,
   findReasonNotToResume,
@@ -131,7 +132,7 @@ export class JobDriver {
     await this.dependencies.store.dropBuildSchema(manager);
     await this.dependencies.store.namespaces?.clear(manager, 'build');
     const outcome = { jobId: job.id, type: job.type, ...result };
-    const outcomes = [...model.outcomes, outcome].slice(-outcomesMax);
+    const outcomes = keepLatestOutcomes([...model.outcomes, outcome], outcomesMax);
     const cause = findJobCause(live);
     const failedHalt = 'error' in result && cause !== null ? { cause, reason: result.error } : null;
     const halt = job.type === 'verify' ? model.halt : failedHalt;
@@ -241,9 +242,9 @@ export class JobDriver {
     }
     const differences = await applyDifferences(manager, store.live, store.build);
     await store.namespaces?.applyBuild(manager);
-    const { lastEvents, horizon, checkpoint, defaults, start } = build;
-    const received = receivedBy(build);
-    const live = { ...createFeedRow(), checkpoint, lastEvents, horizon, defaults, received, start };
+    const { lastEvents, horizon, checkpoint, defaults, start, skippedEntries } = build;
+    const contents = { lastEvents, horizon, defaults, received: receivedBy(build), skippedEntries };
+    const live = { ...createFeedRow(), ...contents, checkpoint, start };
     const report = reportOf(state, differences, findReasonNotToCompare(state));
     const cleared = clearReportsAfterRebuild(state, report);
     return this.end({ ...state, model: cleared.model, live }, manager, { report: cleared.report });

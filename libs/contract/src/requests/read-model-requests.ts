@@ -64,6 +64,7 @@ const condition = z.object({
   position,
   holdsErasedRows: z.boolean(),
   differingRows: count,
+  skippedEntries: count.optional(),
   outsideTables: examples(text).optional(),
   job: z
     .object({

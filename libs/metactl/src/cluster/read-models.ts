@@ -44,6 +44,8 @@ const STATE_COLUMNS = [
   markColumnToTruncateFirst(modelColumn('error', describeModelError)),
 ];
 
+const SKIPPED_COLUMN = modelColumn('skipped', ({ skippedEntries }) => skippedEntries);
+
 export const listReadModels = subcommandWithRequestTimeout(
   { namespace: NAMESPACE_OR_ALL_FLAG },
   async (session) => {
@@ -58,14 +60,20 @@ export const listReadModels = subcommandWithRequestTimeout(
       fieldColumn('version'),
       ...(items.some(({ over }) => over) ? fieldColumns('over') : []),
       ...(versions.size < items.length ? [modelColumn('id', ({ id }) => id.slice(0, 8))] : []),
+      ...(items.some(({ skippedEntries }) => skippedEntries) ? [SKIPPED_COLUMN] : []),
       ...STATE_COLUMNS,
     ];
     printer.rows(
       items.map((one) => ({ ...one })),
       columns,
     );
-    for (const { namespace: own, name, version, gap } of items) {
-      if (gap) printer.note(`Version ${version} of ${name} in ${own} was resumed. ${gap.message}`);
+    for (const { namespace: own, name, version, gap, skippedEntries } of items) {
+      const title = `Version ${version} of ${name} in ${own}`;
+      if (gap) printer.note(`${title} was resumed. ${gap.message}`);
+      if (skippedEntries)
+        printer.note(
+          `${title} lacks skipped changes until its handler is corrected and it is rebuilt.`,
+        );
     }
     if (left > 0) printer.note(`Versions not listed: ${left}.`);
     if (unavailablePartitions.length === 0) return;

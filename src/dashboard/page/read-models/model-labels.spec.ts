@@ -30,6 +30,8 @@ describe('the result of a job', () => {
 describe('a version of a read model', () => {
   it.each([
     [{ state: 'following', problem: 'behind' }, 'warn', 'Behind'],
+    [{ state: 'following', differingRows: 1 }, 'bad', 'Differs'],
+    [{ state: 'following', skippedEntries: 1 }, 'warn', 'Incomplete'],
     [{ state: 'rebuilding', job: { type: 'verify' } }, 'accent', 'Verifying'],
     [{ state: 'missing', problem: null }, '', 'Missing'],
     [{ state: 'missing', problem: 'missing' }, 'bad', 'Missing'],

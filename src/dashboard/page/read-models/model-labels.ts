@@ -31,10 +31,33 @@ export const versionOf = ({ version, namespace, over, shortId }: ListedModel): s
 
 export const titleOf = (model: ListedModel): string => `${model.name}, ${versionOf(model)}`;
 
-export function stateLabelOf({ state, problem, job }: ReadModelSummary): StatusLabel {
+/** Lists what is known to be wrong with the live tables. Each defect lasts until a rebuild. */
+export function defectsOf({
+  differingRows,
+  skippedEntries,
+  holdsErasedRows,
+  gap,
+}: ReadModelSummary): string[] {
+  return [
+    differingRows > 0 && `differs from a replay in ${pluralize(differingRows, 'row')}`,
+    skippedEntries && `lacks ${pluralize(skippedEntries, 'skipped entry', 'skipped entries')}`,
+    holdsErasedRows && 'still has the rows of an erased namespace',
+    gap && 'resumed after a gap',
+  ].filter((defect) => typeof defect === 'string');
+}
+
+export function stateLabelOf({
+  state,
+  problem,
+  job,
+  differingRows,
+  skippedEntries,
+}: ReadModelSummary): StatusLabel {
   switch (state) {
     case 'following':
-      return problem === 'behind' ? ['warn', 'Behind'] : ['ok', 'Following'];
+      if (differingRows > 0) return ['bad', 'Differs'];
+      if (problem === 'behind') return ['warn', 'Behind'];
+      return skippedEntries ? ['warn', 'Incomplete'] : ['ok', 'Following'];
     case 'building':
       return ['accent', 'Building'];
     case 'rebuilding':
@@ -63,8 +86,8 @@ export function describeOutcome({
     return [['warn', 'Not completed'], `${JOB_TYPE_LABELS[type]}: ${error ?? 'no report'}.`];
   const { differingRows, notCompared, skippedEntries } = report;
   const skipped = pluralize(skippedEntries, 'entry was', 'entries were');
-  const result = (label: StatusLabel, text: string): readonly [StatusLabel, string] => [
-    label,
+  const result = ([tone, word]: StatusLabel, text: string): readonly [StatusLabel, string] => [
+    [tone === 'ok' && skippedEntries > 0 ? 'warn' : tone, word],
     `${toSentence(text)}${skippedEntries > 0 ? ` ${skipped} skipped.` : ''}`,
   ];
   if (type === 'rebuild' && differingRows !== null)

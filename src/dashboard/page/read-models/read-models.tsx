@@ -10,7 +10,7 @@ import { createTableComponent } from '../parts/table.js';
 import { usePolledResult } from '../records/use-answer.js';
 import { LatestJob } from './latest-job.js';
 import { openModelDialog, type ActedModel } from './model-dialog.js';
-import { addShortIds, stateLabelOf, titleOf, versionOf } from './model-labels.js';
+import { addShortIds, defectsOf, stateLabelOf, titleOf, versionOf } from './model-labels.js';
 import { ModelPanel } from './model-panel.js';
 
 const TITLE = 'Read models';
@@ -77,8 +77,10 @@ function PagedModels({ models }: { readonly models: readonly ModelRow[] }) {
   const pageCount = Math.ceil(models.length / rowsMax);
   const first = Math.min(paging.pagesBefore, pageCount - 1) * rowsMax;
   const end = Math.min(first + rowsMax, models.length);
-  // A version with a problem must not be hidden on a later page.
-  const sorted = models.toSorted((a, b) => Number(a.problem === null) - Number(b.problem === null));
+  // A version with a problem or a defect must not be hidden on a later page.
+  const rankOf = (model: ModelRow): number =>
+    model.problem !== null ? 0 : defectsOf(model).length > 0 ? 1 : 2;
+  const sorted = models.toSorted((a, b) => rankOf(a) - rankOf(b));
   return (
     <>
       <ModelTable rows={sorted.slice(first, end)} />
@@ -97,15 +99,7 @@ function PagedModels({ models }: { readonly models: readonly ModelRow[] }) {
 
 const ModelTable = createTableComponent<ModelRow>(TITLE, keyOf, [
   ['Model', (model) => [<span class="model-name">{model.name}</span>, versionOf(model)]],
-  [
-    'State',
-    (model) => [
-      <StatusBadge is={stateLabelOf(model)} />,
-      model.holdsErasedRows
-        ? 'still has the rows of an erased namespace'
-        : model.gap && 'resumed after a gap',
-    ],
-  ],
+  ['State', (model) => [<StatusBadge is={stateLabelOf(model)} />, defectsOf(model).join('; ')]],
   ['Instances', ({ instances }) => formatCount(instances), 'r'],
   ['Behind', ({ behindMs }) => behindMs >= 1_000 && formatDuration(behindMs), 'r'],
   ['Latest job', latestJob, 'wide'],
