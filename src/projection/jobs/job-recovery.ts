@@ -79,8 +79,8 @@ export class JobRecovery {
    * Ends a job, unless its node still saves its progress. As in a cancellation, the tables of a rebuild
    * are dropped, and those of a rollback remain the previous version.
    */
-  async endAbandoned(job: Job, state: 'failed' | 'cancelled'): Promise<Job> {
-    const end = (session: SqlSession) => endAbandonedJob(session, job, state);
+  async endAbandoned(job: Job, state: 'failed' | 'cancelled', idleMs?: number): Promise<Job> {
+    const end = (session: SqlSession) => endAbandonedJob(session, job, state, idleMs);
     const stored = (await this.ports.database.transaction(end, { durable: true })) ?? job;
     // A job that has failed by itself in the meantime keeps its tables for inspection.
     if (stored.reason !== ABANDONED_JOB_REASON || stored.state === 'done') return stored;

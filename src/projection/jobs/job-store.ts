@@ -27,8 +27,9 @@ const FINAL: readonly ProjectionJobState[] = ['done', 'failed', 'cancelled'];
  * A running job saves its progress every second. If a job has not been saved for this long, the
  * node that ran it is assumed to be dead.
  */
-const ABANDONED_AFTER = "interval '15 seconds'";
-const longAgo = () => Raw((time) => `${time} < clock_timestamp() - ${ABANDONED_AFTER}`);
+const abandonedAfterMs = 15_000;
+const longAgo = (ms = abandonedAfterMs) =>
+  Raw((time) => `${time} < clock_timestamp() - interval '${ms} milliseconds'`);
 
 export const ABANDONED_JOB_REASON = 'the node that ran this job stopped responding';
 
@@ -43,6 +44,9 @@ export interface JobStoreDependencies {
  * restarts.
  */
 export const isJobUnfinished = (job: Job): boolean => UNFINISHED.includes(job.state);
+
+/** Returns false for an unfinished job, and for a rebuild that waits for its activation. */
+export const hasJobEnded = (job: Job): boolean => FINAL.includes(job.state);
 
 export function newJob(
   node: string,
@@ -143,14 +147,22 @@ export async function loadUnfinishedJobs(session: SqlSession): Promise<readonly 
   return jobs.find({ where: { state: In(UNFINISHED) }, order: { createdAt: 'DESC' } });
 }
 
+/** Returns the ids of the unfinished jobs whose nodes have stopped saving progress. */
+export async function findAbandonedJobIds(session: SqlSession): Promise<readonly string[]> {
+  const jobs = await typeOrmRepositoryForSession(session, ProjectionJobEntity);
+  const found = await jobs.findBy({ state: In(UNFINISHED), updatedAt: longAgo() });
+  return found.map(({ jobId }) => jobId);
+}
+
 /**
- * Ends a job if its node has stopped saving progress, and returns the job as it is then stored. A
- * job that has already switched the tables ends as `done`. Must be called in a transaction.
+ * Ends a job if its node has saved no progress for `idleMs`, and returns the job as it is then stored.
+ * A job that has already switched the tables ends as `done`. Must be called in a transaction.
  */
 export async function endAbandonedJob(
   session: SqlSession,
   { jobId, kind, projection, version }: Job,
   state: 'failed' | 'cancelled',
+  idleMs = abandonedAfterMs,
 ): Promise<Job | null> {
   const jobs = await typeOrmRepositoryForSession(session, ProjectionJobEntity);
   const versions = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
@@ -163,7 +175,7 @@ export async function endAbandonedJob(
           lock: { mode: 'pessimistic_write' },
         });
   await jobs.update(
-    { jobId, state: In(UNFINISHED), updatedAt: longAgo() },
+    { jobId, state: In(UNFINISHED), updatedAt: longAgo(idleMs) },
     {
       state: tables?.state === 'live' ? 'done' : state,
       reason: ABANDONED_JOB_REASON,

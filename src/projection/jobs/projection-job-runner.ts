@@ -1,10 +1,12 @@
 import { MetadError } from '@metad/contract';
-import { PeriodicTask, type PartitionId } from '@metad/foundation';
-import { JobGroup, type ProjectionDefinition } from '@metad/projection';
+import { delay, PeriodicTask, type PartitionId } from '@metad/foundation';
+import { JobGroup, listProjectionVersions, type ProjectionDefinition } from '@metad/projection';
 import { ActiveJobs } from './active-jobs.js';
 import { JobCreator } from './job-creator.js';
 import { JobRecovery } from './job-recovery.js';
 import {
+  ABANDONED_JOB_REASON,
+  findAbandonedJobIds,
   isJobUnfinished,
   loadJob,
   loadJobs,
@@ -23,6 +25,8 @@ import { ViewDefectMonitor } from './view-defect-monitor.js';
 const historyMax = 200;
 /** Interval at which a node looks for abandoned jobs and for the verifications of other nodes. */
 const refreshMs = 15_000;
+/** A node that has left the broker counts as dead once it has saved no progress for this long. */
+const disconnectedIdleMs = 3_000;
 
 /**
  * Runs this node's projection jobs (rebuilds, rollbacks and verifications), at most one per
@@ -237,10 +241,21 @@ export class ProjectionJobRunner {
   }
 
   /** Cancels a job without asking its node. Returns null if that node may still be running it. */
-  async cancelAbandoned(jobId: string): Promise<Job | null> {
-    const stored = await this.recovery.endAbandoned(await this.show(jobId), 'cancelled');
+  async cancelAbandoned(jobId: string, idleMs?: number): Promise<Job | null> {
+    const stored = await this.recovery.endAbandoned(await this.show(jobId), 'cancelled', idleMs);
     if (stored.state === 'ready') return this.cancel(jobId);
     return isJobUnfinished(stored) ? null : stored;
+  }
+
+  /**
+   * Cancels the job of a node that has left the broker. If that node has only just died, the call waits
+   * for a few seconds. Returns null if the node still saves the job's progress.
+   */
+  async cancelOfDisconnectedNode(jobId: string): Promise<Job | null> {
+    const ended = await this.cancelAbandoned(jobId, disconnectedIdleMs);
+    if (ended !== null) return ended;
+    await delay(this.ports.clock, disconnectedIdleMs);
+    return this.cancelAbandoned(jobId, disconnectedIdleMs);
   }
 
   /** Cancels the running jobs of a projection whose declaration has changed or been removed. */
@@ -300,6 +315,26 @@ export class ProjectionJobRunner {
       recent.length < historyMax ? [] : await loadUnfinishedJobs(this.ports.database);
     const kept = [...new Map([...recent, ...unfinished].map((job) => [job.jobId, job])).values()];
     return kept.map((job) => this.active.find(job.jobId) ?? job);
+  }
+
+  /** Removes the rate and the remaining time from the jobs that no node works on, and gives the reason. */
+  async markAbandoned(jobs: readonly Job[]): Promise<readonly Job[]> {
+    const isElsewhere = (job: Job): boolean => isJobUnfinished(job) && !this.active.find(job.jobId);
+    if (!jobs.some(isElsewhere)) return jobs;
+    const abandoned = await findAbandonedJobIds(this.ports.database);
+    return jobs.map((job) =>
+      isElsewhere(job) && abandoned.includes(job.jobId)
+        ? { ...job, rate: 0, remainingMs: null, reason: ABANDONED_JOB_REASON }
+        : job,
+    );
+  }
+
+  /** Returns the names of the projections that can be rolled back. */
+  async findProjectionsWithPreviousVersion(): Promise<ReadonlySet<string>> {
+    const versions = await listProjectionVersions(this.ports.database);
+    return new Set(
+      versions.filter(({ state }) => state === 'previous').map((one) => one.projection),
+    );
   }
 
   /** Estimates the number of entries that a rebuild from the log replays. */

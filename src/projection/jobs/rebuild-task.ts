@@ -23,7 +23,7 @@ import { countLostHistoryRows } from './lost-history.js';
 import type { ProjectionLookup } from './projection-lookup.js';
 import type { VersionCleaner } from './version-cleaner.js';
 
-const COPIED_DAMAGE =
+export const COPIED_DAMAGE =
   'the new table does not match the checkpoint of the old one; rows older than the log were copied, and may be wrong';
 
 /** Maximum number of lost indexes in a report. The node's log has all of them. */

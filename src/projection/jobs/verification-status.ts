@@ -1,4 +1,5 @@
 import type { SqlSession } from '@metad/projection';
+import { COPIED_DAMAGE } from './rebuild-task.js';
 
 /** What the verifications of a projection's live tables have found. */
 export interface VerificationStatus {
@@ -10,7 +11,7 @@ export interface VerificationStatus {
     readonly node: string;
     readonly reason: string;
   } | null;
-  /** When a verification last succeeded, including that of a rebuild. Null if none has. */
+  /** When a verification of these tables last succeeded, including that of a rebuild. Null if none has. */
   readonly verifiedAt: string | null;
   /** Says which views do not show the live tables now. Absent if all do. */
   readonly viewDefects?: readonly string[];
@@ -21,7 +22,7 @@ interface EndedJob {
   readonly jobId: string;
   readonly node: string;
   readonly isSwitch: boolean;
-  /** Why a verification failed. Null for one that succeeded, and for a switch. */
+  /** Why a verification failed. Null for one that succeeded. A switch may have a notice here. */
   readonly reason: string | null;
   readonly hasVerified: boolean;
   readonly finishedMs: number;
@@ -39,11 +40,14 @@ const LATEST_JOBS = `
     ORDER BY projection, node, kind, reason IS NULL, finished_at DESC)
   ORDER BY finished_at DESC`;
 
+const hasPassed = ({ hasVerified, isSwitch, reason }: EndedJob): boolean =>
+  hasVerified && (isSwitch ? reason !== COPIED_DAMAGE : reason === null);
+
 /**
  * Derives the verification status of projections from the stored jobs, so that it survives a
  * restart. A failure counts if it is the latest result of any node that shares the tables, or the
  * latest result of `node`: each node verifies against its own state machine, so another node's
- * success does not clear it. A switch to other tables clears all failures.
+ * success does not clear it. A switch to other tables clears all earlier results.
  */
 export async function loadVerificationStatuses(
   session: SqlSession,
@@ -55,7 +59,8 @@ export async function loadVerificationStatuses(
     const jobs = rows.filter(({ projection }) => projection === name);
     const own = jobs.find((job) => job.isSwitch || job.node === node);
     const failed = [jobs[0], own].find((job) => job && !job.isSwitch && job.reason !== null);
-    const passed = jobs.find((job) => job.hasVerified && job.reason === null);
+    const decisive = jobs.find((job) => job.isSwitch || hasPassed(job));
+    const passed = decisive && hasPassed(decisive) ? decisive : null;
     return {
       name,
       failure: failed

@@ -256,6 +256,10 @@ describe('a running rebuild', () => {
       (await cluster.metactl(['check', 'health'])).out.includes(`job ${jobId} of tenant is stuck`),
     );
     await age(jobId);
+    expect(await admin('job.show', { jobId })).toMatchObject({
+      remainingMs: null,
+      reason: 'the node that ran this job stopped responding',
+    });
     expect(await admin('job.cancel', { jobId })).toMatchObject({ state: 'cancelled' });
     expect(await unfinishedTables()).toEqual([]);
     await cluster.start('n3');

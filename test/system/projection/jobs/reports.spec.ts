@@ -105,4 +105,12 @@ describe('the verification status', () => {
     expect(await status()).toMatchObject({ failure: null });
     expect((await status())?.verifiedAt).not.toBe(passed?.verifiedAt);
   });
+
+  it('does not credit new tables with the verification of those that they have replaced', async () => {
+    await verify('resource');
+    const { jobId } = await rebuild('resource', fromLog);
+    // The report of a rebuild that replaces lost tables has no verification.
+    await node.sql(`UPDATE projection_job SET report = '{}' WHERE job_id = '${jobId}'`);
+    expect(await status()).toMatchObject({ failure: null, verifiedAt: null });
+  });
 });
