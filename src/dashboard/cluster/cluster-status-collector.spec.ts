@@ -8,7 +8,10 @@ import type { PartitionStateMachines } from '../../consensus/state/partition-sta
 import { ClusterStatusCollector } from './cluster-status-collector.js';
 import { computeClusterStatusDelta, serializePartitionsAndCommands } from './snapshot-delta.js';
 
-function watched(answers: Record<string, () => NodeReport | Promise<NodeReport>>) {
+function watched(
+  answers: Record<string, () => NodeReport | Promise<NodeReport>>,
+  silenceMs = null,
+) {
   let now = 1_000;
   const own = () =>
     sampleNodeReport('n1', { facts: { ...sampleNodeReport('n1').facts, applied: now * 3 } });
@@ -19,6 +22,7 @@ function watched(answers: Record<string, () => NodeReport | Promise<NodeReport>>
     { ask: ask as PeerAdminClient['ask'] },
     { system: { state: () => null } } as unknown as PartitionStateMachines,
     { joiningNodes: () => [] },
+    { silenceMsOf: () => silenceMs },
     { now: () => now, monotonic: () => now, after: () => () => undefined },
   );
   return { watch, pass: (ms: number) => (now += ms) };
@@ -37,14 +41,25 @@ describe('the cluster as one node sees it', () => {
     const { watch, pass } = watched({ n2: () => answer() });
     await watch.look();
     pass(1_000);
-    answer = absent;
+    answer = silent;
     await watch.look();
     pass(1_000);
+    answer = absent;
     const { nodes } = await watch.look();
-    expect(nodes.map(({ node, state, since }) => [node, state, since])).toEqual([
-      ['n1', 'up', 1_000],
-      ['n2', 'absent', 2_000],
+    expect(nodes.map(({ node, state, down }) => [node, state, down])).toEqual([
+      ['n1', 'up', null],
+      ['n2', 'absent', { since: 2_000, orEarlier: false }],
     ]);
+  });
+
+  it.each([
+    [700, { since: 300, orEarlier: false }],
+    [null, { since: 1_000, orEarlier: true }],
+  ])('dates an earlier outage by a link that is silent for %j ms', async (silenceMs, down) => {
+    const { watch, pass } = watched({ n2: absent }, silenceMs);
+    await watch.look();
+    pass(1_000);
+    expect((await watch.look()).nodes[1]?.down).toEqual(down);
   });
 
   it('distinguishes a node that times out or sends an invalid report from an absent one', async () => {

@@ -10,6 +10,7 @@ import {
 import type { Clock } from '@metad/foundation';
 import type { ClusterMember } from '@metad/state-machine';
 import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
+import { LinkMonitor } from '../../transport/nats/link-monitor.js';
 import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import type { Configuration } from '@metad/settings/configuration.js';
@@ -17,7 +18,7 @@ import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import { NodeReporter } from '../node/node-reporter.js';
 import { mergeRecentCommands } from '../page/data/newest-commands.js';
 import { FindingsCollector } from './findings-collector.js';
-import { buildProjectionViews } from './projection-views.js';
+import { buildJobViews, buildProjectionViews } from './projection-views.js';
 import type { ClusterStatusSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
 
 /**
@@ -42,8 +43,8 @@ const placementTimeoutMs = 5_000;
  */
 @Injectable()
 export class ClusterStatusCollector {
-  /** The last observed state of each node, and the time at which it entered that state. */
-  private readonly known = new Map<string, Pick<NodeView, 'state' | 'since'>>();
+  /** The downtime of each node at the previous poll. */
+  private readonly known = new Map<string, NodeView['down']>();
   private readonly measured = new Map<string, { readonly value: number; readonly at: number }>();
   /** The latest reply to `cluster.placement`, or null if the latest request failed. */
   private placementReply: ClusterReplicasReply | null = null;
@@ -59,6 +60,7 @@ export class ClusterStatusCollector {
     private readonly machines: Pick<PartitionStateMachines, 'system'>,
     @Inject(MembershipReconciler)
     private readonly membership: Pick<MembershipReconciler, 'joiningNodes'>,
+    @Inject(LinkMonitor) private readonly links: Pick<LinkMonitor, 'silenceMsOf'>,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
@@ -74,8 +76,6 @@ export class ClusterStatusCollector {
     const reports = heard.flatMap(({ report }) => report ?? []);
     const partitions = buildPartitionViews(reports);
     const committed = partitions.reduce((sum, { commit }) => sum + commit, 0);
-    // Nodes that share a PostgreSQL schema report the same projection jobs. Keep one copy of each.
-    const jobs = new Map(reports.flatMap((report) => report.jobs.map((job) => [job.jobId, job])));
     this.findings ??= new FindingsCollector(this.peers, this.clock);
     return {
       at: this.clock.now(),
@@ -89,7 +89,7 @@ export class ClusterStatusCollector {
       projections: buildProjectionViews(reports, (node, name, absorbed) =>
         this.rate(`${node} ${name}`, absorbed),
       ),
-      jobs: [...jobs.values()].sort((a, b) => (a.createdAt < b.createdAt ? 1 : -1)),
+      jobs: buildJobViews(reports),
       commands: mergeRecentCommands(
         reports.flatMap((report) => report.commands),
         commandsMax,
@@ -151,14 +151,21 @@ export class ClusterStatusCollector {
       const isAbsent = error instanceof MetadError && error.details['nobody'] === true;
       state = isAbsent ? 'absent' : 'silent';
     }
-    const before = this.known.get(node);
-    const since = before?.state === state ? before.since : this.clock.now();
-    this.known.set(node, { state, since });
+    const down = state === 'up' ? null : this.downtimeOf(node);
+    this.known.set(node, down);
     const appliedRate = report && this.rate(`${node} applied`, report.facts.applied);
     const members = this.machines.system.state()?.members ?? [];
     const leaving = members.some((one) => one.node === node && one.leaving !== undefined);
     const figures = report?.facts ?? null;
-    return { report, view: { node, leaving, state, since, figures, appliedRate } };
+    return { report, view: { node, leaving, state, down, figures, appliedRate } };
+  }
+
+  /** Nobody polls while no dashboard is open, so the first poll takes the downtime from the link. */
+  private downtimeOf(node: string): NodeView['down'] {
+    const now = this.clock.now();
+    if (this.known.has(node)) return this.known.get(node) ?? { since: now, orEarlier: false };
+    const silenceMs = this.links.silenceMsOf(node);
+    return { since: now - (silenceMs ?? 0), orEarlier: silenceMs === null };
   }
 
   private async ask(node: string): Promise<NodeReport> {

@@ -1,7 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import type { JobSummary } from '@metad/contract/node-report';
 import { sampleProjection, sampleNodeReport } from '@metad/diagnosis/testing/sample-report.js';
-import { buildProjectionViews } from './projection-views.js';
+import { buildJobViews, buildProjectionViews } from './projection-views.js';
 
 const unknown = () => null;
 const differs = (...figures: ReturnType<typeof sampleProjection>[]) =>
@@ -50,36 +49,34 @@ describe('the tables of several nodes', () => {
     expect(tables.map(({ nodes }) => nodes)).toEqual([['n1', 'n3'], ['n2']]);
   });
 
-  it('show the latest verification, preferring a mismatch on any node', () => {
-    const job = (at: string, node: string, equal: boolean | null, version = 1): JobSummary => ({
-      jobId: at,
-      node,
-      kind: 'verify',
-      projection: 'r',
-      version,
-      state: 'done',
-      done: 1,
-      total: 1,
-      rate: 0,
-      remainingMs: 0,
-      reason: null,
-      createdAt: at,
-      finishedAt: at,
-      equal,
-      lostIndexes: [],
-      lostIndexCount: 0,
-    });
-    const verified = (...jobs: JobSummary[]) =>
+  it('show the latest verification, preferring a failure on any node', () => {
+    const writers = ['n1', 'n2', 'n3'];
+    const shown = (...statuses) =>
       buildProjectionViews(
-        [sampleNodeReport('n1', { projections: [sampleProjection('r')], jobs })],
+        statuses.map((verification, at) =>
+          sampleNodeReport(`n${at + 1}`, {
+            writers,
+            projections: [sampleProjection('r', { verification })],
+          }),
+        ),
         (_node, _name, absorbed) => absorbed + 5,
       )[0]?.tables[0];
-    const good = [job('4', 'n1', null), job('3', 'n1', true)];
-    expect(verified(...good, job('2', 'n1', false))).toMatchObject({
-      verified: { equal: true, at: '3' },
-      rate: 5,
-    });
-    expect(verified(...good, job('2', 'n2', false))?.verified).toEqual({ equal: false, at: '2' });
-    expect(verified(...good, job('2', 'n2', false, 0))?.verified?.equal).toBe(true);
+    const [earlier, later] = ['2', '3'].map((verifiedAt) => ({ failure: null, verifiedAt }));
+    const failed = { failure: 'rows differ', verifiedAt: '1' };
+    expect(shown(undefined, earlier, later)).toMatchObject({ verification: later, rate: 5 });
+    expect(shown(later, failed, later)?.verification).toEqual(failed);
+    expect(shown(undefined)?.verification).toBeUndefined();
+  });
+});
+
+describe('a job', () => {
+  it('is taken from its own node or, if that is down, from one that shares its tables', () => {
+    const jobs = [{ jobId: 'j', node: 'n2' }];
+    const reporters = (...nodes) =>
+      buildJobViews(nodes.map((node) => sampleNodeReport(node, { jobs }))).map(
+        (job) => job.reportedBy,
+      );
+    expect(reporters('n1', 'n2', 'n3')).toEqual(['n2']);
+    expect(reporters('n1', 'n3')).toEqual(['n1']);
   });
 });

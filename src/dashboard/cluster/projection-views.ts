@@ -1,6 +1,6 @@
 import { groupBySchema } from '@metad/contract';
-import type { JobSummary, NodeReport } from '@metad/contract/node-report';
-import type { ProjectionView } from './snapshot.js';
+import type { NodeReport } from '@metad/contract/node-report';
+import type { JobView, ProjectionView } from './snapshot.js';
 
 type Tables = ProjectionView['tables'][number];
 
@@ -25,16 +25,18 @@ export function buildProjectionViews(
   for (const members of schemas) {
     const nodes = [...new Set(members.flatMap(({ node, writers }) => [node, ...writers]))].sort();
     const shown = new Map<string, Tables>();
-    for (const { node, projections, jobs } of members) {
+    for (const { node, projections } of members) {
       for (const figures of projections) {
         const { name, absorbed } = figures;
-        const verified = verifiedBy(jobs, figures);
-        const seen = { ...figures, node, nodes, rate: rateOf(node, name, absorbed), verified };
+        const seen = { ...figures, node, nodes, rate: rateOf(node, name, absorbed) };
         const known = shown.get(name);
         if (known === undefined || isBetterReport(seen, known)) shown.set(name, seen);
       }
     }
-    for (const [name, tables] of shown) byName.set(name, [...(byName.get(name) ?? []), tables]);
+    for (const [name, tables] of shown) {
+      const verification = verificationOf(members, name);
+      byName.set(name, [...(byName.get(name) ?? []), { ...tables, verification }]);
+    }
   }
   return [...byName].map(([name, tables]) => ({ name, differs: differ(tables), tables }));
 }
@@ -50,21 +52,16 @@ function isBetterReport(one: Tables, other: Tables): boolean {
 }
 
 /**
- * Returns the latest result of comparing a projection's active tables with the state machine, or
- * null if they were never compared. Only each node's newest verification job counts, and a mismatch
- * on any node takes precedence. `jobs` must be sorted newest first.
+ * Returns the verification status of tables that the nodes of `reports` share. Each node verifies
+ * against its own state machine, so a failure on any node takes precedence.
  */
-function verifiedBy(
-  jobs: readonly JobSummary[],
-  { name, version }: Pick<Tables, 'name' | 'version'>,
-): Tables['verified'] {
-  const findings = new Map<string, { readonly equal: boolean; readonly at: string }>();
-  for (const { projection, node, equal, finishedAt, createdAt, ...job } of jobs) {
-    const isAbout = projection === name && job.version === version && equal !== null;
-    if (isAbout && !findings.has(node)) findings.set(node, { equal, at: finishedAt ?? createdAt });
-  }
-  const found = [...findings.values()];
-  return found.find(({ equal }) => !equal) ?? found[0] ?? null;
+function verificationOf(reports: readonly NodeReport[], name: string): Tables['verification'] {
+  const statuses = reports.flatMap(
+    ({ projections }) => projections.find((one) => one.name === name)?.verification ?? [],
+  );
+  const timeOf = ({ verifiedAt }: (typeof statuses)[number]): string => verifiedAt ?? '';
+  const [latest] = statuses.toSorted((a, b) => timeOf(b).localeCompare(timeOf(a)));
+  return statuses.find(({ failure }) => failure !== null) ?? latest;
 }
 
 function differ(tables: readonly Tables[]): boolean {
@@ -75,4 +72,16 @@ function differ(tables: readonly Tables[]): boolean {
     atPoint.set(pointHash, digestHash);
     return known !== undefined && known !== digestHash;
   });
+}
+
+/** Lists each job once, newest first. Nodes that share a schema report the same jobs. */
+export function buildJobViews(reports: readonly NodeReport[]): JobView[] {
+  const views = new Map<string, JobView>();
+  for (const { node, jobs } of reports) {
+    for (const job of jobs) {
+      if (job.node === node || !views.has(job.jobId))
+        views.set(job.jobId, { ...job, reportedBy: node });
+    }
+  }
+  return [...views.values()].sort((a, b) => (a.createdAt < b.createdAt ? 1 : -1));
 }

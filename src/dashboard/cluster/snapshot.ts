@@ -21,7 +21,7 @@ export interface ClusterStatusSnapshot {
   /** Nodes that are joining the cluster and are not members yet. */
   readonly comers: readonly JoiningNodeView[];
   readonly projections: readonly ProjectionView[];
-  readonly jobs: readonly JobSummary[];
+  readonly jobs: readonly JobView[];
   /** The findings of `metactl check health`. They are incomplete until its requests have ended once. */
   readonly findings: Findings & { readonly isComplete: boolean };
   /** Entries committed per second in all partitions; null before it can be measured. */
@@ -56,12 +56,20 @@ export interface NodeView {
    * node's NATS subject. `silent` means that the request timed out or failed.
    */
   readonly state: 'up' | 'silent' | 'absent';
-  /** When the node was first seen in this state, in milliseconds since 1970. */
-  readonly since: number;
+  /**
+   * When the node stopped answering, in milliseconds since 1970, or null while it is up. With
+   * `orEarlier`, the collecting node knows only that the node has been down since then.
+   */
+  readonly down: { readonly since: number; readonly orEarlier: boolean } | null;
   /** The node's metrics, or null while the node is not up. */
   readonly figures: NodeMetricsReport | null;
   /** Entries applied per second; null before it can be measured. */
   readonly appliedRate: number | null;
+}
+
+export interface JobView extends JobSummary {
+  /** The job's own node or, if that does not answer, another node that shares its tables. */
+  readonly reportedBy: string;
 }
 
 export interface ProjectionView {
@@ -79,10 +87,5 @@ export interface ProjectionView {
     readonly nodes: readonly string[];
     /** Log entries applied to the tables per second. */
     readonly rate: number | null;
-    /**
-     * The latest result of verifying the tables against the state machine, or null if there is
-     * none.
-     */
-    readonly verified: { readonly equal: boolean; readonly at: string } | null;
   })[];
 }

@@ -40,7 +40,7 @@ import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { encodePlacement } from './placement-report.js';
-import { summarizeJob, summarizeProjection } from './projection-summary.js';
+import { summarizeJobs, summarizeProjection } from './projection-summary.js';
 import {
   maxCommandsPerStatusReport,
   isShownInRecentCommands,
@@ -49,8 +49,6 @@ import {
 import { reportTransactions } from './transaction-report.js';
 import { WaitMonitor } from './wait-monitor.js';
 
-/** Maximum number of projection jobs in one report. The newest are included. */
-const jobsMax = 20;
 const slowlyAgeMsMax = 2_000;
 
 /** Builds this node's status report on demand. Nothing is collected between requests. */
@@ -59,6 +57,8 @@ export class NodeReporter {
   private last: { readonly report: NodeReport; readonly at: number } | null = null;
   private disk: NodeMetricsReport['disk'] = null;
   private jobs: readonly Job[] = [];
+  /** The projections that can be rolled back, or null until they have been read. */
+  private withPreviousVersion: ReadonlySet<string> | null = null;
   /**
    * True while the disk usage and the projection jobs are being read in the background. A status
    * report uses the previous values instead of waiting.
@@ -142,10 +142,10 @@ export class NodeReporter {
       ...this.replicas(),
       ...reportTransactions(this.machines, this.clock.now(), this.transactionDriver),
       placement: encodePlacement(system),
-      projections: (this.projections?.list() ?? []).map(summarizeProjection),
+      projections: this.summarizeProjections(),
       writers: this.projections?.schema().nodes ?? [],
       schemaId: this.projections?.schemaId ?? undefined,
-      jobs: this.jobs.slice(0, jobsMax).map(summarizeJob),
+      jobs: summarizeJobs(this.jobs),
       commands: recentCommands(
         this.entrySource.newest(maxCommandsPerStatusReport, isShownInRecentCommands),
         this.recentRejections.newest(),
@@ -154,6 +154,15 @@ export class NodeReporter {
     });
     this.last = { report, at: now };
     return report;
+  }
+
+  private summarizeProjections(): object[] {
+    const { projections, withPreviousVersion } = this;
+    const verifications = projections?.session ? projections.jobs.lastVerifications : [];
+    return (projections?.list() ?? []).map((status) => ({
+      ...summarizeProjection(status, verifications),
+      hasPreviousVersion: withPreviousVersion?.has(status.name),
+    }));
   }
 
   private replicas(): Pick<NodeReport, 'memberships' | 'replicas'> {
@@ -184,19 +193,25 @@ export class NodeReporter {
     if (this.reading || now - this.readAt < (hasJobAtWork ? 0 : slowlyAgeMsMax)) return;
     this.reading = true;
     this.readAt = now;
-    const jobs = this.listJobs();
-    void Promise.allSettled([statfs(this.configuration.dataDir), jobs]).then(([disk, found]) => {
-      this.reading = false;
-      this.disk = disk.status === 'fulfilled' ? sizesOf(disk.value) : null;
-      // If PostgreSQL is unreachable, keep the previous list of jobs. The dashboard already shows
-      // the outage in each projection's state.
-      if (found.status === 'fulfilled') this.jobs = found.value;
-    });
+    void Promise.allSettled([statfs(this.configuration.dataDir), this.readJobs()]).then(
+      ([disk]) => {
+        this.reading = false;
+        this.disk = disk.status === 'fulfilled' ? sizesOf(disk.value) : null;
+      },
+    );
   }
 
-  /** Rejects while the database is not open, which must not fail the report. */
-  private async listJobs(): Promise<readonly Job[]> {
-    return (await this.projections?.jobs.list()) ?? [];
+  /**
+   * Rejects while PostgreSQL is unreachable. The report then keeps the previous values, and shows the
+   * outage in each projection's state.
+   */
+  private async readJobs(): Promise<void> {
+    if (this.projections === null) return;
+    const { jobs } = this.projections;
+    const latest = await jobs.list();
+    // The versions are read second, so that a job is never reported as done without its effect.
+    this.withPreviousVersion = await jobs.findProjectionsWithPreviousVersion();
+    this.jobs = latest;
   }
 }
 

@@ -1,14 +1,21 @@
 import { createHash } from 'node:crypto';
-import { maxLostIndexesPerJobSummary } from '@metad/contract/node-report';
+import { maxJobsPerStatusReport, maxLostIndexesPerJobSummary } from '@metad/contract/node-report';
 import type { LostIndex, VerificationReport } from '@metad/projection';
-import type { Job } from '../../projection/jobs/job-store.js';
+import { hasJobEnded, type Job } from '../../projection/jobs/job-store.js';
+import type { VerificationStatus } from '../../projection/jobs/verification-status.js';
 import type { ProjectionStatus } from '../../projection/projection-status.js';
+
+/** A report omits the jobs that have ended, unless they are among this many newest ones. */
+const recentJobsMax = 20;
 
 /**
  * Summarizes a projection's status for the dashboard. The per-partition checkpoints are condensed
  * into one hash of their log indexes and one hash of their content digests.
  */
-export function summarizeProjection(status: ProjectionStatus) {
+export function summarizeProjection(
+  status: ProjectionStatus,
+  verifications: readonly VerificationStatus[],
+) {
   const points = createHash('sha256');
   const digests = createHash('sha256');
   let rows = 0;
@@ -20,10 +27,20 @@ export function summarizeProjection(status: ProjectionStatus) {
     absorbed += checkpoint.index;
   }
   const [pointHash, digestHash] = [points.digest('hex'), digests.digest('hex')];
-  return { ...status, reason: status.reason ?? null, rows, absorbed, pointHash, digestHash };
+  const found = verifications.find(({ name }) => name === status.name);
+  const verification = found && { ...found, failure: found.failure?.reason ?? null };
+  const reason = status.reason ?? null;
+  return { ...status, reason, rows, absorbed, pointHash, digestHash, verification };
 }
 
-export function summarizeJob(job: Job) {
+/** Summarizes the recent jobs and all open ones. `jobs` must be sorted newest first. */
+export const summarizeJobs = (jobs: readonly Job[]) =>
+  jobs
+    .filter((job, at) => at < recentJobsMax || !hasJobEnded(job))
+    .slice(0, maxJobsPerStatusReport)
+    .map(summarizeJob);
+
+function summarizeJob(job: Job) {
   const report: { verification?: VerificationReport; lostIndexes?: LostIndex[] } | null =
     job.report;
   const lost = report?.lostIndexes ?? [];

@@ -17,6 +17,8 @@ type PeerReport = Pick<GroupStatus, 'reached' | 'isServing'>;
 
 interface Link {
   ticksSinceContact: number;
+  /** The time of the last tick that followed a contact, or null if the peer has never answered. */
+  contactAt: number | null;
   score: number;
   isCut: boolean;
   report: PeerReport;
@@ -40,6 +42,7 @@ const isUsable = (link: Link): boolean => isAnswering(link) && !link.isCut;
  */
 export class LinkMonitor {
   private readonly links = new Map<string, Link>();
+  private tickedAt = 0;
 
   /** The peers that answer over a link that is not cut. */
   get reached(): string[] {
@@ -77,6 +80,13 @@ export class LinkMonitor {
     }));
   }
 
+  /** Returns for how long a peer has not answered. Returns null if it answers, or has never done so. */
+  silenceMsOf(peer: string): number | null {
+    const link = this.links.get(peer);
+    if (link === undefined || link.contactAt === null || isAnswering(link)) return null;
+    return this.tickedAt - link.contactAt;
+  }
+
   noteReply(peer: string, report: PeerReport, roundTripMs: number): void {
     const link = this.linkTo(peer);
     link.ticksSinceContact = 0;
@@ -97,10 +107,14 @@ export class LinkMonitor {
     this.linkTo(peer).ticksSinceContact = Infinity;
   }
 
-  /** `peers` are the other members of the cluster. */
-  tick(peers: readonly string[]): void {
+  /** `peers` are the other members of the cluster, and `now` is a monotonic time. */
+  tick(peers: readonly string[], now: number): void {
+    this.tickedAt = now;
     for (const peer of this.links.keys()) if (!peers.includes(peer)) this.links.delete(peer);
-    for (const peer of peers) this.linkTo(peer).ticksSinceContact += 1;
+    for (const link of peers.map((peer) => this.linkTo(peer))) {
+      if (link.ticksSinceContact === 0) link.contactAt = now;
+      link.ticksSinceContact += 1;
+    }
     const reachedByPeers = [...this.links.values()]
       .filter(isAnswering)
       .flatMap(({ report }) => report.reached);
@@ -121,6 +135,7 @@ export class LinkMonitor {
     if (link === undefined) {
       link = {
         ticksSinceContact: Infinity,
+        contactAt: null,
         score: 0,
         isCut: false,
         report: { reached: [], isServing: false },

@@ -254,6 +254,16 @@ it('a node reports the round trip of each link, without the stalls of its peer',
   expect(Math.floor(far.roundTripMs / 10)).toBe(15);
 });
 
+it('a node knows for how long a peer has been gone', async () => {
+  const world = await startWorld();
+  await world.pass(2_000);
+  world.kill('n2');
+  await world.pass(20_400);
+  const { links } = world.node('n1');
+  expect(Math.floor(links.silenceMsOf('n2') / 1_000)).toBe(20);
+  expect(links.silenceMsOf('n3')).toBeNull();
+});
+
 describe('a node without a majority', () => {
   async function outcomesOn(world: World) {
     await world.pass(3_000);

@@ -19,6 +19,7 @@ export const maxReplicasPerStatusReport = 8_192;
 export const maxTransactionPartsPerStatusReport = 32;
 export const maxHandlerLossesPerStatusReport = 16;
 export const maxCertificatesPerStatusReport = 64;
+export const maxJobsPerStatusReport = 64;
 export const maxLostIndexesPerJobSummary = 5;
 
 const recordName = z.object({ namespace: name, id: text(4_096) });
@@ -67,6 +68,8 @@ const figures = z.object({
   broker: z.boolean(),
   state: z.enum(['starting', 'serving', 'draining', 'drained', 'stopping']),
   leaders: count,
+  /** True while the cluster moves all leaders to one node. Release 0.10 omits it. */
+  gathersLeaders: z.boolean().optional(),
   partitions: count,
   quietPartitions: count,
   /** Number of log entries applied since the node started. */
@@ -206,6 +209,13 @@ const projection = z.object({
    */
   digestHash: name,
   reason: why,
+  /**
+   * The reason of a failed verification that still counts, and the time of the last successful one.
+   * It is absent while the database is not open, and in release 0.10.
+   */
+  verification: z.object({ failure: why, verifiedAt: name.nullable() }).optional(),
+  /** True if an earlier version of the tables is kept for a rollback. It is absent if unknown. */
+  hasPreviousVersion: z.boolean().optional(),
 });
 
 const job = z.object({
@@ -302,7 +312,7 @@ export const nodeReportSchema = z.object({
   writers: names,
   /** Identifies that schema. See `NodeSchema.id`. */
   schemaId: name.optional(),
-  jobs: z.array(job).max(64),
+  jobs: z.array(job).max(maxJobsPerStatusReport),
   /** Recent commands, newest first. */
   commands: z.array(command).max(256),
   /** The oldest open transactions. Absent if there are none. */

@@ -16,6 +16,7 @@ export {
 } from './replica-moves.js';
 export { describeSlowness } from './slowness.js';
 export {
+  LEADERS_ARE_GATHERED_NOTE,
   PARTITION_PROBLEMS,
   type ReplicaMoveView,
   type ClusterPlacementView,

@@ -11,6 +11,11 @@ export interface ClusterPlacementView {
   readonly moves: readonly ReplicaMoveView[];
 }
 
+/** What an operator who transfers a leadership must know while a node reports `gathersLeaders`. */
+export const LEADERS_ARE_GATHERED_NOTE =
+  'This transfer does not last: under light load, the cluster moves all leaders to one node within ' +
+  'seconds. Drain a node to move them off it, or set METAD_LEADERS=apart.';
+
 /** The problems that a partition can have, most severe first. */
 export const PARTITION_PROBLEMS = [
   'diverged',

@@ -1,3 +1,5 @@
+import { nodeReportSchema } from '@metad/contract/node-report';
+import { LEADERS_ARE_GATHERED_NOTE } from '@metad/contract/status';
 import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { parseIntegerInRange } from '../flags.js';
 import type { Printer } from '../output/printer.js';
@@ -48,8 +50,14 @@ export const parsePartitionNumber = (text = ''): number =>
 
 export const transferLeadership = subcommandWithRequestTimeout(
   { node: NODE_FLAG },
-  async (session, { node }, partition, to) => {
+  async (session, { node }, partition, to = '') => {
     const body = { partition: parsePartitionNumber(partition), to };
     session.printer.record(await session.admin(node ?? '_any', 'partition', 'transfer', body));
+    // The transfer has succeeded, so a failure of this request must not fail the subcommand.
+    const report = await session
+      .admin(to, 'node', 'report')
+      .then((reply) => nodeReportSchema.parse(reply))
+      .catch(() => null);
+    if (report?.facts.gathersLeaders) session.printer.note(LEADERS_ARE_GATHERED_NOTE);
   },
 );

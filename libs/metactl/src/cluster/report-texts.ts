@@ -56,6 +56,7 @@ const PERMITTED_TEXTS: Readonly<Record<string, PermittedTexts>> = {
     placement: ['factor'],
     'placement.nodeSets': ['*'],
     projections: ['name', 'state'],
+    'projections.verification': ['verifiedAt'],
     transactions: ['namespace', 'state'],
   },
   'member.list': { items: ['node', 'state', 'zone', 'disk'] },

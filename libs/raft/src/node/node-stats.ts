@@ -8,6 +8,8 @@ export interface NodeStatsSnapshot {
   readonly partitions: number;
   readonly quietPartitions: number;
   readonly leaders: number;
+  /** True while all live nodes agree to place all leaders on one node. */
+  readonly gathersLeaders: boolean;
   readonly proposalsInFlight: number;
   /** Number of durable log writes. */
   readonly rounds: number;

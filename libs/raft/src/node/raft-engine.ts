@@ -239,6 +239,7 @@ export class RaftEngine {
       ...this.stats.counters(),
       ...countPartitionsByState(this.partitions.values()),
       ...sumPeerLinkStats(this.peers.all()),
+      gathersLeaders: this.peers.mayGather,
       writeRunningMs: this.slownessDetector.writeRunningMs,
       slowness: this.slownessDetector.slowness,
       proposalsInFlight,

@@ -11,7 +11,7 @@ export const PARTITION_PROBLEM_LABELS = {
   'no-leader': ['bad', 'No leader', 'commands wait until a leader is elected'],
   'replica-stopped': ['bad', 'Replica stopped', 'a replica has stopped and no longer votes'],
   'no-quorum-margin': ['warn', 'No margin', 'if one more node fails, quorum is lost'],
-  'too-few-voters': ['warn', 'Too few voters', 'the failure of one replica loses the quorum'],
+  'too-few-voters': ['warn', 'Too few voters', 'three voters are needed to survive a failure'],
   'replica-away': ['warn', 'Replica unreachable', 'the node of a replica does not respond'],
   'replica-installing': ['warn', 'Restoring', 'a replica is installing a snapshot'],
   lagging: ['warn', 'Lagging', 'a replica is far behind the commit index'],
@@ -51,10 +51,10 @@ export const findClusterProblems = ({ nodes, comers, partitions, placement, proj
     ...findStuckRecords(nodes).map((stuck) => ({ ...stuck, tone: 'warn' as const })),
   ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
 
-/** The views that have the details of the findings that only give a count. */
+/** The views that have the details of a finding. */
 const FINDING_VIEWS = [
   [/^\d+ named reader/, '#/readers'],
-  [/^\d+ read model/, '#/projections'],
+  [/^\d+ read model|^\S+ the verification of projection |^job \S+ of \S+ is stuck/, '#/projections'],
 ] as const;
 
 /** Turns a finding into a sentence. The name of a node keeps its case. */
@@ -117,8 +117,7 @@ function projectionProblems({ name, differs, tables }: ProjectionView, nodes: re
   const say = (tone: ClusterProblem['tone'], text: string): ClusterProblem[] => [
     { tone, text: `Projection ${name} ${text}.`, href: '#/projections' },
   ];
-  const onNodes = tables.flatMap(({ node, state, reason, verified }) => {
-    if (verified?.equal === false) return say('bad', `on ${node} differs from the state machine`);
+  const onNodes = tables.flatMap(({ node, state, reason }) => {
     // One finding says that the node cannot use its database, which stops all its projections.
     const lacksDatabase = nodes.some((view) => view.node === node && view.figures?.databaseFailure);
     if (lacksDatabase && (state === 'waiting' || state === 'connecting')) return [];

@@ -1,4 +1,8 @@
-import type { PartitionView } from '@metad/contract/status';
+import {
+  LEADERS_ARE_GATHERED_NOTE,
+  type PartitionView,
+  type ReplicaView,
+} from '@metad/contract/status';
 import type { NodeView } from '../../cluster/snapshot.js';
 import { runAdminOperation } from '../data/api.js';
 import { adminDeniedReason } from '../data/rights.js';
@@ -46,34 +50,49 @@ const ACTS: readonly NodeAct[] = [
   },
 ];
 
+/** Returns the reason why the members cannot be changed now, or null if they can. */
+const whyMembersAreFixed = (partitions: readonly PartitionView[]): string | null =>
+  partitions.some(({ partition, leader }) => partition === 0 && leader !== null)
+    ? null
+    : 'The members cannot be changed while the system partition has no leader.';
+
 /** Opens a dialog that lists the actions available for a node. */
-export function openNodeDialog(view: NodeView): void {
+export function openNodeDialog(view: NodeView, partitions: readonly PartitionView[]): void {
   const { node } = view;
+  const obstacle = whyMembersAreFixed(partitions);
   const choices = ACTS.map((one) => ({
     title: one.title,
     does: one.does,
-    isPossible: one.isPossible(view),
+    isPossible: one.isPossible(view) && (one.noun === 'node' || obstacle === null),
     open: () => confirm(node, one),
   }));
   openActionsDialog(
-    { title: node, lead: 'Choose an action for this node.' },
+    { title: node, lead: obstacle ?? 'Choose an action for this node.' },
     adminDeniedReason(),
     choices,
   );
 }
 
-/** Asks for confirmation, then adds a joining node to the cluster. */
-export const openAcceptJoiningNodeDialog = (node: string): void =>
-  confirm(node, {
-    title: 'Accept',
-    noun: 'member',
-    verb: 'add',
-    does:
-      'The node receives copies of the records and can then become a voter. Accept it only if you ' +
-      'started it yourself.',
-  });
+const ACCEPT = {
+  title: 'Accept',
+  noun: 'member',
+  verb: 'add',
+  does:
+    'The node receives copies of the records and can then become a voter. Accept it only if you ' +
+    'started it yourself.',
+} as const;
 
-function confirm(node: string, one: Omit<NodeAct, 'isPossible'>): void {
+/** Asks for confirmation, then adds a joining node to the cluster. */
+export const openAcceptJoiningNodeDialog = (
+  node: string,
+  partitions: readonly PartitionView[],
+): void => confirm(node, ACCEPT, whyMembersAreFixed(partitions));
+
+function confirm(
+  node: string,
+  one: Omit<NodeAct, 'isPossible'>,
+  obstacle: string | null = null,
+): void {
   const { title, noun, verb, does, look = 'primary' } = one;
   const [asked, body] = noun === 'node' ? [node, {}] : ['_any', { node }];
   openDialog({
@@ -81,33 +100,55 @@ function confirm(node: string, one: Omit<NodeAct, 'isPossible'>): void {
     lead: does,
     look,
     submit: title,
-    whyNot: adminDeniedReason(),
+    whyNot: adminDeniedReason() ?? obstacle,
     line: () => `metactl ${noun} ${verb} ${node}`,
     onSubmit: () =>
       awaitRequestAndShowToast(`${title} ${node}`, runAdminOperation(asked, noun, verb, body)),
   });
 }
 
+/** Returns the voters that can take over a partition's leadership. Only a leader can hand it over. */
+export function findSuccessors(
+  { leader, voters, replicas }: PartitionView,
+  nodes: readonly NodeView[],
+): string[] {
+  if (leader === null) return [];
+  const canLead = ({ node, state }: ReplicaView): boolean =>
+    (state === 'running' || state === 'quiet') &&
+    nodes.some((view) => view.node === node && isIn(view, 'serving') && !view.leaving);
+  return replicas
+    .filter(canLead)
+    .map(({ node }) => node)
+    .filter((node) => node !== leader && voters.includes(node));
+}
+
 /** Opens a dialog that transfers a partition's leadership to another voter. */
-export function openLeadershipTransferDialog({ partition, leader, voters }: PartitionView): void {
-  const others = voters.filter((node) => node !== leader);
+export function openLeadershipTransferDialog(
+  view: PartitionView,
+  nodes: readonly NodeView[],
+): void {
+  const { partition, leader } = view;
   const to = (form: FormData): string => form.get('to') as string;
+  const outlook = nodes.some(({ figures }) => figures?.gathersLeaders)
+    ? LEADERS_ARE_GATHERED_NOTE
+    : 'The cluster moves leaders again if the transfer leaves them unevenly spread, or puts one on a slow node or outside the leader zones.';
   openDialog({
     title: `Move the leader of partition ${partition}?`,
-    lead:
-      `The current leader is ${leader ?? 'unknown'}. Commands pause briefly during the transfer. ` +
-      'The cluster undoes the transfer if it keeps all leaders on one node or must rebalance them.',
+    lead: `The current leader is ${leader}. Commands pause briefly during the transfer.`,
     content: (
-      <LabelledFormField name="New leader">
-        <select name="to">
-          {others.map((node) => (
-            <option>{node}</option>
-          ))}
-        </select>
-      </LabelledFormField>
+      <>
+        <p>{outlook}</p>
+        <LabelledFormField name="New leader">
+          <select name="to">
+            {findSuccessors(view, nodes).map((node) => (
+              <option>{node}</option>
+            ))}
+          </select>
+        </LabelledFormField>
+      </>
     ),
     submit: 'Move',
-    whyNot: others.length === 0 ? 'This partition has no other voter.' : adminDeniedReason(),
+    whyNot: adminDeniedReason(),
     line: (form) => `metactl partition transfer ${partition} ${to(form)}`,
     onSubmit: (form) => {
       const body = { partition, to: to(form) };

@@ -1,5 +1,4 @@
-import type { JobSummary } from '@metad/contract/node-report';
-import type { ProjectionView } from '../../cluster/snapshot.js';
+import type { JobView, ProjectionView } from '../../cluster/snapshot.js';
 import { runAdminOperation } from '../data/api.js';
 import { adminDeniedReason } from '../data/rights.js';
 import { LabelledFormField } from '../parts/parts.js';
@@ -13,13 +12,18 @@ interface ActedProjection {
   readonly nodes: readonly string[];
   readonly state: ProjectionView['tables'][number]['state'];
   readonly version: number;
+  /** Undefined if the node does not report it. */
+  readonly hasPreviousVersion?: boolean | undefined;
   /** True if a rebuild has produced new projection tables that are waiting to be activated. */
   readonly ready: boolean;
   readonly busy: boolean;
 }
 
-const isFree = ({ busy }: ActedProjection): boolean => !busy;
-const isReady = ({ busy, ready }: ActedProjection): boolean => ready && !busy;
+const isFree = ({ busy, state }: ActedProjection): boolean => !busy && state !== 'connecting';
+const hasTables = (target: ActedProjection): boolean => isFree(target) && target.version > 0;
+const isReady = (target: ActedProjection): boolean => isFree(target) && target.ready;
+const canRollBack = (target: ActedProjection): boolean =>
+  isFree(target) && target.hasPreviousVersion !== false;
 const isLive = ({ state }: ActedProjection): boolean => state === 'live';
 const isStopped = ({ state }: ActedProjection): boolean => state === 'paused' || state === 'halted';
 
@@ -37,12 +41,12 @@ const ACTS: readonly Act[] = [
     isFree,
     'Builds a new version of the tables, while the active version keeps serving.',
   ],
-  ['verify', 'Verify', isFree, 'Compares every row with the state machine. Changes nothing.'],
+  ['verify', 'Verify', hasTables, 'Compares every row with the state machine. Changes nothing.'],
   ['activate', 'Activate', isReady, 'Switches queries to the rebuilt version.'],
   [
     'rollback',
     'Roll back',
-    isFree,
+    canRollBack,
     'Brings the previous version of the tables up to date and switches queries back to it.',
   ],
   ['pause', 'Pause', isLive, 'Stops applying changes. Queries keep seeing the current rows.'],
@@ -52,15 +56,17 @@ const DANGEROUS = new Set(['rollback', 'pause']);
 
 /** Opens a dialog that lists the actions for a projection. Each action asks for confirmation. */
 export function openProjectionDialog(target: ActedProjection): void {
-  const { version, busy } = target;
-  const lead = busy
-    ? 'A job is running on this projection. You can pause or cancel it in the list of jobs.'
-    : `Version ${version} is in use.`;
   const choices = ACTS.map((one) => {
     const [, title, isAllowed, does] = one;
     return { title, does, isPossible: isAllowed(target), open: () => confirm(one, target) };
   });
-  openActionsDialog({ title: titleOf(target), lead }, adminDeniedReason(), choices);
+  openActionsDialog({ title: titleOf(target), lead: leadOf(target) }, adminDeniedReason(), choices);
+}
+
+function leadOf({ version, busy, hasPreviousVersion }: ActedProjection): string {
+  if (busy) return 'This projection has an unfinished job. You can cancel it in the list of jobs.';
+  if (version === 0) return 'No version is in use yet.';
+  return `Version ${version} is in use${hasPreviousVersion === false ? ', and no previous version is kept' : ''}.`;
 }
 
 function confirm([verb, title, , does]: Act, target: ActedProjection): void {
@@ -147,7 +153,7 @@ export const jobActionLabel = (verb: ProjectionJobAction): string => JOB_ACTS[ve
  */
 export function confirmJobAction(
   verb: ProjectionJobAction,
-  { jobId, projection, node }: JobSummary,
+  { jobId, projection, reportedBy: node }: JobView,
   title: string,
 ) {
   const [word, lead, look] = JOB_ACTS[verb];

@@ -44,7 +44,7 @@ const fewMax = 64;
 /** The overview of the cluster, with any problems listed first. */
 export function ClusterOverviewPage(seen: DashboardState) {
   const { at, by, partitions, placement, commands } = seen;
-  const nodes = seen.nodes.map((view) => ({ ...view, at }));
+  const nodes = seen.nodes.map((view) => ({ ...view, at, partitions }));
   const found = findClusterProblems(seen);
   const unchecked = whyWaitsAreUnchecked(nodes);
   return (
@@ -185,50 +185,51 @@ const ofNode =
   ({ figures }: NodeView): Said | string =>
     figures === null ? UNKNOWN_VALUE_TEXT : say(figures);
 
-const NodeTable = createTableComponent<NodeView & { at: number }>(
-  'Nodes of the cluster',
-  ({ node }) => node,
+type NodeRow = NodeView & Pick<DashboardState, 'at' | 'partitions'>;
+
+const NodeTable = createTableComponent<NodeRow>('Nodes of the cluster', ({ node }) => node, [
+  ['Node', (view) => [nodeName(view), nodeStatusText(view)]],
+  ['Leads', ofNode(({ leaders }) => formatCount(leaders)), 'r'],
   [
-    ['Node', (view) => [nodeName(view), nodeStatusText(view)]],
-    ['Leads', ofNode(({ leaders }) => formatCount(leaders)), 'r'],
-    [
-      'Replicas',
-      ofNode((its) => [its.partitions, `${formatCount(its.quietPartitions)} at rest`]),
-      'r',
-    ],
-    ['Applied/s', ({ appliedRate }) => formatRate(appliedRate), 'r'],
-    [
-      'Loop delay',
-      ofNode((its) => [formatMs(its.loopDelayMs), `worst ${formatMs(its.loopDelayMsMax)}`]),
-      'r',
-    ],
-    [
-      'fsync',
-      ofNode((its) => [
-        formatMs(its.syncMsLast),
-        `write ${formatMs(Math.max(its.writeMs, its.writeMsMax))}`,
-      ]),
-      'r',
-    ],
-    ['Memory', ofNode(({ memoryBytes }) => formatBytes(memoryBytes)), 'r'],
-    ['Disk', ofNode(disk)],
-    [
-      'What can be done',
-      (view) => (
-        <Button label={`Actions for ${view.node}`} onClick={() => openNodeDialog(view)}>
-          Actions
-        </Button>
-      ),
-      'quiet',
-    ],
+    'Replicas',
+    ofNode((its) => [its.partitions, `${formatCount(its.quietPartitions)} at rest`]),
+    'r',
   ],
-);
+  ['Applied/s', ({ appliedRate }) => formatRate(appliedRate), 'r'],
+  [
+    'Loop delay',
+    ofNode((its) => [formatMs(its.loopDelayMs), `worst ${formatMs(its.loopDelayMsMax)}`]),
+    'r',
+  ],
+  [
+    'fsync',
+    ofNode((its) => [
+      formatMs(its.syncMsLast),
+      `write ${formatMs(Math.max(its.writeMs, its.writeMsMax))}`,
+    ]),
+    'r',
+  ],
+  ['Memory', ofNode(({ memoryBytes }) => formatBytes(memoryBytes)), 'r'],
+  ['Disk', ofNode(disk)],
+  [
+    'What can be done',
+    (view) => (
+      <Button
+        label={`Actions for ${view.node}`}
+        onClick={() => openNodeDialog(view, view.partitions)}
+      >
+        Actions
+      </Button>
+    ),
+    'quiet',
+  ],
+]);
 
 /**
  * Lists the nodes that are joining the cluster. Each node that still needs an operator's approval
  * has a button to accept it.
  */
-const JoiningNodes = ({ comers }: DashboardState) => (
+const JoiningNodes = ({ comers, partitions }: DashboardState) => (
   <>
     {comers.map(({ node, asks }) => (
       <div class="panel padded toolbar comer" key={node}>
@@ -242,7 +243,7 @@ const JoiningNodes = ({ comers }: DashboardState) => (
           <Button
             look="primary"
             label={`Accept ${node}`}
-            onClick={() => openAcceptJoiningNodeDialog(node)}
+            onClick={() => openAcceptJoiningNodeDialog(node, partitions)}
           >
             Accept…
           </Button>
@@ -259,16 +260,12 @@ const nodeName = (view: NodeView) => (
   </span>
 );
 
-const AWAY = { up: 'Up', silent: 'Silent', absent: 'Down' };
-
-function nodeStatusText({
-  state,
-  leaving,
-  figures,
-  since,
-  at,
-}: NodeView & { readonly at: number }): string {
-  if (figures === null) return `${AWAY[state]} for ${formatDuration(at - since)}`;
+function nodeStatusText({ state, leaving, figures, down, at }: NodeRow): string {
+  if (figures === null) {
+    const { since = at, orEarlier = true } = down ?? {};
+    const word = state === 'silent' ? 'Silent' : 'Down';
+    return `${word} for ${orEarlier ? 'at least ' : ''}${formatDuration(at - since)}`;
+  }
   if (leaving) return `Leaving · ${figures.version}`;
   const up = `Up ${formatDuration(at - Date.parse(figures.startedAt))}`;
   return `${figures.state === 'serving' ? up : figures.state} · ${figures.version}`;

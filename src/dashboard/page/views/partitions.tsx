@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { type PartitionView, type ReplicaView, maxReplicaLag } from '@metad/contract/status';
 import { partitionSeverity, PARTITION_PROBLEM_LABELS } from '../data/cluster-health.js';
 import type { DashboardState } from '../data/store.js';
-import { openLeadershipTransferDialog } from '../dialogs/cluster-dialog.js';
+import { findSuccessors, openLeadershipTransferDialog } from '../dialogs/cluster-dialog.js';
 import { formatCount, UNKNOWN_VALUE_TEXT, pluralize } from '../parts/format.js';
 import { Button, EmptyState, TextFilterInput, Heading, StatusBadge } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
@@ -55,7 +55,7 @@ export function PartitionsPage({ by, nodes, partitions, placement }: DashboardSt
       {found.length === 0 ? (
         <EmptyState title="No matching partition">Clear the filter to see all of them.</EmptyState>
       ) : (
-        <PartitionTable rows={shown} />
+        <PartitionTable rows={shown.map((view) => ({ ...view, nodes }))} />
       )}
       {pages > 1 && (
         <nav class="pager" aria-label="Pages of partitions">
@@ -93,7 +93,7 @@ function matches(
 
 const lagOf = (view: PartitionView): number => maxReplicaLag([view]);
 
-const PartitionTable = createTableComponent<PartitionView>(
+const PartitionTable = createTableComponent<PartitionView & Pick<DashboardState, 'nodes'>>(
   'Partitions',
   ({ partition }) => `${partition}`,
   [
@@ -110,7 +110,8 @@ const PartitionTable = createTableComponent<PartitionView>(
       (view) => (
         <Button
           label={`Move the leader of partition ${view.partition}`}
-          onClick={() => openLeadershipTransferDialog(view)}
+          disabled={findSuccessors(view, view.nodes).length === 0}
+          onClick={() => openLeadershipTransferDialog(view, view.nodes)}
         >
           Move…
         </Button>

@@ -1,5 +1,4 @@
-import type { JobSummary } from '@metad/contract/node-report';
-import type { ProjectionView } from '../../cluster/snapshot.js';
+import type { JobView, ProjectionView } from '../../cluster/snapshot.js';
 import { projectionSeverity } from '../data/cluster-health.js';
 import type { DashboardState } from '../data/store.js';
 import {
@@ -53,7 +52,7 @@ export function ProjectionsPage({ projections, jobs, nodes, at }: DashboardState
       {open.length > 0 && (
         <PageSection title="Under way">
           {open.map((job) => (
-            <JobPanel key={job.jobId} {...job} />
+            <JobPanel key={job.jobId} job={job} isStuck={hasLostNode(job, nodes)} />
           ))}
         </PageSection>
       )}
@@ -72,12 +71,16 @@ export function ProjectionsPage({ projections, jobs, nodes, at }: DashboardState
   );
 }
 
-const isOpen = ({ state }: JobSummary): boolean => ['running', 'paused', 'ready'].includes(state);
+const isOpen = ({ state }: JobView): boolean => ['running', 'paused', 'ready'].includes(state);
+
+/** Returns true for an unfinished job whose node is down. Its stored rate no longer holds. */
+const hasLostNode = ({ state, node }: JobView, nodes: DashboardState['nodes']): boolean =>
+  state !== 'ready' && !nodes.some((view) => view.node === node && view.state === 'up');
 
 type TableRow = ProjectionView['tables'][number] & {
   readonly name: string;
   readonly at: number;
-  readonly jobs: readonly JobSummary[];
+  readonly jobs: readonly JobView[];
 };
 
 const keyOf = ({ name, nodes }: TableRow): string => `${name} ${nodes[0]}`;
@@ -101,17 +104,21 @@ const ProjectionTable = createTableComponent<TableRow>('Projections', keyOf, [
 
 const upper = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
 
-function proof({ verified, at }: TableRow) {
-  if (verified === null) return <span class="muted">not verified yet</span>;
-  const standing: StatusLabel = verified.equal ? ['ok', 'Proved equal'] : ['bad', 'Differs'];
-  return [<StatusBadge is={standing} />, `${formatDuration(at - Date.parse(verified.at))} ago`];
+function proof({ verification, at }: TableRow) {
+  if (verification === undefined) return UNKNOWN_VALUE_TEXT;
+  const { failure, verifiedAt } = verification;
+  if (failure !== null) return [<StatusBadge is={['bad', 'Verification failed']} />, failure];
+  if (verifiedAt === null) return <span class="muted">not verified yet</span>;
+  const age = formatDuration(at - Date.parse(verifiedAt));
+  return [<StatusBadge is={['ok', 'Proved equal']} />, `${age} ago`];
 }
 
-function actions({ name, node, nodes, state, version, jobs }: TableRow) {
+function actions(row: TableRow) {
+  const { name, nodes, jobs } = row;
   const own = jobs.filter((job) => nodes.includes(job.node) && job.projection === name);
   const busy = own.some((job) => job.state === 'running' || job.state === 'paused');
   const ready = own.some((job) => job.state === 'ready');
-  const open = (): void => openProjectionDialog({ name, node, nodes, state, version, ready, busy });
+  const open = (): void => openProjectionDialog({ ...row, ready, busy });
   return (
     <Button label={`Actions for ${name} of ${nodes.join(', ')}`} onClick={open}>
       Actions
@@ -119,13 +126,13 @@ function actions({ name, node, nodes, state, version, jobs }: TableRow) {
   );
 }
 
-const KINDS: Readonly<Record<JobSummary['kind'], string>> = {
+const KINDS: Readonly<Record<JobView['kind'], string>> = {
   rebuild: 'Rebuild',
   rollback: 'Rollback',
   verify: 'Verification',
   'roll-out': 'Rolling rebuild',
 };
-const STATES: Readonly<Record<JobSummary['state'], StatusLabel>> = {
+const STATES: Readonly<Record<JobView['state'], StatusLabel>> = {
   running: ['accent', 'Running'],
   paused: ['warn', 'Paused'],
   ready: ['ok', 'Ready to activate'],
@@ -134,13 +141,20 @@ const STATES: Readonly<Record<JobSummary['state'], StatusLabel>> = {
   cancelled: ['', 'Cancelled'],
 };
 
-const JobTable = createTableComponent<JobSummary>(
+/** A job that has found a defect also ends as `done`, and gives the defect as its reason. */
+function finalStateOf({ kind, state, reason, equal }: JobView): StatusLabel {
+  if (state !== 'done') return STATES[state];
+  if (equal === false || (kind === 'verify' && reason !== null)) return ['bad', 'Found a defect'];
+  return reason === null ? STATES.done : ['warn', 'Done, with a warning'];
+}
+
+const JobTable = createTableComponent<JobView>(
   'Finished jobs, newest first',
   ({ jobId }) => jobId,
   [
     ['Job', (job) => [`${KINDS[job.kind]} of ${job.projection}`, jobNotes(job)]],
     ['Node', ({ node }) => node],
-    ['State', ({ state }) => <StatusBadge is={STATES[state]} />],
+    ['State', (job) => <StatusBadge is={finalStateOf(job)} />],
     ['Entries', ({ done }) => formatCount(done), 'r'],
     ['Proof', ({ equal }) => (equal === null ? UNKNOWN_VALUE_TEXT : equal ? 'Equal' : 'Differs')],
     [
@@ -150,40 +164,49 @@ const JobTable = createTableComponent<JobSummary>(
   ],
 );
 
-const jobNotes = (job: JobSummary) =>
+const jobNotes = (job: JobView) =>
   job.lostIndexCount === 0 ? job.reason : [job.reason, <LostIndexes {...job} />];
 
-function JobPanel(job: JobSummary) {
+interface JobParts {
+  readonly job: JobView;
+  readonly isStuck: boolean;
+}
+
+function JobPanel({ job, isStuck }: JobParts) {
   const { kind, projection, node, version, state, done, total, reason, remainingMs } = job;
   const title = `${KINDS[kind]} of ${projection} on ${node}`;
   const share = total > 0 ? done / total : state === 'ready' ? 1 : 0;
+  const isStopped = isStuck || state === 'paused';
+  const note = isStuck
+    ? `${node} does not answer. Start that node to continue the job, or cancel the job.`
+    : reason;
   const figures = {
     Entries: `${formatCount(done)} of ${formatCount(total)}`,
     ...(kind !== 'verify' && { Distance: pluralize(total - done, 'entry', 'entries') }),
-    Rate: `${formatRate(job.rate)}/s`,
-    Remaining: remainingMs === null ? UNKNOWN_VALUE_TEXT : formatDuration(remainingMs),
+    Rate: isStopped ? UNKNOWN_VALUE_TEXT : `${formatRate(job.rate)}/s`,
+    Remaining: isStopped || remainingMs === null ? UNKNOWN_VALUE_TEXT : formatDuration(remainingMs),
   };
   return (
     <article class="panel padded job" aria-label={title}>
       <div class="job-head">
         <h3>{title}</h3>
-        <StatusBadge is={STATES[state]} />
+        <StatusBadge is={isStuck ? ['bad', 'Stuck'] : STATES[state]} />
         {kind === 'rebuild' && <span class="sub">into version {version}</span>}
       </div>
-      <JobProgress title={title} share={share} isStopped={state === 'paused'} figures={figures}>
-        {jobButtons(job, title)}
+      <JobProgress title={title} share={share} isStopped={isStopped} figures={figures}>
+        {jobButtons({ job, isStuck }, title)}
       </JobProgress>
-      {reason !== null && reason !== 'paused' && <p class="muted small">{reason}</p>}
+      {note !== null && note !== 'paused' && <p class="muted small">{note}</p>}
       <LostIndexes {...job} />
     </article>
   );
 }
 
-function jobButtons(job: JobSummary, title: string) {
+function jobButtons({ job, isStuck }: JobParts, title: string) {
   const { state, kind } = job;
   const verbs: readonly (ProjectionJobAction | false)[] = [
-    state === 'running' && kind !== 'verify' && 'pause',
-    state === 'paused' && 'resume',
+    !isStuck && state === 'running' && kind !== 'verify' && 'pause',
+    !isStuck && state === 'paused' && 'resume',
     state === 'ready' && 'activate',
     'cancel',
   ];

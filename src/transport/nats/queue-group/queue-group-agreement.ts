@@ -130,7 +130,7 @@ export class QueueGroupAgreement {
       if (peer.goneAt === null) peer.ticksSinceReply += 1;
       peer.hasBeenAskedBack = false;
     }
-    this.ports.links.tick(members);
+    this.ports.links.tick(members, this.ports.clock.monotonic());
     this.announced = '';
     this.update();
   }
