@@ -69,14 +69,17 @@ export function PageLayout(parts: FrameParts) {
           <Banner {...parts} />
         </div>
         <div class={isStale ? 'view stale' : 'view'} key={`${live.session} ${shown}`}>
-          {live.link.kind !== 'denied' && <CurrentView {...parts} />}
+          <CurrentView {...parts} />
         </div>
       </main>
     </>
   );
 }
 
-function CurrentView({ seen, shown, place }: FrameParts) {
+function CurrentView({ seen, live, shown, place }: FrameParts) {
+  if (live.link.kind === 'denied') return null;
+  // The node limits failed attempts, so a view sends no request before the token has been tried.
+  if (live.link.kind === 'connecting') return <LoadingIndicator what="the node" />;
   if (shown === 'records') return <RecordsPage place={place} />;
   if (shown === 'services') return <ServicesPage place={place} />;
   const { View } = DASHBOARD_VIEWS[shown];
