@@ -148,7 +148,7 @@ describeWith(missingChromium(), 'the dashboard of a cluster', () => {
   it('knows the downtime of a node that died while no dashboard was open', async () => {
     await desk.show('overview');
     await page.locator('.problems li', { hasText: 'No margin' }).waitFor();
-    await page.goto(`${cluster.httpOf('n1')}/dashboard/icon.svg`);
+    await page.goto(`${cluster.httpOf('n1')}/docs`);
     await cluster.kill('n3');
     await eventually('n1 has stepped down', async () => {
       return (await cluster.partitions('n1')).every(({ leader }) => leader === null);
