@@ -1,6 +1,6 @@
 import { render } from 'preact';
 import { useState } from 'preact/hooks';
-import { fetchOrThrow, newCommandId } from '../data/api.js';
+import { fetchOrThrow, newCommandId, storedBearerToken } from '../data/api.js';
 import { initializeSignIn } from '../data/user-session.js';
 import { EmptyState, TextFilterInput, Heading } from '../parts/parts.js';
 import { TopBar } from '../parts/top.js';
@@ -20,11 +20,11 @@ await initializeSignIn();
 const chosen = (): ApiOperation | undefined =>
   described.calls.find(({ name }) => location.hash === `#/${name}`);
 
-/** Counts the changes of the token. A response is shown only until the next change. */
+/** Counts the sign-outs. Each discards the form and its response, whereas a new token keeps them. */
 let session = 0;
 
 function restart(): void {
-  session += 1;
+  if (storedBearerToken.get() === '') session += 1;
   draw();
 }
 
