@@ -1,8 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
-import { diffRecords } from '@metad/kinds';
+import { diffRecords, resourceKindDeclaration } from '@metad/kinds';
 import { formatBytes, formatDuration, formatMs, formatRate } from './parts/format.js';
 import { toWhereParameter, withCondition } from './records/conditions.js';
 import { changedLines } from './records/diff.js';
+import {
+  pageParameterOf,
+  parseRecordSearch,
+  recordSearchToUrlFragment,
+  urlFragmentWithPage,
+} from './records/record-address.js';
 import { layOutShards, nodesOfShards } from './records/shard-layout.js';
 
 describe('two versions of a record', () => {
@@ -58,16 +64,58 @@ describe('two versions of a record', () => {
 });
 
 describe('the conditions of a search', () => {
+  const whereAfter = (...added) =>
+    toWhereParameter(
+      added.reduce(
+        (earlier, [name, operator, value]) =>
+          withCondition(resourceKindDeclaration, earlier, { name, operator, value }),
+        [],
+      ),
+    );
+
   it('combine the bounds of a range, which replace an equality and are replaced by one', () => {
-    const lower = withCondition({ size: '3', node: 'a' }, 'size', 'gte', '1');
-    const range = withCondition(lower, 'size', 'lt', '5');
-    expect(toWhereParameter(range)).toEqual({ node: 'a', size: { gte: '1', lt: '5' } });
-    expect(withCondition(range, 'size', '', '2')).toEqual({ node: 'a', size: '2' });
+    const range = [
+      ['node', '', 'c'],
+      ['type', '', 'db'],
+      ['node', 'gte', 'a'],
+      ['node', 'lt', 'e'],
+    ];
+    expect(whereAfter(...range)).toEqual({ type: 'db', node: { gte: 'a', lt: 'e' } });
+    expect(whereAfter(...range, ['node', '', 'b'])).toEqual({ type: 'db', node: 'b' });
   });
 
-  it('are rejected if a URL has both an equality and a comparison', () => {
-    expect(() => toWhereParameter({ size: '3', 'size:lt': '5' })).toThrow('size cannot have both');
-    expect(() => toWhereParameter({ 'size:lt': '5', size: '3' })).toThrow('size cannot have both');
+  it('keep each value of labels once', () => {
+    const labels = ['a=1', 'b=2', 'a=1'].map((value) => ['label', '', value]);
+    expect(whereAfter(...labels)).toEqual({ label: ['b=2', 'a=1'] });
+  });
+
+  it.each([
+    ['size/3/size:lt/5', 'size cannot have both'],
+    ['size:lt/5/size/3', 'size cannot have both'],
+    ['size:ne/5/size:ne/3', 'one operator twice'],
+  ])('are rejected if a URL has %s', (conditions, message) => {
+    const { where } = parseRecordSearch(`#/records/pool/prod//${conditions}`.split('/'));
+    expect(() => toWhereParameter(where)).toThrow(message);
+  });
+});
+
+describe('the URL of a search', () => {
+  it('keeps the search when a page is added, and drops the page with any other change', () => {
+    const where = [
+      ['tag', '_page'],
+      ['tag', 'a/b'],
+    ];
+    const search = { kind: 'pool', namespace: '', id: '', beginning: 'x/', order: '-size', where };
+    const first = recordSearchToUrlFragment(search);
+    const second = urlFragmentWithPage(first.split('/'), '0~50.c').split('/');
+    expect([parseRecordSearch(second), pageParameterOf(second)]).toEqual([search, '0~50.c']);
+    expect(recordSearchToUrlFragment(parseRecordSearch(second))).toBe(first);
+    expect(urlFragmentWithPage(second, '')).toBe(first);
+  });
+
+  it.each(['', '_all'])('names no single record with the namespace "%s"', (namespace) => {
+    const search = parseRecordSearch(['#', 'records', 'cell', namespace, 'main']);
+    expect(search).toEqual({ kind: 'cell', namespace: '', id: '', beginning: 'main' });
   });
 });
 

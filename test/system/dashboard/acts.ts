@@ -93,9 +93,8 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await at().cluster.settled();
       await fill(page, 'node', 'node-b');
       await submit(page, 'Assign resource');
-      await page.locator('dialog .fault', { hasText: 'version' }).waitFor();
+      await page.locator('dialog .fault', { hasText: 'changed in the meantime' }).waitFor();
       await page.getByRole('button', { name: 'Cancel' }).click();
-      await page.reload();
       await fact(page, 'node', 'node-z').waitFor();
       desk.faults.length = 0; // The browser logs every rejected request as an error.
     });

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { afterAll } from '@jest/globals';
 import { chromium, type Browser, type BrowserContext, type Page } from 'playwright-core';
 import { rejectUnknownOptions } from '../../cluster/process/unknown-options.js';
@@ -20,11 +21,21 @@ const flags = [
 ];
 const desktop = { width: 1360, height: 900 };
 
+const launchChromium = (): Promise<Browser> =>
+  chromium.launch({ executablePath, args: flags, timeout: patienceMs });
+
 /** The pages of a suite share one browser, because its start takes seconds of CPU time. */
-let browser: Promise<Browser> | undefined;
-afterAll(async () => (await browser)?.close());
+const browsers = new Map<typeof launchChromium, Promise<Browser>>();
+afterAll(async () => {
+  for (const browser of browsers.values()) await (await browser).close();
+});
+
+/** Chromium logs every error status, although 404 is the normal reply to a lookup of a missing record. */
+const MISSING_RECORD = /status of 404 .*\/queries\/[^/]+\/_?Get(?!History$)\w+$/;
 
 export interface PageOptions {
+  /** Starts the browser. The default is Chromium. */
+  readonly launch?: () => Promise<Browser>;
   readonly scheme?: 'light' | 'dark';
   /** Initial token of the page. Defaults to the operator's token; '' means no token. */
   readonly token?: string;
@@ -42,13 +53,12 @@ export class WatchedPage {
 
   static async open(
     base: string,
-    { scheme, size, token, ...unknown }: PageOptions = {},
+    { launch = launchChromium, scheme, size, token, ...unknown }: PageOptions = {},
   ): Promise<WatchedPage> {
     rejectUnknownOptions(unknown);
-    browser ??= chromium.launch({ executablePath, args: flags, timeout: patienceMs });
-    const context = await (
-      await browser
-    ).newContext({
+    if (!browsers.has(launch)) browsers.set(launch, launch());
+    const browser = await browsers.get(launch);
+    const context = await browser.newContext({
       viewport: size ?? desktop,
       colorScheme: scheme ?? 'light',
       reducedMotion: 'reduce',
@@ -57,8 +67,8 @@ export class WatchedPage {
     const page = await context.newPage();
     const faults: string[] = [];
     page.on('console', (message) => {
-      const { url } = message.location();
-      if (message.type() === 'error') faults.push(`console: ${message.text()} ${url}`);
+      const text = `${message.text()} ${message.location().url}`;
+      if (message.type() === 'error' && !MISSING_RECORD.test(text)) faults.push(`console: ${text}`);
     });
     page.on('pageerror', (error) => faults.push(`script: ${error.message}`));
     page.on('request', (request) => {
@@ -84,6 +94,12 @@ export class WatchedPage {
     await page.locator(`.rail a[aria-current][href="#/${name}"]`).waitFor();
     await page.locator('#link', { hasText: 'Live' }).waitFor();
     return page;
+  }
+
+  /** Saves a screenshot for inspection, if `SCREENSHOT_FOLDER` is set. */
+  async picture(name: string): Promise<void> {
+    const folder = process.env['SCREENSHOT_FOLDER'];
+    if (folder) await this.page.screenshot({ path: join(folder, `${name}.png`) });
   }
 
   async close(): Promise<void> {

@@ -85,7 +85,7 @@ export function dataViewsChapter(inBrowser: InBrowser, at: () => Desk): void {
       const { desk } = at();
       const page = await desk.show('records/certificate/prod/tls%2Fa');
       const dialog = page.getByRole('dialog');
-      const input = (name: string) => dialog.locator(`[name=${name}]`);
+      const input = (name: string) => dialog.locator(`[name="data.${name}"]`);
       const submit = () => dialog.getByRole('button', { name: 'Patch certificate' }).click();
       await page.getByRole('button', { name: 'Patch certificate…' }).click();
       expect(await input('note').inputValue()).toBe('first\nsecond');

@@ -12,7 +12,7 @@ const MARKUP = '<img src=x onerror=alert(1)>';
 let cluster: TestCluster;
 let desk: WatchedPage;
 
-const input = (name) => desk.page.locator(`dialog [name="${name}"]`);
+const input = (name) => desk.page.locator(`dialog [name="data.${name}"]`);
 const dialog = () => desk.page.getByRole('dialog');
 const open = (command) => desk.page.getByRole('button', { name: `${command}…` }).click();
 const press = (command) => dialog().getByRole('button', { name: command, exact: true }).click();

@@ -52,8 +52,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       expect(ids.filter((one) => !one.startsWith('globex/'))).toEqual([]);
       await id.fill('acme/db-10');
       await find.click();
-      await page.getByText('No resource acme/db-10 in prod').waitFor();
-      desk.faults.length = 0; // The browser logs every rejected request as an error.
+      await page.getByRole('link', { name: 'Without id begins with acme/db-10' }).waitFor();
       await page.getByRole('link', { name: 'acme/db-100' }).waitFor();
       await id.fill('');
       await page.getByLabel('Where').selectOption('label');
@@ -96,6 +95,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await page.locator('.browse').waitFor();
       await page.getByLabel('Id, or').fill('acme/db-1');
       await page.getByRole('button', { name: 'Find' }).click();
+      await page.getByRole('link', { name: 'Look up exactly this id' }).click();
       await page.locator('.timeline').waitFor();
       const marks = await page.locator('.moment-mark b').allInnerTexts();
       // Versions count the changes of the partition: they grow, with gaps.

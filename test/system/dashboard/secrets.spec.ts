@@ -25,7 +25,7 @@ let cluster: TestCluster;
 let desk: WatchedPage;
 const requests: { url: string; body: string | null }[] = [];
 
-const input = (name) => desk.page.locator(`dialog input[name="${name}"]`);
+const input = (name) => desk.page.locator(`dialog input[name="data.${name}"]`);
 const open = (command) => desk.page.getByRole('button', { name: `${command}…` }).click();
 const revealed = async () =>
   (await cluster.request('reveal.prod.customer', { params: { name: 'ann' } })).item.data;
@@ -102,7 +102,7 @@ describeWith(missingChromium(), 'a secret field on the dashboard', () => {
     await input('email').fill(`${MARK} without the sign`);
     await press('Patch customer');
     await desk.page
-      .locator('label', { has: desk.page.locator('[name=email]') })
+      .locator('label', { has: desk.page.locator('[name="data.email"]') })
       .getByRole('alert')
       .waitFor();
     await expectNoClearValue();

@@ -1,4 +1,5 @@
 import type { CommandVerb } from '../declaration.js';
+import { parseEnteredJson, parseEnteredNumber } from './entered-values.js';
 import { createMergePatch, isJsonObject } from './merge-patch.js';
 import { isSealedTextSchema, type JsonSchema } from './record-schema.js';
 
@@ -21,6 +22,8 @@ export interface FormField {
   readonly mayBeEmpty?: boolean;
   /** True if the field is secret. Its input starts blank, and a blank input keeps the stored value. */
   readonly isSecret?: boolean;
+  /** The value of a blank input, such as an empty list. Without it, a blank input has no value. */
+  readonly valueIfBlank?: object;
 }
 
 interface Shape {
@@ -100,41 +103,37 @@ export function formatFieldValue({ type, isSecret }: FormField, value: unknown):
     const isPlain = pairs.every(([name]) => /^[^={\s][^=\n]*$/.test(name));
     if (isPlain) return pairs.map(([name, one]) => `${name}=${one}`).join('\n');
   }
-  return typeof value === 'object' ? JSON.stringify(value, null, 2) : `${value as string}`;
+  const isJson = type === 'json' || typeof value === 'object';
+  return isJson ? JSON.stringify(value, null, 2) : `${value as string}`;
 }
 
-/** Parses a form field's text. Throws if it is malformed; the server validates the value itself. */
+/**
+ * Parses a form field's text. Throws if it is malformed, or if a command cannot carry it as it was
+ * entered. The server validates the value itself.
+ */
 export function parseFieldValue(field: FormField, text: string): unknown {
   const { type, choices } = field;
-  if (field.isSecret === true) return text === '' ? undefined : text;
-  if (field.mayBeEmpty === true && (field.isRequired || text !== '')) return text;
-  if (text.trim() === '') return undefined;
+  if (field.mayBeEmpty === true && field.isRequired && field.isSecret !== true) return text;
+  if (type === 'text') return text === '' ? undefined : text;
+  if (text.trim() === '') return field.valueIfBlank;
   if (type === 'choice') return choices.find((choice) => String(choice) === text) ?? text;
-  if (type === 'number') return Number.isNaN(Number(text)) ? text : Number(text);
-  if (type === 'json') return fromJson(text);
-  if (type === 'text') return text;
+  if (type === 'number') return parseEnteredNumber(text) ?? text;
+  if (type === 'json') return parseEnteredJson(text);
   const lines = text.split('\n').filter((line) => line.trim() !== '');
   if (type === 'lines') return lines;
-  if (text.trim().startsWith('{')) return fromJson(text);
+  if (text.trim().startsWith('{')) return parseEnteredJson(text);
   if (lines.some((line) => !line.includes('=')))
     throw new Error('must have name=value on every line');
-  return Object.fromEntries(
-    lines.map((line) => [line.split('=', 1)[0], line.replace(/^.*?=/, '')]),
-  );
-}
-
-function fromJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new Error('must be JSON');
-  }
+  const pairs = new Map(lines.map((line) => [line.split('=', 1)[0], line.replace(/^[^=]*=/, '')]));
+  if (pairs.size < lines.length) throw new Error('must not have a name twice');
+  return Object.fromEntries(pairs);
 }
 
 /**
  * Returns the value to send in a command for a form field that the user edited from `before` to
  * `after`. Returns undefined if the field should be left out of the command. A partial update
- * leaves out unchanged fields unless they are required.
+ * leaves out unchanged fields unless they are required. Throws if the command would store another
+ * value than the one that was entered.
  */
 export function fieldValueToSend(
   field: FormField,
@@ -149,13 +148,27 @@ export function fieldValueToSend(
   if (value === undefined) {
     if (field.isRequired) return undefined;
     if (field.isRemovable) return null;
-    return field.mayBeEmpty === true ? '' : undefined;
+    if (field.mayBeEmpty === true) return '';
+    if (before === '') return undefined;
+    throw new Error('must not be blank');
   }
   if (!isJsonObject(value)) return value;
-  // A string in a `json` field is displayed without quotes, so the earlier text may not be JSON.
-  const isOldObject = field.type === 'pairs' || before.trimStart().startsWith('{');
-  const old = isOldObject ? parseFieldValue(field, before) : undefined;
-  return isJsonObject(old) ? createMergePatch(old, value) : value;
+  const old = parseFieldValue(field, before);
+  const patch = isJsonObject(old) ? createMergePatch(old, value) : value;
+  rejectEnteredNulls(value, patch);
+  return patch;
+}
+
+/** Throws if a null in a merge patch was entered as a value. The patch would remove that member. */
+function rejectEnteredNulls(entered: unknown, patch: unknown): void {
+  if (!isJsonObject(entered) || !isJsonObject(patch)) return;
+  for (const [name, value] of Object.entries(entered)) {
+    if (value === null && patch[name] === null)
+      throw new Error(
+        `cannot get null in ${name} from a patch; leave the member out, or put the whole record with metactl`,
+      );
+    rejectEnteredNulls(value, patch[name]);
+  }
 }
 
 /** Converts a command name to a label: `AssignResource` becomes `Assign resource`. */

@@ -7,13 +7,23 @@ export interface RequestFieldError {
   readonly reason: string;
 }
 
-/** An error response from the HTTP API, with its status, message and field errors. */
+interface ErrorDetails {
+  readonly faults?: readonly RequestFieldError[];
+  /** Present if a command was rejected by a decision in the log. */
+  readonly position?: string;
+}
+
+/** The code of an error after which a request may or may not have taken effect. */
+export const OUTCOME_UNKNOWN = 'OUTCOME_UNKNOWN';
+
+/** A failed request to the HTTP API. Its status is 0 if no reply has arrived. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   constructor(
     readonly status: number,
     message: string,
-    readonly faults: readonly RequestFieldError[] = [],
+    readonly code = '',
+    readonly details: ErrorDetails = {},
   ) {
     super(message);
   }
@@ -63,13 +73,22 @@ export async function fetchOrThrow(path: string, init: RequestInit = {}): Promis
   throw error;
 }
 
+/** Maximum time that a request waits for its reply. */
+const replyMsMax = 60_000;
+
 async function post<Reply>(path: string, body: object): Promise<Reply> {
-  const response = await fetchOrThrow(path, {
-    method: 'POST',
-    headers: { 'Content-Type': 'application/json' },
-    body: JSON.stringify(body),
-  });
-  return (await response.json()) as Reply;
+  try {
+    const response = await fetchOrThrow(path, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(replyMsMax),
+    });
+    return (await response.json()) as Reply;
+  } catch (error) {
+    if (error instanceof ApiError) throw error;
+    throw new ApiError(0, 'no reply has arrived from the node', OUTCOME_UNKNOWN);
+  }
 }
 
 /**
@@ -120,18 +139,21 @@ export const runAdminOperation = <Reply>(node: string, noun: string, verb: strin
   post<Reply>(`/api/v1/admin/${encodeURIComponent(node)}/${noun}/${verb}`, body);
 
 interface ErrorReply {
+  readonly code: string;
   readonly message: string;
-  readonly details?: { readonly faults?: readonly RequestFieldError[] };
+  readonly details?: ErrorDetails;
 }
 
 async function errorOf(response: Response): Promise<ApiError> {
   try {
     const { error } = (await response.json()) as { error: ErrorReply };
-    const { message, details } = error;
+    const { code, message, details } = error;
     const text = wordsFor(response.status) ?? message;
-    return new ApiError(response.status, text, details?.faults);
+    return new ApiError(response.status, text, code, details);
   } catch {
-    return new ApiError(response.status, `the node returned HTTP ${response.status}`);
+    // A proxy sends such a reply if it has lost the node's.
+    const code = response.status >= 500 ? OUTCOME_UNKNOWN : '';
+    return new ApiError(response.status, `the node returned HTTP ${response.status}`, code);
   }
 }
 

@@ -1,7 +1,8 @@
 import { render, type ComponentChildren, type TargetedSubmitEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { ApiError } from '../data/api.js';
+import { ApiError, OUTCOME_UNKNOWN, storedBearerToken } from '../data/api.js';
 import { CopyableCommand } from '../parts/copyable-command.js';
+import { toSentence } from '../parts/format.js';
 
 /** Validation error messages by form field name. */
 export type FieldErrors = Readonly<Record<string, string>>;
@@ -10,6 +11,8 @@ export interface DialogOptions {
   readonly title: string;
   readonly lead: string;
   readonly content?: ComponentChildren | ((faults: FieldErrors) => ComponentChildren);
+  /** The fields of a command's data whose errors `content` shows. Other errors appear below it. */
+  readonly fields?: readonly string[];
   readonly cancel?: string;
   /** The label of the submit button. Without it, the dialog has no submit button. */
   readonly submit?: string;
@@ -22,6 +25,8 @@ export interface DialogOptions {
    * Handles the submitted form. The dialog closes on success and shows the message of any error.
    */
   readonly onSubmit?: (form: FormData) => unknown;
+  /** True if submitting the form again cannot make the action take effect twice. */
+  readonly isRepeatable?: boolean;
 }
 
 /** Selects the element to focus when a dialog opens: the first input, or else the first button. */
@@ -29,20 +34,30 @@ const FIRST = 'input:not([type=hidden]), select, textarea, .choice:enabled, .act
 
 /**
  * Opens a modal dialog with a form. The browser keeps the keyboard focus inside the dialog and
- * restores the previous focus when the dialog closes. The Escape key closes the dialog.
+ * restores the previous focus when the dialog closes. The Escape key and a navigation close the dialog.
+ * They cannot stop a request, so the dialog opens again if its request then fails.
  */
 export function openDialog(parts: DialogOptions): HTMLDialogElement {
   const dialog = document.createElement('dialog');
   dialog.ariaLabel = parts.title;
-  dialog.addEventListener('close', () => dialog.remove());
-  document.body.append(dialog);
-  render(<Form {...parts} close={() => dialog.close()} />, dialog);
-  dialog.showModal();
+  dialog.addEventListener('close', () => void (dialog.open || dialog.remove()));
+  const open = (): void => {
+    if (dialog.open) return;
+    document.body.append(dialog);
+    dialog.showModal();
+  };
+  render(<Form {...parts} open={open} close={() => dialog.close()} />, dialog);
+  open();
   dialog.querySelector<HTMLElement>(FIRST)?.focus();
   return dialog;
 }
 
-function Form({ close, ...parts }: DialogOptions & { readonly close: () => void }) {
+interface FormProps extends DialogOptions {
+  readonly open: () => void;
+  readonly close: () => void;
+}
+
+function Form({ open, close, ...parts }: FormProps) {
   const { title, lead, content, cancel = 'Cancel', submit, look = 'primary', onSubmit } = parts;
   const { whyNot = null, line } = parts;
   const element = useRef<HTMLFormElement>(null);
@@ -50,32 +65,40 @@ function Form({ close, ...parts }: DialogOptions & { readonly close: () => void 
   const [fault, setFault] = useState<unknown>(null);
   const [said, say] = useState('');
   const follow = (): void => say(line?.(new FormData(element.current as HTMLFormElement)) ?? '');
-  useLayoutEffect(follow, []);
+  useLayoutEffect(() => {
+    follow();
+    if (fault !== null) revealFirstError(element.current as HTMLFormElement);
+  }, [fault]);
   const send = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
+    const wasSignedIn = storedBearerToken.get() !== '';
     setBusy(true);
+    setFault(null);
     try {
       await onSubmit?.(form);
       close();
     } catch (error) {
+      // A user who has lost access in the meantime must not get the dialog's content back.
+      const hasSignedOut = wasSignedIn && storedBearerToken.get() === '';
+      if (!hasSignedOut && !(error instanceof ApiError && error.status === 401)) open();
       setFault(error);
       setBusy(false);
     }
   };
-  const { atFields, others } = splitFormErrors(fault, element.current);
+  const { atFields, others } = splitFormErrors(fault, parts);
   return (
     <form ref={element} onSubmit={(event) => void send(event)} onInput={follow}>
       <h2>{title}</h2>
       <p class="lead">{lead}</p>
       {typeof content === 'function' ? content(atFields) : content}
-      {said !== '' && <CopyableCommand line={said} />}
-      {whyNot !== null && <p class="muted small">{whyNot}</p>}
       {others !== '' && (
-        <p class="fault" role="alert">
+        <p class="fault" role="alert" tabIndex={-1}>
           {others}
         </p>
       )}
+      {said !== '' && <CopyableCommand line={said} />}
+      {whyNot !== null && <p class="muted small">{whyNot}</p>}
       <div class="acts">
         <button type="button" class="button" disabled={isBusy} onClick={close}>
           {cancel}
@@ -90,21 +113,37 @@ function Form({ close, ...parts }: DialogOptions & { readonly close: () => void 
   );
 }
 
+/** Scrolls to the first error, and focuses its input or, if it has none, the message. */
+function revealFirstError(form: HTMLFormElement): void {
+  const message = form.querySelector<HTMLElement>('[role=alert]');
+  (message?.closest('label')?.control ?? message)?.focus({ preventScroll: true });
+  message?.scrollIntoView({ block: 'center' });
+}
+
 /** Splits an error into messages shown at their form fields and a message shown below the form. */
-function splitFormErrors(fault: unknown, form: HTMLFormElement | null) {
+function splitFormErrors(fault: unknown, { fields = [], submit, isRepeatable }: DialogOptions) {
   if (fault === null) return { atFields: {}, others: '' };
-  const faults = fault instanceof ApiError ? fault.faults : [];
-  const named = faults.map(({ field, reason }) => {
+  if (!(fault instanceof ApiError)) return { atFields: {}, others: errorMessageForDisplay(fault) };
+  if (fault.code === OUTCOME_UNKNOWN) {
+    const advice = isRepeatable
+      ? `pressing “${submit}” again is safe`
+      : 'check the current state before you try again';
+    return {
+      atFields: {},
+      others: `${toSentence(fault.message)} The outcome is unknown; ${advice}.`,
+    };
+  }
+  const named = (fault.details.faults ?? []).map(({ field, reason }) => {
     const [, name = '', inner = ''] = /^data\.([^.[]+)(.*)$/s.exec(field) ?? [];
     const message = inner === '' ? reason : `${name}${inner} ${reason}`;
-    return [form?.elements.namedItem(name) ? name : '', message] as const;
+    return [fields.includes(name) ? name : '', message] as const;
   });
   const atFields: Record<string, string> = {};
   for (const [name, message] of named.filter(([one]) => one !== '')) {
     atFields[name] = Object.hasOwn(atFields, name) ? `${atFields[name]}; ${message}` : message;
   }
   const isAll = named.length > 0 && named.every(([name]) => name !== '');
-  return { atFields, others: isAll ? 'See the fields above.' : errorMessageForDisplay(fault) };
+  return { atFields, others: isAll ? 'See the fields above.' : fault.message };
 }
 
 export const errorMessageForDisplay = (error: unknown): string =>

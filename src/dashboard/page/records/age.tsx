@@ -1,13 +1,16 @@
-import { formatMs } from '../parts/format.js';
-import type { StalenessMs } from './lookup.js';
+import { formatMs, formatTime } from '../parts/format.js';
+import type { Reading } from './lookup.js';
 
-/** Describes how stale the displayed data may be. */
-export const StalenessNote = ({ lagMs }: { readonly lagMs: StalenessMs }) => (
+/** Says when the displayed data was read, and how stale it may have been at that time. */
+export const StalenessNote = ({
+  reading: { readAt, lagMs = 0 },
+}: {
+  readonly reading: Reading;
+}) => (
   <>
+    Read at {formatTime(readAt)}
     {lagMs === null
-      ? 'possibly stale, because this node has no contact with a leader'
-      : lagMs === 0
-        ? 'up to date'
-        : `at most ${formatMs(lagMs)} old`}
+      ? ', and possibly stale, because this node had no contact with a leader'
+      : lagMs > 0 && `, and at most ${formatMs(lagMs)} old then`}
   </>
 );

@@ -1,6 +1,5 @@
-import { awaitableWorkOf, filterNameOf, type KindDeclaration } from '@metad/kinds';
+import { awaitableWorkOf, filterNameOf, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
 import { formatCount, formatTotal } from '../parts/format.js';
-import { Pager, usePaging } from '../parts/pager.js';
 import {
   EmptyState,
   ErrorBanner,
@@ -9,15 +8,11 @@ import {
   LoadingIndicator,
 } from '../parts/parts.js';
 import { StalenessNote } from './age.js';
-import { describeCondition, withCondition } from './conditions.js';
+import { describeCondition, withCondition, withoutCondition } from './conditions.js';
 import { LifecycleFilter } from './lifecycle.js';
-import {
-  browseRecords,
-  fetchFieldValueCounts,
-  recordsPerPage,
-  type FieldValueCount,
-} from './lookup.js';
-import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
+import { FailedPagePager, formatPageRange, ListPager, pageStartOf } from './list-pager.js';
+import { browseRecords, fetchFieldValueCounts, type FieldValueCount } from './lookup.js';
+import { recordSearchToUrlFragment, type Place, type RecordSearch } from './record-address.js';
 import { RecordTable } from './record-table.js';
 import { useAsyncResult } from './use-answer.js';
 
@@ -25,13 +20,17 @@ interface BrowseParts {
   readonly kind: KindDeclaration;
   readonly search: RecordSearch;
   /** The dashboard's current URL fragment. The records are fetched again whenever it changes. */
-  readonly place: unknown;
+  readonly place: Place;
 }
+
+const PAGER_LABEL = 'Pages of records';
 
 /** Lists the records of a kind page by page, with facet counts for filtering. */
 export function RecordBrowser({ kind, search, place }: BrowseParts) {
-  const paging = usePaging(place);
-  const page = useAsyncResult(() => browseRecords(search, paging.cursor), [place, paging.cursor]);
+  const page = useAsyncResult(
+    async () => ({ ...(await browseRecords(search, pageStartOf(place).cursor)), place }),
+    [place],
+  );
   const facets = useAsyncResult(() => fetchFieldValueCounts(search), [place]);
   if (page.fault !== undefined) {
     return (
@@ -39,19 +38,23 @@ export function RecordBrowser({ kind, search, place }: BrowseParts) {
         {search.awaits !== undefined && <LifecycleFilter {...{ kind, search, place }} />}
         <ActiveFilters {...search} />
         <ErrorBanner>{page.fault}</ErrorBanner>
+        <WholeIdLink {...{ kind, search }} />
+        <FailedPagePager label={PAGER_LABEL} place={place} />
       </div>
     );
   }
   if (page.answer === undefined) return <LoadingIndicator what="the records" />;
-  const { items, lagMs, cursor } = page.answer;
-  const total = facets.answer?.find(({ field }) => field === null);
-  const first = paging.pagesBefore * recordsPerPage;
+  const { items } = page.answer;
+  // While one of the two results loads, the other may belong to a different search.
+  const isLoading = page.isWaiting || facets.isWaiting;
+  const total = isLoading ? undefined : facets.answer?.find(({ field }) => field === null);
   return (
     <div class="browse" aria-busy={page.isWaiting}>
       <FacetList {...{ kind, search }} facets={facets.answer ?? []} />
       <div class="block">
         {awaitableWorkOf(kind).length > 0 && <LifecycleFilter {...{ kind, search, place }} />}
         <ActiveFilters {...search} />
+        <WholeIdLink {...{ kind, search }} />
         {items.length === 0 ? (
           <EmptyState
             title={`No ${kind.kind} here${search.awaits ? ` awaits ${search.awaits}` : ''}`}
@@ -61,34 +64,51 @@ export function RecordBrowser({ kind, search, place }: BrowseParts) {
         ) : (
           <RecordTable {...{ kind, search, items }} />
         )}
-        <Pager label="Pages of records" paging={paging} next={cursor}>
-          {items.length > 0 && `${formatCount(first + 1)}–${formatCount(first + items.length)}`}
+        <ListPager label={PAGER_LABEL} page={page.answer}>
+          {items.length > 0 && formatPageRange(page.answer)}
           {items.length > 0 && total && ` of ${formatTotal(total)}`}
           {items.length > 0 && ' · '}
-          <StalenessNote lagMs={lagMs} />
-        </Pager>
+          <StalenessNote reading={page.answer} />
+        </ListPager>
       </div>
     </div>
   );
 }
 
+/**
+ * Links to the record whose whole id was searched for. A list lacks that record if it has been
+ * deleted, and there is no list without a database.
+ */
+function WholeIdLink({ kind, search }: Omit<BrowseParts, 'place'>) {
+  const { namespace, beginning: id = '' } = search;
+  if (namespace === '' || keyFieldsOf(kind, id) === null) return null;
+  return (
+    <p class="small">
+      <a href={recordSearchToUrlFragment({ kind: kind.kind, namespace, id })}>
+        Look up exactly this id
+      </a>
+      {kind.history !== false && <span class="muted">, even if its record has been deleted</span>}
+    </p>
+  );
+}
+
 /** Lists the active filters, each as a link that removes it. */
 const ActiveFilters = (search: RecordSearch) => {
-  const { where = {}, beginning = '', selector = '' } = search;
+  const { where = [], beginning = '', selector = '' } = search;
   const filter = (name: string, value: string, removal: Partial<RecordSearch>) =>
     [name, value, recordSearchToUrlFragment({ ...search, ...removal })] as const;
   const all = [
     filter('id begins with', beginning, { beginning: '' }),
     filter('selector', selector, { selector: '' }),
-    ...Object.entries(where).map(([key, value]) =>
-      filter(describeCondition(key), value, { where: { ...where, [key]: '' } }),
+    ...where.map(([key, value]) =>
+      filter(describeCondition(key), value, { where: withoutCondition(where, [key, value]) }),
     ),
   ].filter(([, value]) => value !== '');
   return (
     all.length > 0 && (
       <ul class="chosen" aria-label="Filters">
         {all.map(([name, value, href]) => (
-          <li key={name}>
+          <li key={`${name} ${value}`}>
             <a href={href} title={`${name} ${value}`}>
               <ScreenReaderOnly>Without </ScreenReaderOnly>
               <span class="muted">{name}</span> <TruncatedText text={value} /> ×
@@ -108,13 +128,17 @@ function FacetList({
   search,
   facets,
 }: Omit<BrowseParts, 'place'> & { facets: readonly FieldValueCount[] }) {
-  const { where = {}, namespace } = search;
+  const { where = [], namespace } = search;
   const fields = [...new Set(facets.map(({ field }) => field))].filter((field) => field !== null);
+  const isChosen = (field: string, value: string): boolean =>
+    where.some(([key, other]) => key === filterNameOf(kind, field) && other === value);
   const addressOf = (field: string, value: string): string => {
     if (field === 'namespace') return recordSearchToUrlFragment({ ...search, namespace: value });
     const name = filterNameOf(kind, field);
-    const next = where[name] === value ? '' : value;
-    return recordSearchToUrlFragment({ ...search, where: withCondition(where, name, '', next) });
+    const next = isChosen(field, value)
+      ? withoutCondition(where, [name, value])
+      : withCondition(kind, where, { name, operator: '', value });
+    return recordSearchToUrlFragment({ ...search, where: next });
   };
   const isShown = (field: string): boolean => {
     if (field === 'namespace') return namespace === '';
@@ -142,7 +166,7 @@ function FacetList({
                   ) : (
                     <a
                       href={addressOf(field, value)}
-                      aria-current={where[filterNameOf(kind, field)] === value ? 'true' : undefined}
+                      aria-current={isChosen(field, value) ? 'true' : undefined}
                     >
                       <TruncatedText text={value} />
                     </a>

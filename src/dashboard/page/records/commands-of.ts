@@ -12,7 +12,7 @@ import {
 } from '@metad/kinds';
 import type { CommandVerb } from '@metad/kinds';
 import { dataOf, type RecordBody } from './diff.js';
-import type { DeclaredFormField } from './form-fields.js';
+import { withDeclaration, type DeclaredFormField } from './form-fields.js';
 
 /** A command that changes a single record, with the form fields for its data. */
 export interface CommandForm {
@@ -55,10 +55,9 @@ export function buildCommandForms(
       return [{ command, verb, declaration, fields: inputFieldsOf(kind, declaration) }];
     const setsFields = verb === 'put' || verb === 'merge' || verb === 'patch';
     const fields = formFieldsFromSchema(schemas[`${command}Data`] ?? {})
-      .map((field) => ({
-        ...field,
-        declared: setsFields ? fieldAtPath(kind, field.name) : undefined,
-      }))
+      .map((field) =>
+        withDeclaration(field, setsFields ? fieldAtPath(kind, field.name) : undefined),
+      )
       .filter(({ declared }) => declared?.managed !== true);
     // A command whose data lacks the record's key fields affects many records. The dashboard offers
     // no form for such a command.
@@ -68,10 +67,9 @@ export function buildCommandForms(
 }
 
 const inputFieldsOf = (kind: KindDeclaration, command: DeclaredCommand): DeclaredFormField[] =>
-  formFieldsFromSchema(declaredCommandJsonSchema(kind, command)).map((field) => ({
-    ...field,
-    declared: fieldAtPath({ fields: command.input }, field.name),
-  }));
+  formFieldsFromSchema(declaredCommandJsonSchema(kind, command)).map((field) =>
+    withDeclaration(field, fieldAtPath({ fields: command.input }, field.name)),
+  );
 
 /**
  * Returns the forms of the commands that can be run on a record in its current state. If `record`

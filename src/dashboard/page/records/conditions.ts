@@ -9,10 +9,12 @@ import {
   type KindDeclaration,
 } from '@metad/kinds';
 
-export type Conditions = Readonly<Record<string, string>>;
+type Condition = readonly [key: string, value: string];
+/** A record must meet all conditions. A list or labels can have several with the same key. */
+export type Conditions = readonly Condition[];
 
 /** Maps the name of each operator to its symbol. The name of equality is the empty string. */
-export const OPERATOR_SYMBOLS: Conditions = {
+export const OPERATOR_SYMBOLS: Readonly<Record<string, string>> = {
   '': '=',
   ne: '≠',
   lt: '<',
@@ -44,34 +46,50 @@ export function operatorsOf(kind: KindDeclaration, filter: string): readonly str
 }
 
 /**
- * Adds a condition to a search. An equality replaces all other conditions on its field, and a
- * comparison replaces the equality, because the API takes either one or the other.
+ * Returns the conditions that the API cannot combine with a new one. A list or labels take any number
+ * of values. A scalar field takes either one equality, or each comparison once.
  */
-export function withCondition(
+export function conditionsReplacedBy(
+  kind: KindDeclaration,
   conditions: Conditions,
   name: string,
   operator: string,
-  value: string,
 ): Conditions {
-  const kept = Object.entries(conditions).filter(([key]) => {
-    const [otherName, otherOperator] = splitKey(key);
-    return otherName !== name || (operator !== '' && otherOperator !== '');
+  const field = fieldAtPath(kind, fieldOfFilter(kind, name));
+  if (field !== undefined && !isScalarField(field)) return [];
+  return conditions.filter(([key]) => {
+    const [otherName, other] = splitKey(key);
+    return otherName === name && (operator === '' || other === '' || other === operator);
   });
-  return { ...Object.fromEntries(kept), [operator === '' ? name : `${name}:${operator}`]: value };
 }
+
+/** Adds a condition to a search, and removes those that it replaces. */
+export function withCondition(
+  kind: KindDeclaration,
+  conditions: Conditions,
+  { name, operator, value }: Readonly<Record<'name' | 'operator' | 'value', string>>,
+): Conditions {
+  const added = [operator === '' ? name : `${name}:${operator}`, value] as const;
+  const replaced = conditionsReplacedBy(kind, conditions, name, operator);
+  return [...withoutCondition(conditions, added).filter((one) => !replaced.includes(one)), added];
+}
+
+export const withoutCondition = (conditions: Conditions, [key, value]: Condition): Conditions =>
+  conditions.filter(([otherKey, otherValue]) => otherKey !== key || otherValue !== value);
 
 /** Converts conditions to the `where` parameter of a query. Throws if they cannot be combined. */
 export function toWhereParameter(conditions: Conditions): object {
-  const where = new Map<string, string | object>();
-  for (const [key, value] of Object.entries(conditions)) {
-    const [name, operator] = splitKey(key);
-    const earlier = where.get(name);
-    if (typeof earlier === 'string' || (earlier !== undefined && operator === '')) {
-      throw new Error(`${name} cannot have both an equality and a comparison`);
-    }
-    where.set(name, operator === '' ? value : { ...earlier, [operator]: value });
-  }
-  return Object.fromEntries(where);
+  const all = conditions.map(([key, value]) => [...splitKey(key), value] as const);
+  const filters = [...new Set(all.map(([name]) => name))].map((name) => {
+    const own = all.filter(([other]) => other === name);
+    const values = own.flatMap(([, operator, value]) => (operator === '' ? [value] : []));
+    if (values.length === own.length) return [name, values.length === 1 ? values[0] : values];
+    if (values.length > 0) throw new Error(`${name} cannot have both an equality and a comparison`);
+    const bounds = new Map(own.map(([, operator, value]) => [operator, value]));
+    if (bounds.size < own.length) throw new Error(`${name} cannot have one operator twice`);
+    return [name, Object.fromEntries(bounds)];
+  });
+  return Object.fromEntries(filters) as object;
 }
 
 /** Returns true for the kinds whose lists have one row per shard or route instead of per record. */

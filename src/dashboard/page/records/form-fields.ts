@@ -1,5 +1,4 @@
 import {
-  formatFieldValue,
   isOptionalField,
   itemDeclaration,
   type FieldDeclaration,
@@ -11,15 +10,42 @@ export interface DeclaredFormField extends FormField {
   readonly declared: FieldDeclaration | undefined;
 }
 
-/** Formats a value for its input. A string in a JSON input needs quotes. */
-export const formatInput = (field: FormField, value: unknown): string =>
-  field.type === 'json' && typeof value === 'string'
-    ? JSON.stringify(value)
-    : formatFieldValue(field, value);
+/** Returns the default of a list, a map or an object. A new record's input starts with that value. */
+export const structuredDefaultOf = (field: FieldDeclaration | undefined): object | undefined =>
+  typeof field?.default === 'object' && field.from === undefined
+    ? (field.default as object)
+    : undefined;
+
+const EMPTY_VALUES: Readonly<Record<string, object>> = { list: [], labels: {}, map: {} };
+
+/** Adds its declaration to a form field. */
+export function withDeclaration(
+  field: FormField,
+  declared: FieldDeclaration | undefined,
+): DeclaredFormField {
+  // If a command left out an emptied collection, the record would get the default instead.
+  const valueIfBlank = declared && structuredDefaultOf(declared) && EMPTY_VALUES[declared.type];
+  return { ...field, declared, ...(valueIfBlank && { valueIfBlank }) };
+}
+
+/** Throws if a merge patch removes a nested member, which would then get its default. */
+export function rejectRemovedDefaults(field: FieldDeclaration | undefined, patch: unknown): void {
+  if (field?.type !== 'object' && field?.type !== 'map') return;
+  for (const [name, value] of Object.entries(patch ?? {})) {
+    const member = field.type === 'map' ? field.of : field.fields[name];
+    if (value === null && member?.default !== undefined)
+      throw new Error(`must have ${name}, which would otherwise get its default`);
+    rejectRemovedDefaults(member, value);
+  }
+}
 
 /** Returns true if a blank input could mean either the empty string or no value. */
 export const isBlankAmbiguous = ({ mayBeEmpty, declared }: DeclaredFormField): boolean =>
   mayBeEmpty === true && declared !== undefined && isOptionalField(declared);
+
+/** Returns true if a blank input gives the field its default. */
+export const isDefaultIfBlank = ({ declared, valueIfBlank }: DeclaredFormField): boolean =>
+  declared?.default !== undefined && valueIfBlank === undefined;
 
 const HINTS: Readonly<Record<string, string>> = {
   pairs: 'name=value, one per line',
@@ -28,8 +54,9 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 /** Returns the hint that an empty input shows: the field's default, or the form of its value. */
-export function placeholderOf({ type, declared }: DeclaredFormField): string | undefined {
-  if (declared?.default !== undefined) return `Default: ${JSON.stringify(declared.default)}`;
+export function placeholderOf(field: DeclaredFormField): string | undefined {
+  const { type, declared } = field;
+  if (isDefaultIfBlank(field)) return `Default: ${JSON.stringify(declared?.default)}`;
   if (declared?.type === 'time') return '2027-01-01T00:00:00Z';
   const isNested = type === 'json' && declared !== undefined && declared.type !== 'json';
   return isNested ? `JSON: ${describeShape(declared)}` : HINTS[type];

@@ -60,7 +60,7 @@ export function WaitingTime({ wait }: { readonly wait: Wait }) {
 export function RecordLifecycle({ kind, record }: RecordProps) {
   const { answer: wait, isWaiting } = useAsyncResult(
     () => createRecordDescriber(kind, record).findWait(),
-    [record],
+    [record['version']],
   );
   const owed = owedFinalizersOf(kind, dataOf(record));
   return (

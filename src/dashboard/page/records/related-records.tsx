@@ -15,7 +15,7 @@ interface RelatedRecordsProps {
 export function RelatedRecords({ kind, record }: RelatedRecordsProps) {
   const { answer } = useAsyncResult(
     () => createRecordDescriber(kind, record).findRelations(),
-    [record],
+    [record['version']],
   );
   const { items = [], unavailable } = answer ?? {};
   if (items.length === 0 && unavailable === undefined) return null;
@@ -53,6 +53,7 @@ function RelationLinks({ relation, namespace }: RelationLinksProps) {
   }
   if (total === undefined) return <span class="muted">Unavailable: {unavailable}</span>;
   if (records.length === 0) return <span class="muted">None</span>;
+  const all = { kind, namespace, id: '', where: Object.entries(where ?? {}) };
   return (
     <ul>
       {records.map((one) => (
@@ -67,7 +68,7 @@ function RelationLinks({ relation, namespace }: RelationLinksProps) {
       ))}
       {where && (
         <li>
-          <a class="all" href={recordSearchToUrlFragment({ kind, namespace, id: '', where })}>
+          <a class="all" href={recordSearchToUrlFragment(all)}>
             Show all {formatTotal(total)}
           </a>
         </li>

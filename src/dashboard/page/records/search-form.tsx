@@ -4,7 +4,6 @@ import {
   fieldOfFilter,
   filterableFields,
   filterNameOf,
-  keyFieldsOf,
   selectorFieldOf,
   sortableFields,
   type KindDeclaration,
@@ -12,7 +11,14 @@ import {
 import type { TargetedSubmitEvent } from 'preact';
 import { useState } from 'preact/hooks';
 import { LabelledFormField } from '../parts/parts.js';
-import { OPERATOR_SYMBOLS, operatorsOf, withCondition } from './conditions.js';
+import {
+  conditionsReplacedBy,
+  describeCondition,
+  OPERATOR_SYMBOLS,
+  operatorsOf,
+  withCondition,
+  type Conditions,
+} from './conditions.js';
 import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
 import { runSearch } from './run-search.js';
 
@@ -31,30 +37,34 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
   'routing-table': ['backend', 'table'],
 };
 
-/** The record search form. Submitting it changes the URL fragment, which runs the search. */
+/**
+ * The record search form. Submitting it changes the URL fragment, which runs the search. The result is
+ * always a list, because a whole id can also be the beginning of others.
+ */
 export function SearchForm({ search, kind, kinds }: SearchFormParts) {
+  const { where: earlier = [], awaits } = search;
   const send = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     const text = (field: string): string => ((form.get(field) ?? '') as string).trim();
-    const [namespace, id, value] = [text('namespace'), text('id'), text('value')];
-    const [selector, order] = [text('selector'), text('order')];
-    const earlier = search.where ?? {};
-    const where =
-      value === '' ? earlier : withCondition(earlier, text('filter'), text('operator'), value);
-    // If the user entered a complete record id and no filters, look up that record. Otherwise,
-    // search for ids that start with the input.
-    const isFiltered = selector !== '' || Object.keys(where).length > 0;
-    const isWhole = keyFieldsOf(kind, id) !== null && !isFiltered;
-    const named = isWhole
-      ? { id }
-      : { id: '', beginning: id, where, selector, order, awaits: search.awaits };
-    runSearch({ kind: kind.kind, namespace, ...named });
+    const added = { name: text('filter'), operator: text('operator'), value: text('value') };
+    runSearch({
+      kind: kind.kind,
+      namespace: text('namespace'),
+      id: '',
+      beginning: text('id'),
+      where: added.value === '' ? earlier : withCondition(kind, earlier, added),
+      selector: text('selector'),
+      order: text('order'),
+      awaits,
+    });
   };
   const example = kind.key.map((field) => field.replace(/Id$/, '')).join('/');
   const filters =
     PARTS[kind.kind] ?? filterableFields(kind).map((field) => filterNameOf(kind, field));
-  const sortable = sortableFields(kind);
+  // A URL can name an order that the form does not offer, such as `createdAt`.
+  const sortedBy = search.order === undefined ? [] : [search.order.replace(/^-/, '')];
+  const sortable = [...new Set([...sortableFields(kind), ...sortedBy])];
   const labels = selectorFieldOf(kind);
   const names = new Set([...kinds.map((each) => each.kind), kind.kind]);
   // The `key` prop recreates the form after each search, so that leftover input does not become a
@@ -91,7 +101,7 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
         </LabelledFormField>
       )}
       <div class="search-row">
-        {filters.length > 0 && <ConditionInputs kind={kind} filters={filters} />}
+        {filters.length > 0 && <ConditionInputs {...{ kind, filters, earlier }} />}
         {sortable.length > 0 && (
           <LabelledFormField name="Sort by">
             <select name="order">
@@ -127,29 +137,37 @@ const EXAMPLE_VALUES: Readonly<Record<string, string>> = {
 interface ConditionInputsProps {
   readonly kind: KindDeclaration;
   readonly filters: readonly string[];
+  readonly earlier: Conditions;
 }
 
 /** Renders the inputs that add one condition to the search. */
-function ConditionInputs({ kind, filters }: ConditionInputsProps) {
-  const [filter, setFilter] = useState(filters[0] ?? '');
+function ConditionInputs({ kind, filters, earlier }: ConditionInputsProps) {
+  const [[filter, operator], choose] = useState<readonly [string, string]>([filters[0] ?? '', '']);
+  const replaced = conditionsReplacedBy(kind, earlier, filter, operator)
+    .map(([key, value]) => `${describeCondition(key)} ${value}`)
+    .join(' and ');
   const type = fieldAtPath(kind, fieldOfFilter(kind, filter))?.type ?? 'text';
   return (
     <>
       <LabelledFormField name="Where">
-        <select name="filter" onChange={(event) => setFilter(event.currentTarget.value)}>
+        <select name="filter" onChange={(event) => choose([event.currentTarget.value, ''])}>
           {filters.map((each) => (
             <option>{each}</option>
           ))}
         </select>
       </LabelledFormField>
       <LabelledFormField name="Operator" look="operator">
-        <select name="operator" key={filter}>
-          {operatorsOf(kind, filter).map((operator) => (
-            <option value={operator}>{OPERATOR_SYMBOLS[operator]}</option>
+        <select
+          name="operator"
+          key={filter}
+          onChange={(event) => choose([filter, event.currentTarget.value])}
+        >
+          {operatorsOf(kind, filter).map((each) => (
+            <option value={each}>{OPERATOR_SYMBOLS[each]}</option>
           ))}
         </select>
       </LabelledFormField>
-      <LabelledFormField name="Value" look="wide">
+      <LabelledFormField name={replaced ? `Value, instead of ${replaced}` : 'Value'} look="wide">
         {input('value', '', EXAMPLE_VALUES[type] ?? 'Anything')}
       </LabelledFormField>
     </>

@@ -32,17 +32,22 @@ export function useAsyncResult<Answer>(
 
 const pollIntervalMs = 2_000;
 
+export interface PolledResult<Answer> extends AsyncResult<Answer> {
+  readonly retry: () => void;
+}
+
 /**
- * Like `useAsyncResult`, but calls `ask` again a short time after each result. Polling stops at an
- * error, until `retry` is called.
+ * Like `useAsyncResult`, but calls `ask` again a short time after each answer, as long as `isPolled`
+ * is true or returns true for that answer. Polling stops at an error, until `retry` is called.
  */
 export function usePolledResult<Answer>(
   ask: () => Promise<Answer>,
   about: readonly unknown[],
-  isPolling = true,
-): AsyncResult<Answer> & { readonly retry: () => void } {
+  isPolled: boolean | ((answer: Answer | undefined) => boolean) = true,
+): PolledResult<Answer> {
   const [round, setRound] = useState(0);
   const result = useAsyncResult(ask, [...about, round]);
+  const isPolling = typeof isPolled === 'boolean' ? isPolled : isPolled(result.answer);
   const retry = (): void => setRound((before) => before + 1);
   useEffect(() => {
     if (!isPolling || result.isWaiting || result.fault !== undefined) return undefined;

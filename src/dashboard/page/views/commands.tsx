@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { CommandSummary } from '@metad/contract/node-report';
 import type { DashboardState } from '../data/store.js';
-import { formatTime, formatCount, formatDateTime } from '../parts/format.js';
+import { formatTime, formatCount, formatDateTime, pluralize } from '../parts/format.js';
 import {
   EmptyState,
   LabelledFormField,
@@ -26,7 +26,8 @@ export function RecentCommandsPage({ commands }: DashboardState) {
   const [outcome, setOutcome] = useState('all');
   const [text, setText] = useState('');
   const [held, setHeld] = useState<readonly CommandSummary[] | null>(null);
-  const found = (held ?? commands).filter(
+  const recent = held ?? commands;
+  const found = recent.filter(
     (fact) => (outcome === 'all' || fact.outcome === outcome) && mentions(fact, text),
   );
   return (
@@ -56,7 +57,13 @@ export function RecentCommandsPage({ commands }: DashboardState) {
           Hold still
         </button>
       </div>
-      <CommandTable facts={found.slice(0, shownMax)} />
+      {found.length === 0 && recent.length > 0 ? (
+        <EmptyState title="No recent command matches">
+          The filter searches only the latest {pluralize(recent.length, 'command')}.
+        </EmptyState>
+      ) : (
+        <CommandTable facts={found.slice(0, shownMax)} />
+      )}
       {found.length > shownMax && (
         <p class="muted small">
           The newest {shownMax} of {found.length}.

@@ -1,13 +1,12 @@
 import type { ComponentChildren } from 'preact';
 import { formatCount, formatDateTime, formatDuration } from '../parts/format.js';
-import { Pager, usePaging } from '../parts/pager.js';
 import { Button, EmptyState, ErrorBanner, Heading, LoadingIndicator } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import { StalenessNote } from '../records/age.js';
+import { FailedPagePager, formatPageRange, ListPager, pageStartOf } from '../records/list-pager.js';
 import {
   listInstances,
   listServices,
-  recordsPerPage,
   type Instance,
   type ListReply,
   type ServiceSummary,
@@ -16,24 +15,25 @@ import {
   decodeUrlSegment,
   recordSearchToUrlFragment,
   serviceUrlFragment,
+  type Place,
 } from '../records/record-address.js';
 import { expiryCell, valueCell } from '../records/record-table.js';
 import { usePolledResult } from '../records/use-answer.js';
 
 /** The services view. It shows all services, or the instances of one service. */
-export function ServicesPage({ place }: { readonly place: readonly string[] }) {
+export function ServicesPage({ place }: { readonly place: Place }) {
   const [, , namespace = '', service = ''] = place.map(decodeUrlSegment);
   if (service === '') {
     return (
       <>
         <Heading title="Services">Services that have at least one registered instance.</Heading>
-        <PolledList key="" noun="services" load={listServices}>
+        <PolledList key="" noun="services" place={place} load={listServices}>
           {(items) => <ServiceTable rows={items} look="compact" />}
         </PolledList>
       </>
     );
   }
-  const records = { kind: 'instance', namespace, id: '', where: { service } };
+  const records = { kind: 'instance', namespace, id: '', where: Object.entries({ service }) };
   return (
     <>
       <div class="record-name service-name">
@@ -51,6 +51,7 @@ export function ServicesPage({ place }: { readonly place: readonly string[] }) {
       <PolledList
         key={`${namespace}/${service}`}
         noun="instances"
+        place={place}
         load={(cursor) => listInstances(namespace, service, cursor)}
       >
         {(items) => <InstanceTable rows={items} look="compact" />}
@@ -61,25 +62,31 @@ export function ServicesPage({ place }: { readonly place: readonly string[] }) {
 
 interface PolledListProps<Item> {
   readonly noun: string;
+  readonly place: Place;
   readonly load: (cursor: string | undefined) => Promise<ListReply<Item>>;
   readonly children: (items: readonly Item[]) => ComponentChildren;
 }
 
 /** Shows a list page by page, and fetches the displayed page again periodically. */
-function PolledList<Item>({ noun, load, children }: PolledListProps<Item>) {
-  const paging = usePaging(noun);
-  const { answer, fault, retry } = usePolledResult(() => load(paging.cursor), [paging.cursor]);
+function PolledList<Item>({ noun, place, load, children }: PolledListProps<Item>) {
+  const { answer, fault, retry } = usePolledResult(
+    async () => ({ ...(await load(pageStartOf(place).cursor)), place }),
+    [place],
+  );
+  const label = `Pages of ${noun}`;
   if (fault !== undefined) {
     return (
-      <ErrorBanner>
-        {fault}
-        <Button onClick={retry}>Try again</Button>
-      </ErrorBanner>
+      <>
+        <ErrorBanner>
+          {fault}
+          <Button onClick={retry}>Try again</Button>
+        </ErrorBanner>
+        <FailedPagePager label={label} place={place} />
+      </>
     );
   }
   if (answer === undefined) return <LoadingIndicator what={`the ${noun}`} />;
-  const { items, cursor, lagMs } = answer;
-  const first = paging.pagesBefore * recordsPerPage;
+  const { items } = answer;
   return (
     <div class="block">
       {items.length > 0 ? (
@@ -89,10 +96,10 @@ function PolledList<Item>({ noun, load, children }: PolledListProps<Item>) {
           An instance is listed from its registration until it is deregistered or expires.
         </EmptyState>
       )}
-      <Pager label={`Pages of ${noun}`} paging={paging} next={cursor}>
-        {items.length > 0 && `${formatCount(first + 1)}–${formatCount(first + items.length)} · `}
-        <StalenessNote lagMs={lagMs} />
-      </Pager>
+      <ListPager label={label} page={answer}>
+        {items.length > 0 && `${formatPageRange(answer)} · `}
+        <StalenessNote reading={answer} />
+      </ListPager>
     </div>
   );
 }

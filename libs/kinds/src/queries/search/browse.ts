@@ -148,7 +148,7 @@ function idPrefixConditions(
   if (parts.length > key.length) return ['false'];
   return parts.map((part, at) => {
     const name = key[at] as string;
-    const column = name in integers ? `"${name}"::text` : `"${name}"`;
+    const column = name in integers ? `"${name}"::text COLLATE "C"` : `"${name}"`;
     if (at < parts.length - 1) return `${column} = ${bind(part)}`;
     return `${column} >= ${bind(part)} AND ${column} < ${bind(`${part}${LAST}`)}`;
   });

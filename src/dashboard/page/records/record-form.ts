@@ -1,0 +1,160 @@
+import { fieldValueToSend, formatFieldValue, type KindDeclaration } from '@metad/kinds';
+import type { RequestFieldError } from '../data/api.js';
+import { deletesRecord, type CommandForm } from './commands-of.js';
+import { dataOf, type RecordBody } from './diff.js';
+import {
+  isBlankAmbiguous,
+  rejectRemovedDefaults,
+  structuredDefaultOf,
+  type DeclaredFormField,
+} from './form-fields.js';
+import type { RecordCommand } from './send-record-command.js';
+
+export interface FormTarget {
+  readonly kind: KindDeclaration;
+  readonly namespace: string;
+  /** The record to change, or null if a new one is being created. */
+  readonly record: RecordBody | null;
+}
+
+/**
+ * The names of a form's inputs. An input never has the plain name of its field, because it would hide
+ * the form element's own property of that name, such as `elements` or `firstChild`.
+ */
+export const INPUT_NAMES = {
+  namespace: 'namespace',
+  owner: 'expect.owner',
+  value: ({ name }: DeclaredFormField): string => `data.${name}`,
+  empty: ({ name }: DeclaredFormField): string => `empty.${name}`,
+  remove: ({ name }: DeclaredFormField): string => `remove.${name}`,
+};
+
+/** The commands that change the owner. They name the current owner in `owner` or `from`. */
+const OWNERSHIP_VERBS: ReadonlySet<CommandForm['verb']> = new Set(['claim', 'transfer', 'release']);
+
+const textOf = (inputs: FormData, field: DeclaredFormField): string =>
+  ((inputs.get(INPUT_NAMES.value(field)) as string | null) ?? '').replaceAll('\r\n', '\n');
+
+/** Holds the values with which a form's inputs start, and turns the edited inputs into a command. */
+export class RecordForm {
+  readonly kind: KindDeclaration;
+  readonly namespace: string;
+  /** The version of the record that the user has seen, which the command expects. */
+  record: RecordBody | null;
+  private readonly initialValues = new Map<string, unknown>();
+
+  constructor(
+    readonly command: CommandForm,
+    { kind, namespace, record }: FormTarget,
+  ) {
+    this.kind = kind;
+    this.namespace = namespace;
+    this.record = record;
+    for (const field of command.fields) this.initialize(field);
+  }
+
+  /** False if the form creates a record, or if its inputs are not the record's fields. */
+  get showsStoredValues(): boolean {
+    const { verb, declaration } = this.command;
+    return this.record !== null && declaration === undefined && !OWNERSHIP_VERBS.has(verb);
+  }
+
+  /** The owner whom the command must name to succeed. Ownership prevents only a deletion. */
+  get ownerToOverrule(): string | undefined {
+    return deletesRecord(this.command) ? (this.record?.['owner'] as string | undefined) : undefined;
+  }
+
+  initialValueOf({ name }: DeclaredFormField): unknown {
+    return this.initialValues.get(name);
+  }
+
+  isHidden({ name }: DeclaredFormField): boolean {
+    return this.record !== null && this.kind.key.includes(name);
+  }
+
+  /** Returns true if only declared commands can change the field, so that the form must not send it. */
+  isLeftToCommands({ declared }: DeclaredFormField): boolean {
+    return declared?.commandsOnly === true && this.record !== null;
+  }
+
+  /**
+   * Continues with a newer version of the record. The inputs that the user has not edited take its
+   * values, and the others keep their text.
+   */
+  rebase(record: RecordBody, inputs: FormData): void {
+    this.record = record;
+    for (const field of this.command.fields) {
+      if (!this.isEdited(field, inputs)) this.initialize(field);
+    }
+  }
+
+  /** Returns the command for the inputs. It must not be sent if there are faults. */
+  read(inputs: FormData): { request: RecordCommand; faults: RequestFieldError[] } {
+    const { command, verb, fields } = this.command;
+    const faults: RequestFieldError[] = [];
+    const data: Record<string, unknown> = {};
+    for (const field of fields) {
+      try {
+        const value = this.valueToSend(field, inputs);
+        if (value !== undefined) data[field.name] = value;
+      } catch (error) {
+        faults.push({ field: `data.${field.name}`, reason: (error as Error).message });
+      }
+    }
+    const expect: Record<string, unknown> = {};
+    if (this.record !== null) expect['version'] = this.record['version'];
+    else if (verb !== 'rule') expect['absent'] = true;
+    if (inputs.has(INPUT_NAMES.owner)) expect['owner'] = this.ownerToOverrule;
+    const namespace = (
+      (inputs.get(INPUT_NAMES.namespace) as string | null) ?? this.namespace
+    ).trim();
+    return { request: { command, namespace, data, expect }, faults };
+  }
+
+  private initialize(field: DeclaredFormField): void {
+    const { name, declared } = field;
+    const isOwner = OWNERSHIP_VERBS.has(this.command.verb) && ['owner', 'from'].includes(name);
+    const given = isOwner ? this.record?.['owner'] : structuredDefaultOf(declared);
+    const isStored = this.showsStoredValues || this.isHidden(field);
+    this.initialValues.set(name, isStored ? dataOf(this.record)[name] : given);
+  }
+
+  private isEdited(field: DeclaredFormField, inputs: FormData): boolean {
+    const initial = this.initialValueOf(field);
+    return (
+      textOf(inputs, field) !== formatFieldValue(field, initial) ||
+      (isBlankAmbiguous(field) && inputs.has(INPUT_NAMES.empty(field)) !== (initial === '')) ||
+      inputs.has(INPUT_NAMES.remove(field))
+    );
+  }
+
+  /**
+   * Returns the value from which a patch is computed. For an object, that stays the initial value after
+   * `rebase`, so that the patch does not remove the members that someone else has added.
+   */
+  private baseValueOf(field: DeclaredFormField): unknown {
+    const stored = dataOf(this.record)[field.name];
+    const isObject = typeof stored === 'object' && !Array.isArray(stored);
+    return this.showsStoredValues && !isObject ? stored : this.initialValueOf(field);
+  }
+
+  /** Returns undefined if the command must leave the field out. */
+  private valueToSend(field: DeclaredFormField, inputs: FormData): unknown {
+    if (this.isLeftToCommands(field)) return undefined;
+    const showsDefault =
+      !this.showsStoredValues && structuredDefaultOf(field.declared) !== undefined;
+    if (showsDefault && !this.isEdited(field, inputs)) return undefined;
+    const [before, text] = [this.baseValueOf(field), textOf(inputs, field)];
+    if (inputs.has(INPUT_NAMES.remove(field))) {
+      if (text !== '') throw new Error('cannot be both replaced and removed');
+      return null;
+    }
+    if (text === '' && isBlankAmbiguous(field)) {
+      if (inputs.has(INPUT_NAMES.empty(field))) return '';
+      if (before === '' && field.isRemovable) return null;
+    }
+    const value = fieldValueToSend(field, this.command.verb, formatFieldValue(field, before), text);
+    rejectRemovedDefaults(field.declared, value);
+    return value;
+  }
+}
