@@ -20,6 +20,7 @@ const flags = [
   '--disable-sync',
 ];
 const desktop = { width: 1360, height: 900 };
+const screenshotFolder = process.env['SCREENSHOT_FOLDER'];
 
 const launchChromium = (): Promise<Browser> =>
   chromium.launch({ executablePath, args: flags, timeout: patienceMs });
@@ -70,7 +71,11 @@ export class WatchedPage {
       const text = `${message.text()} ${message.location().url}`;
       if (message.type() === 'error' && !MISSING_RECORD.test(text)) faults.push(`console: ${text}`);
     });
-    page.on('pageerror', (error) => faults.push(`script: ${error.message}`));
+    page.on('pageerror', ({ message }) => {
+      // For a screenshot in Firefox, Playwright inserts a style sheet that the page's policy blocks.
+      if (!screenshotFolder || !message.includes('style-src-elem'))
+        faults.push(`script: ${message}`);
+    });
     page.on('request', (request) => {
       if (!request.url().startsWith(base)) faults.push(`request to ${request.url()}`);
     });
@@ -98,8 +103,8 @@ export class WatchedPage {
 
   /** Saves a screenshot for inspection, if `SCREENSHOT_FOLDER` is set. */
   async picture(name: string): Promise<void> {
-    const folder = process.env['SCREENSHOT_FOLDER'];
-    if (folder) await this.page.screenshot({ path: join(folder, `${name}.png`) });
+    if (screenshotFolder)
+      await this.page.screenshot({ path: join(screenshotFolder, `${name}.png`) });
   }
 
   async close(): Promise<void> {

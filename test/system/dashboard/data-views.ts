@@ -100,6 +100,7 @@ export function dataViewsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await input('rules').fill('[{"host": "a.example"}, {"host": "b.example"}]');
       await submit();
       await page.locator('.record .panel > div', { hasText: 'rules[1].hostb.example' }).waitFor();
+      await page.locator('.moment').nth(1).waitFor();
       expect(await page.locator('.moment >> nth=0 >> dt').allTextContents()).toEqual([
         'issuer.url',
         'limits.cpu',

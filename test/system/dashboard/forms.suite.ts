@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import { eventually } from '../../fixtures/eventually.js';
 import { accessibilityFaults } from './accessibility.js';
 import { WatchedPage, type PageOptions } from './browser.js';
 import { ReplyProxy } from './reply-proxy.js';
@@ -55,6 +56,7 @@ export function testForms(browser: string, launch?: PageOptions['launch']): void
       const { x, y, width, height } = element.getBoundingClientRect();
       return document.elementFromPoint(x + width / 2, y + height / 2) === element;
     });
+  const scrolledTo = (locator) => eventually(`${locator} is on screen`, () => isOnScreen(locator));
 
   async function send(command, data) {
     const { error } = await cluster.request(`cmd.prod.${command}`, {
@@ -179,7 +181,7 @@ export function testForms(browser: string, launch?: PageOptions['launch']): void
     await alert('has changed in the meantime').waitFor();
     const changes = dialog().getByRole('region', { name: 'Changes in the meantime' });
     expect(await changes.locator('dd').allTextContents()).toEqual(['1', 'theirs', '1 → 3']);
-    expect(await isOnScreen(changes.locator('dt').first())).toBe(true);
+    await scrolledTo(changes.locator('dt').first());
     expect([await input('size').inputValue(), await input('note0').inputValue()]).toEqual([
       '5',
       'theirs',
@@ -218,11 +220,11 @@ export function testForms(browser: string, launch?: PageOptions['launch']): void
     await input('elements').fill('odd');
     await input('elements').press('Enter');
     await alert('must be').waitFor();
-    expect(await isOnScreen(alert('must be'))).toBe(true);
+    await scrolledTo(alert('must be'));
     await input('size').fill('2');
     await input('elements').press('Enter');
     await alert('the pool is odd').waitFor();
-    expect(await isOnScreen(alert('the pool is odd'))).toBe(true);
+    await scrolledTo(alert('the pool is odd'));
     await picture('enter');
     await input('elements').fill('even');
     await input('elements').press('Enter');
@@ -241,7 +243,7 @@ export function testForms(browser: string, launch?: PageOptions['launch']): void
     };
     await press('Patch pool');
     await alert('the pool is odd').waitFor();
-    expect(await isOnScreen(alert('the pool is odd'))).toBe(true);
+    await scrolledTo(alert('the pool is odd'));
     expect(await input('elements').inputValue()).toBe('odd');
     await press('Cancel');
   });

@@ -93,7 +93,7 @@ async function listWithMetactl(kind, namespace, prefix, flags = []) {
   return records.map((record) => `${record.namespace}/${record.id}`);
 }
 
-const button = (name) => desk.page.getByRole('button', { name, exact: true });
+const button = (name) => desk.page.locator(`main button:text-is("${name}")`);
 const idInput = () => desk.page.getByLabel('Id, or');
 const pagerText = (text) => desk.page.locator('.pager', { hasText: text }).waitFor();
 

@@ -1,5 +1,5 @@
 import { render, type ComponentChildren, type TargetedSubmitEvent } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, OUTCOME_UNKNOWN, storedBearerToken } from '../data/api.js';
 import { CopyableCommand } from '../parts/copyable-command.js';
 import { toSentence } from '../parts/format.js';
@@ -65,10 +65,12 @@ function Form({ open, close, ...parts }: FormProps) {
   const [fault, setFault] = useState<unknown>(null);
   const [said, say] = useState('');
   const follow = (): void => say(line?.(new FormData(element.current as HTMLFormElement)) ?? '');
-  useLayoutEffect(() => {
-    follow();
-    if (fault !== null) revealFirstError(element.current as HTMLFormElement);
-  }, [fault]);
+  useLayoutEffect(follow, [fault]);
+  // This waits for the next frame, because Firefox first scrolls a reopened dialog to its first input.
+  useEffect(
+    () => void (fault !== null && revealFirstError(element.current as HTMLFormElement)),
+    [fault],
+  );
   const send = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
