@@ -138,11 +138,9 @@ describeWith(missingChromium(), 'a search on the dashboard', () => {
       await send(namespace, 'PutCell', [{ name: 'main', load: 0 }]);
     }
     await send('gone', 'DeleteCell', [{ name: 'main' }]);
-    const loads = Array.from({ length: changeCount - 1 }, (_, at) => ({
-      name: 'main',
-      load: at + 1,
-    }));
-    await send('ns22', 'PatchCell', loads);
+    // A batch would merge its writes of one record into one change.
+    for (let load = 1; load < changeCount; load += 1)
+      await send('ns22', 'PatchCell', [{ name: 'main', load }]);
     for (const namespace of ['prod', 'test'])
       await send(
         namespace,
