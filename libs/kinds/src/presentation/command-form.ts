@@ -111,7 +111,7 @@ export function formatFieldValue({ type, isSecret }: FormField, value: unknown):
  * Parses a form field's text. Throws if it is malformed, or if a command cannot carry it as it was
  * entered. The server validates the value itself.
  */
-export function parseFieldValue(field: FormField, text: string): unknown {
+function parseFieldValue(field: FormField, text: string): unknown {
   const { type, choices } = field;
   if (field.mayBeEmpty === true && field.isRequired && field.isSecret !== true) return text;
   if (type === 'text') return text === '' ? undefined : text;

@@ -79,6 +79,7 @@ function ChangeList({ page, isBehind }: { page: DisplayedPage; isBehind: boolean
   const { items, previous, cursor, place } = page;
   // The choice outlasts a turn of the page, so that versions on different pages can be compared.
   const [chosen, choose] = useState<ComparedChanges | null>(null);
+  const isNewest = pageStartOf(place).cursor === undefined;
   const [newest, oldest] = [items[0], items.at(-1)];
   const pair = chosen ?? (newest && oldest && newest !== oldest && ([oldest, newest] as const));
   const choices = pair && (
@@ -108,12 +109,12 @@ function ChangeList({ page, isBehind }: { page: DisplayedPage; isBehind: boolean
           <Differences before={chosen[0].record} after={chosen[1].record} />
         </div>
       )}
-      {(cursor ?? pageStartOf(place).cursor) !== undefined && (
+      {(cursor !== undefined || !isNewest) && (
         <ListPager label={PAGER_LABEL} page={page}>
           Changes {formatPageRange(page)}, newest first
         </ListPager>
       )}
-      <ol class="timeline">
+      <ol class={isNewest ? 'timeline newest' : 'timeline'}>
         {items.map((change, at) => (
           <HistoryEntry key={keyOf(change)} before={items[at + 1] ?? previous} after={change} />
         ))}
