@@ -19,12 +19,12 @@ const failedEntry = z.object({
     .nullable()
     .describe("Null if the failure is not a handler's"),
   position: text.nullable(),
+  namespace: text.optional().describe('The namespace of the record, if the model reads all'),
 });
 
 const failure = failedEntry.extend({
   message: text.describe('Text from the application, shortened if it is long'),
   time: text.meta({ format: 'date-time' }),
-  namespace: text.optional().describe('The namespace of the record, if the model reads all'),
   records: z
     .array(z.object({ kind: text, id: text }))
     .optional()
@@ -66,6 +66,18 @@ const condition = identity.extend({
     })
     .nullable(),
   lastError: failure.nullable(),
+  parked: z
+    .array(
+      z.object({
+        namespace: text,
+        events: count.describe('The number of events that wait'),
+        lastError: failure,
+        isOnlyInJob: z.literal(true).optional().describe('Set if the live tables lack nothing'),
+      }),
+    )
+    .optional()
+    .describe('The namespaces whose events wait, because a handler fails for one of them'),
+  stateOfOthers: z.enum(STATES).optional().describe('The state for the namespaces not in `parked`'),
   waitingReason: text.nullable(),
   gap: gap.optional().describe('The period that resume has passed since the tables were built'),
   gapIfResumed: gap.optional().describe('The period that resume would pass, if it is possible'),

@@ -307,6 +307,16 @@ function applicationRows(): Row[] {
       '`skip` throws',
     ],
     [
+      'Duration of a call in an [isolated](reference/read-models.md#isolate-the-namespaces) read model',
+      `${seconds(ofClient('read-model/parking/call-timeout', 'handlerTimeoutMsDefault'))}, or ${code('handlerTimeoutMs')}`,
+      'The call loses its tables, and its namespace is parked',
+    ],
+    [
+      'Namespaces that a read model has parked',
+      count(READ_MODEL_LIMITS.parkedNamespacesMax),
+      'A failure in a further namespace stops the whole model',
+    ],
+    [
       "Wait of a read model's live tables for a job to reach their position",
       seconds(ofClient('read-model/job-driver', 'limitMsMax')),
       'The live tables go on, and the job tries again',

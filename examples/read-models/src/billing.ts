@@ -28,8 +28,18 @@ export class Charge {
   @Column('double precision') gbHours!: number;
 }
 
-/** Whenever a volume changes or is deleted, charges for the time since its previous change. */
-@ReadModel({ name: 'bill', version: 1, entities: [Meter, Charge], needs: 'history', over: '_all' })
+/**
+ * Whenever a volume changes or is deleted, charges for the time since its previous change. No row depends on
+ * another customer's events, so with `isolate` a failure holds up only the customer that has caused it.
+ */
+@ReadModel({
+  name: 'bill',
+  version: 1,
+  entities: [Meter, Charge],
+  needs: 'history',
+  over: '_all',
+  isolate: true,
+})
 @EventsHandler(VolumeChanged, VolumeDeleted)
 export class Billing implements ReadModelHandler {
   async handle(event: VolumeChanged | VolumeDeleted, tables: Tables) {

@@ -1,5 +1,5 @@
 import { InjectReadModel, type ReadModelHandle } from '@metad/client/read-model';
-import { Body, Controller, Get, Headers, Param, Post } from '@nestjs/common';
+import { Body, Controller, Get, Headers, Param, Post, Query } from '@nestjs/common';
 import { CommandBus } from '@nestjs/cqrs';
 import { Billing, Charge } from './billing.js';
 import { CreateVolume, GrowVolume, SignUp } from './metad-cqrs.js';
@@ -47,8 +47,15 @@ export class CustomersController {
     return { position };
   }
 
+  /** `after` is the position of a write that the bill must include. Another customer's failure does not delay it. */
   @Get('bills/:month')
-  getBill(@Param('customer') customer: string, @Param('month') month: string) {
-    return this.billing.repository(Charge).findBy({ namespace: namespaceOf(customer), month });
+  async getBill(
+    @Param('customer') customer: string,
+    @Param('month') month: string,
+    @Query('after') position?: string,
+  ) {
+    const namespace = namespaceOf(customer);
+    if (position) await this.billing.waitFor(position, { namespace });
+    return this.billing.repository(Charge).findBy({ namespace, month });
   }
 }

@@ -33,6 +33,7 @@ type Event = CustomerChanged | CustomerDeleted | VolumeChanged | VolumeDeleted;
   entities: [Owner, Item],
   needs: 'records',
   over: '_all',
+  isolate: true,
 })
 @EventsHandler(CustomerChanged, CustomerDeleted, VolumeChanged, VolumeDeleted)
 export class Inventory implements ReadModelHandler {

@@ -1,7 +1,7 @@
 // What a node and an instance of a read model exchange on the instance's watch without events.
 import type {
   ReadModelCondition,
-  ReadModelFailure,
+  ReadModelFailedEntry,
   ReadModelGap,
   ReadModelIdentity,
   ReadModelJob,
@@ -17,6 +17,8 @@ export const READ_MODEL_LIMITS = {
   listedMax: 200,
   /** Maximum number of namespaces whose erasures one request asks for. */
   askedNamespacesMax: 256,
+  /** A failure in more namespaces than this is probably the model's, so it stops the whole model. */
+  parkedNamespacesMax: 20,
   /** A node shortens every text of an instance to this many characters. */
   textCharsMax: 500,
   /** A model has a `problem` once it has been failing, waiting, behind or missing for this long. */
@@ -54,7 +56,7 @@ export type ModelRequest =
   | { readonly action: ReadModelJob['type'] }
   /** The instance refuses unless its tables are at `position`. */
   | { readonly action: 'resume'; readonly position: string | null }
-  | { readonly action: 'skip'; readonly failure: Pick<ReadModelFailure, 'record' | 'position'> }
+  | { readonly action: 'skip'; readonly failure: ReadModelFailedEntry }
   | { readonly action: 'drop'; readonly other: ReadModelIdentity };
 
 /** An answer has `error`, or the fields that belong to the request's action. */

@@ -17,6 +17,20 @@ function selectSeries(models: readonly ReadModelSummary[]): ReadModelSummary[] {
   return [...series.values()];
 }
 
+/** The names of the parked namespaces are no labels, because any customer can add one. */
+const measureParked = (
+  models: readonly ReadModelSummary[],
+  measure: (parked: NonNullable<ReadModelSummary['parked']>) => number,
+): [string, string, string, number][] =>
+  selectSeries(models.filter(({ parked }) => parked !== undefined)).map(
+    ({ namespace, name, version, parked = [] }) => [
+      namespace,
+      name,
+      String(version),
+      measure(parked),
+    ],
+  );
+
 export const readModelMetrics = (models: () => readonly ReadModelSummary[]): MetricDefinitions => ({
   'metad_read_models{state}': [
     "Versions of applications' read models in the partitions that this node leads.",
@@ -36,6 +50,14 @@ export const readModelMetrics = (models: () => readonly ReadModelSummary[]): Met
           behindMs / 1_000,
         ],
       ),
+  ],
+  'metad_read_model_parked_namespaces{namespace,model,version}': [
+    `Namespaces that a read model has parked, if there are any. At most ${seriesMax} series.`,
+    () => measureParked(models(), (parked) => parked.length),
+  ],
+  'metad_read_model_parked_events{namespace,model,version}': [
+    `Events that wait in the parked namespaces of a read model. At most ${seriesMax} series.`,
+    () => measureParked(models(), (parked) => parked.reduce((sum, { events }) => sum + events, 0)),
   ],
   'metad_read_model_problem{namespace,model,version,problem}': [
     `1 while a read model has been \`failing\`, \`waiting\`, \`behind\` or \`missing\` for over a minute, or \`differs\` after a verification. At most ${seriesMax} series.`,

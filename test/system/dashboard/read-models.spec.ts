@@ -7,6 +7,7 @@ import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith } from '../../fixtures/needs.js';
 import { historyModel, rowsOf, useModelRig } from '../client/read-model/model-rig.js';
+import { assign, trailsOf, usageModel } from '../client/read-model/usage-model.js';
 import { accessibilityFaults } from './accessibility.js';
 import { missingChromium, WatchedPage } from './browser.js';
 import { tokens, writeTokensFile } from './tokens.js';
@@ -309,6 +310,28 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     await expectSoundLayout();
     await moves.waitFor(await rig.assign('a@3'));
     expect([await rowsOf(moves), desk.faults]).toEqual([['a@3*2'], []]);
+  });
+
+  it('show each parked namespace, and skip the command of the chosen one', async () => {
+    await useNamespace('parking');
+    const connection = { servers: cluster.broker.url, subjectPrefix: cluster.broker.prefix };
+    const before = ({ namespace: customer }) =>
+      ['acme', 'globex'].includes(customer) || Promise.reject(new Error(AWKWARD));
+    const usage = await rig.start(usageModel({ hooks: { before } }), { connection, namespace });
+    await usage.ready();
+    const last = await assign(rig.client, 'acme@bad', 'globex@bad', 'globex@1');
+    const globex = page.getByRole('group', { name: 'Parked: globex' });
+    await desk.show('projections');
+    await globex.filter({ hasText: /globex: 2 events wait.*cannot bill t\/db/ }).waitFor();
+    await section().getByText('The model handles the events of all others').waitFor();
+    await expectSoundLayout();
+    await globex.getByRole('button', { name: 'Skip' }).click();
+    await dialog().filter({ hasText: '--parked globex -n parking' }).waitFor();
+    await submit('Skip the entry');
+    await globex.waitFor({ state: 'detached' });
+    await usage.waitFor(last, { namespace: 'globex' });
+    await page.getByRole('group', { name: 'Parked: acme' }).waitFor();
+    expect([await trailsOf(usage), desk.faults]).toEqual([['globex: 1'], []]);
   });
 
   it('are paged, those with a problem first', async () => {

@@ -97,7 +97,9 @@ export class AdministratorRequests {
       differingRows: countDifferences(model.outcomes),
       ...describeOutsideWrites(stored),
     };
-    return { state, ...tables, job, lastError, waitingReason, gap, gapIfResumed };
+    const { parked, stateOfOthers } = status;
+    const failures = { lastError, ...(parked && { parked, stateOfOthers }) };
+    return { state, ...tables, job, ...failures, waitingReason, gap, gapIfResumed };
   }
 
   private async catchUp(end: string | null): Promise<void> {

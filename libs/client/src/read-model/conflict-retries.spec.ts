@@ -21,6 +21,28 @@ describe('a conflict in the live tables', () => {
   });
 });
 
+describe('conflicts in parked namespaces', () => {
+  const parkedIn = (...namespaces) => ({
+    failure: null,
+    parked: namespaces.map((namespace) => ({
+      namespace,
+      failures: 1,
+      failure: { ...failure, namespace, key: namespace },
+    })),
+  });
+
+  it('start one rebuild together', () => {
+    expect(stepOf({ conflictKey: 'a' }, parkedIn('a', 'b'))).toEqual({ ...retry, key: 'b' });
+    expect(stepOf({ parkedConflictKeys: ['a', 'b'] }, parkedIn('a', 'b'))).toBeNull();
+  });
+
+  it('end that rebuild only if it has resolved none', () => {
+    const model = { job: { cause: 'conflict', conflictKeys: ['a'] } };
+    expect(stepOf(model, parkedIn('a'), parkedIn('a'))).toMatchObject({ type: 'end-early' });
+    expect(stepOf(model, parkedIn('a', 'b'), parkedIn('a'))).toBeNull();
+  });
+});
+
 describe('a conflict in the scratch tables', () => {
   const jobStepOf = (cause, conflictKeys?) =>
     stepOf({ job: { cause, conflictKeys } }, healthy, { failure });

@@ -5,6 +5,7 @@ import { buildSchemaOf } from './model-definition.js';
 import { refusal } from './model-requests.js';
 import { homeOf, registeredIdOf } from './model-state.js';
 import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
+import { dropParkedSchema } from './parking/parked-events.js';
 import { quoteName } from './tables/index.js';
 
 /** A waiting `DROP` would block the readers behind it, and the administrator waits for 5 s. */
@@ -68,4 +69,5 @@ export async function dropUnlessNeeded(manager: EntityManager, schema: string): 
   await manager.query(`DROP TABLE ${tables}`);
   if (types !== null) await manager.query(`DROP TYPE ${types}`);
   await manager.query(`DROP SCHEMA ${quoteName(schema)}`);
+  await dropParkedSchema(manager, schema);
 }

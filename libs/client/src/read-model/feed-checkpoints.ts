@@ -25,11 +25,14 @@ interface TransactionListener {
   onFailed(before: FeedRow): Promise<void>;
 }
 
+const hasSameTables = (a: FeedRow, b: FeedRow): boolean =>
+  a.generation === b.generation && a.checkpoint === b.checkpoint && a.lastRetry === b.lastRetry;
+
 /**
  * Keeps the checkpoint of a feed in its row of the model's state, and keeps the feed's buffer true.
  *
  * The buffer outlasts a transaction only if that transaction has committed, and only until the next
- * one finds another generation or checkpoint than this instance has written.
+ * one finds another generation, checkpoint or retry than this instance has written.
  */
 export class FeedCheckpoints implements CheckpointStore {
   /** The row that this instance has last read or written. */
@@ -79,8 +82,7 @@ export class FeedCheckpoints implements CheckpointStore {
     this.buffered = null;
     const run = async (manager: EntityManager): Promise<FeedTransaction> => {
       const stored = (this.latest = await store.lock(manager, name));
-      if (stored.generation !== buffered?.generation || stored.checkpoint !== buffered.checkpoint)
-        this.buffer.discard();
+      if (buffered === null || !hasSameTables(stored, buffered)) this.buffer.discard();
       const open = (this.open = { manager, stored, row: stored });
       await work().finally(() => (this.open = null));
       return open;

@@ -7,6 +7,7 @@ export type { MetadataReadModelAsyncOptions } from './metadata-read-model.module
 export type {
   ReadModelError,
   ReadModelHandle,
+  ReadModelParkedNamespace,
   ReadModelProgress,
   ReadModelReport,
   ReadModelRepository,

@@ -13,8 +13,9 @@ import {
 import {
   findJobCause,
   findReasonNotToResume,
-  findReasonToWait,
+  decideToWait,
   hasMoreHistory,
+  hasTablesToServe,
   lacksErasedEvents,
   type RebuildFacts,
 } from './job-rules.js';
@@ -35,7 +36,12 @@ import type { ModelStore } from './model-store.js';
 import { isSameIncarnation } from './positions.js';
 import type { ReadModelStatus } from './read-model-handle.js';
 import { receivedBy } from './received.js';
-import { applyDifferences, compareTables, OutsideForeignKeyError } from './tables/index.js';
+import {
+  applyDifferences,
+  compareTables,
+  isTransient,
+  OutsideForeignKeyError,
+} from './tables/index.js';
 
 export interface JobDependencies {
   readonly model: Pick<ModelDefinition, 'version'>;
@@ -56,8 +62,6 @@ const limitLagMax = 10_000;
 /** A limit that the feeds have not reached in this time is lifted, so that the live tables go on. */
 const limitMsMax = 30_000;
 const outcomesMax = 8;
-/** The classes of SQLSTATE for lost connections, conflicts, shortages, lock timeouts and shutdowns. */
-const TRANSIENT_ERROR = /^(08|25|40|53|55P03|57P)/;
 
 /**
  * Performs the steps that `findNextStep` derives. Every instance does so. Each step is one transaction
@@ -226,7 +230,9 @@ export class JobDriver {
 
   private async verify(state: ModelState, manager: EntityManager): Promise<Rows> {
     const { live, build } = this.dependencies.store;
-    const notCompared = findReasonNotToCompare(state);
+    const isParked = state.live.parked !== undefined || state.build.parked !== undefined;
+    const notCompared =
+      findReasonNotToCompare(state) ?? (isParked ? 'a namespace is parked' : null);
     const differences = notCompared === null ? await compareTables(manager, live, build) : null;
     return this.end(state, manager, { report: reportOf(state, differences, notCompared) });
   }
@@ -234,11 +240,12 @@ export class JobDriver {
   private async applyOrWait(state: ModelState, manager: EntityManager): Promise<Rows> {
     const { store } = this.dependencies;
     const { model, build } = state;
-    const reason = findReasonToWait(state, await this.readFacts(state, manager));
-    if (reason !== null && model.job !== null) {
-      const waiting = { generation: build.generation, reason, isActivated: false };
+    const waiting = decideToWait(state, await this.readFacts(state, manager));
+    if (waiting !== null && model.job !== null)
       return { ...withLimit(state, null), model: { ...model, job: { ...model.job, waiting } } };
-    }
+    const { parked } = build;
+    await store.parked.live.clear(manager);
+    if (parked !== undefined) await store.parked.live.copyFrom(manager, store.parked.build);
     const differences = await applyDifferences(manager, store.live, store.build);
     await store.namespaces?.applyBuild(manager);
     const { lastEvents, horizon, checkpoint, defaults, start } = build;
@@ -246,7 +253,8 @@ export class JobDriver {
     const live = { ...createFeedRow(), checkpoint, lastEvents, horizon, defaults, received, start };
     const report = reportOf(state, differences, findReasonNotToCompare(state));
     const cleared = clearReportsAfterRebuild(state, report);
-    return this.end({ ...state, model: cleared.model, live }, manager, { report: cleared.report });
+    const applied = { ...state, model: cleared.model, live: { ...live, parked } };
+    return this.end(applied, manager, { report: cleared.report });
   }
 
   private async readFacts(state: ModelState, manager: EntityManager): Promise<RebuildFacts> {
@@ -255,6 +263,7 @@ export class JobDriver {
     const older = isFirst ? await store.readOlderVersions(manager, model.version) : [];
     return {
       richerVersion: older.find((version) => hasMoreHistory(version.state, state))?.schema ?? null,
+      hasOlderTables: older.some((version) => hasTablesToServe(version.state, state)),
       plan: this.planOf(state),
       differsAfterErasure:
         !isFirst &&
@@ -272,6 +281,6 @@ const isUnmoved = ({ live: seen }: ModelState, { live }: ModelState): boolean =>
 /** Returns true for an error that repeating the transaction would not mend. */
 function isPermanent(error: unknown): error is Error {
   if (error instanceof OutsideForeignKeyError) return true;
-  const { code, severity } = (error ?? {}) as { code?: string; severity?: string };
-  return severity === 'ERROR' && !TRANSIENT_ERROR.test(code ?? '');
+  const { severity } = (error ?? {}) as { severity?: string };
+  return severity === 'ERROR' && !isTransient(error);
 }

@@ -15,6 +15,8 @@ import {
 } from './model-state.js';
 import { incarnationOf, isSameIncarnation } from './positions.js';
 
+const LACKS_PARKED = 'the new tables lack the events that the job has parked';
+
 /** Returns the cause for which the model needs a job that nobody has requested, or null. */
 export function findJobCause(live: FeedRow): JobCause | null {
   if (live.checkpoint === null) return 'first-build';
@@ -59,10 +61,17 @@ export function haveDefaultsChanged({ model, live }: ModelState, now: DefaultsRe
 }
 
 /** Returns the job's decision to wait, if it concerns the present scratch tables. */
-export function findWaiting({ model, build }: ModelState): Job['waiting'] {
-  const waiting = model.job?.waiting ?? null;
-  return waiting?.generation === build.generation ? waiting : null;
+export function findWaiting(state: ModelState): Job['waiting'] {
+  const waiting = state.model.job?.waiting ?? null;
+  if (waiting?.generation !== state.build.generation) return null;
+  const isOver = waiting.isForParked === true && !mustWaitForParked(state, true);
+  return isOver && !waiting.isActivated ? null : waiting;
 }
+
+/** Tables that lack parked events must not replace others, unless those cannot serve or follow the log. */
+const mustWaitForParked = (state: ModelState, hasOlderTables: boolean): boolean =>
+  state.build.parked !== undefined &&
+  (state.live.checkpoint === null ? hasOlderTables : findObstacle(state) === null);
 
 /** Returns what the model waits for, or null. */
 export function describeWaiting(state: ModelState, plan?: Continuation): string | null {
@@ -74,7 +83,9 @@ export function describeWaiting(state: ModelState, plan?: Continuation): string 
     const choices = canResume
       ? `${resume}, or cancel to discard the new tables`
       : 'or cancel to discard them';
-    return `${waiting.reason}. Use activate to apply the new tables, ${choices}`;
+    const hasParkedSince = waiting.isForParked !== true && state.build.parked !== undefined;
+    const reason = hasParkedSince ? `${waiting.reason}, and ${LACKS_PARKED}` : waiting.reason;
+    return `${reason}. Use activate to apply the new tables, ${choices}`;
   }
   const isHalted =
     model.job === null && model.halt !== null && model.halt.cause === findJobCause(live);
@@ -114,13 +125,20 @@ export function findObstacle({ live, build }: ModelState): string | null {
 export const lacksErasedEvents = ({ model, build }: ModelState): boolean =>
   model.needs === 'history' && build.lastErasure !== undefined;
 
+/** Returns true if `older` is a version of the same model that may have tables. Null stands for an unreadable version. */
+export function hasTablesToServe(older: ModelState | null, { model }: ModelState): boolean {
+  if (older === null) return true;
+  const isRelated =
+    older.model.namespace === model.namespace || homeOf(older.model) === homeOf(model);
+  return isRelated && older.live.checkpoint !== null;
+}
+
 /** Returns true if `older` may have events that the scratch tables lack. Null stands for an unreadable version. */
-export function hasMoreHistory(older: ModelState | null, { model, build }: ModelState): boolean {
+export function hasMoreHistory(older: ModelState | null, state: ModelState): boolean {
+  const { build } = state;
   if (older === null) return build.horizon !== null;
-  const { needs, namespace } = older.model;
-  const { checkpoint, horizon, gap, hasOmittedEvents } = older.live;
-  const isRelated = namespace === model.namespace || homeOf(older.model) === homeOf(model);
-  if (needs !== 'history' || !isRelated || checkpoint === null) return false;
+  const { horizon, gap, hasOmittedEvents } = older.live;
+  if (older.model.needs !== 'history' || !hasTablesToServe(older, state)) return false;
   if (gap?.hasLostEvents === true || hasOmittedEvents === true) return true;
   return build.horizon !== null && (horizon === null || horizon < build.horizon);
 }
@@ -128,6 +146,8 @@ export function hasMoreHistory(older: ModelState | null, { model, build }: Model
 export interface RebuildFacts {
   /** The schema of an older version that has more history, or null. */
   readonly richerVersion: string | null;
+  /** True if this is a first build, and an older version has tables. */
+  readonly hasOlderTables: boolean;
   /** True if the scratch tables are empty, and the live ones are not. */
   readonly wouldEmpty: boolean;
   /** True if the scratch tables lack erased events, and differ from the live ones. */
@@ -136,10 +156,23 @@ export interface RebuildFacts {
   readonly plan?: Continuation | undefined;
 }
 
-/** Returns why the scratch tables must not be applied unasked, or null if they may. */
-export function findReasonToWait(state: ModelState, facts: RebuildFacts): string | null {
-  const { model, live } = state;
+/** Returns the job's decision to wait, or null if its scratch tables may be applied. */
+export function decideToWait(state: ModelState, facts: RebuildFacts): Job['waiting'] {
   if (isWhollyErased(state) || findWaiting(state)?.isActivated === true) return null;
+  const decision = { generation: state.build.generation, isActivated: false };
+  const loss = findLoss(state, facts);
+  if (!mustWaitForParked(state, facts.hasOlderTables))
+    return loss === null ? null : { ...decision, reason: loss };
+  const reason =
+    loss === null
+      ? `${LACKS_PARKED}, and are applied by themselves once those are handled`
+      : `${loss}, and ${LACKS_PARKED}`;
+  return { ...decision, reason, isForParked: true };
+}
+
+/** Returns what the live tables would lose for good, or null. */
+function findLoss(state: ModelState, facts: RebuildFacts): string | null {
+  const { model, live } = state;
   const lostHistory = model.needs === 'history' ? findLostHistory(state, facts) : null;
   if (lostHistory !== null) return lostHistory;
   const isUnrequested = model.job?.cause !== 'request';

@@ -20,6 +20,10 @@ export function recordOf(message: RecordMessage): { kind: string; id: string } {
 export const namespaceOf = (message: RecordMessage): string =>
   (message.event === 'snapshot' ? message.record : message).namespace;
 
+/** A record of a snapshot counts as an entry of its own, and so does an erasure. */
+export const isSameEntry = (a: RecordMessage, b: RecordMessage): boolean =>
+  a === b || (a.event === 'change' && b.event === 'change' && a.position === b.position);
+
 /** Calls the method of a read model that receives a message. */
 export class ModelCaller {
   constructor(

@@ -1,11 +1,19 @@
 import type { Type } from '@nestjs/common';
 import { ALL_NAMESPACES, READ_MODEL_LIMITS } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
-import { checkOptions, integer, optional, type Check } from '../coordination/check-options.js';
+import {
+  boolean,
+  checkOptions,
+  integer,
+  optional,
+  type Check,
+} from '../coordination/check-options.js';
+import { timerMsMax } from '../coordination/lease.js';
 import type { EventConstructor } from '../cqrs/event-arguments.js';
 import { selectorsOf, type EventSelector } from '../cqrs/event-classes.js';
 import { eventClassesOf, hasSkipReplays, READ_MODEL_METADATA } from '../cqrs/event-listeners.js';
 import type { GeneratedDeclaration } from '../watch/watch-types.js';
+import type { FeedName } from './feed-checkpoints.js';
 import type { ModelIdentity } from './model-state.js';
 import type { ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
 import type { EntityType } from './tables/index.js';
@@ -31,6 +39,9 @@ export const nameCheck: Check = (value) =>
     ? null
     : 'must be a lower-case letter, followed by such letters, digits, hyphens or underscores';
 
+export const feedTitleOf = ({ title }: ModelDefinition, feed: FeedName): string =>
+  feed === 'live' ? title : `the job of ${title}`;
+
 export const isReadModelClass = (type: unknown): type is Type =>
   typeof type === 'function' && Reflect.hasMetadata(READ_MODEL_METADATA, type);
 
@@ -50,6 +61,14 @@ export function defineModel(type: Type): ModelDefinition {
       Array.isArray(value) && value.every((entity: EntityType) => options.entities.includes(entity))
         ? null
         : 'must be a list of some of the entities',
+    ),
+    isolate: optional((value) =>
+      value === true && options.over === undefined
+        ? `needs over: '${ALL_NAMESPACES}', because it separates the namespaces of such a model`
+        : boolean(value),
+    ),
+    handlerTimeoutMs: optional((value) =>
+      options.isolate === true ? integer(1, timerMsMax)(value) : 'needs isolate: true',
     ),
   });
   const classes = eventClassesOf(type);

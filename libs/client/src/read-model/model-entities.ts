@@ -3,6 +3,10 @@ import type { DataSource } from 'typeorm';
 import type { ModelDefinition } from './model-definition.js';
 import { findMetadata, nameOf, type TableSet } from './tables/index.js';
 
+export const isNamespaceColumn = (
+  column: { readonly propertyName: string; readonly databaseName: string } | undefined,
+): boolean => column?.propertyName === 'namespace' || column?.databaseName === 'namespace';
+
 /** Concerns a model that reads all namespaces. A junction table takes its key from the entities. */
 export function requireNamespaceInKeys(
   { className, entities, shared = [] }: ModelDefinition,
@@ -10,8 +14,7 @@ export function requireNamespaceInKeys(
 ): void {
   const lacking = entities.filter((entity) => {
     const key = findMetadata(dataSource, entity)?.primaryColumns ?? [];
-    const names = key.flatMap(({ propertyName, databaseName }) => [propertyName, databaseName]);
-    return !shared.includes(entity) && !names.includes('namespace');
+    return !shared.includes(entity) && !key.some(isNamespaceColumn);
   });
   if (lacking.length === 0) return;
   throw new Error(

@@ -1,12 +1,18 @@
 import { setTimeout as after } from 'node:timers/promises';
-import { JOB_CANCELLED_ERROR, MetadError, type ReadModelGap } from '@metad/contract';
+import {
+  JOB_CANCELLED_ERROR,
+  MetadError,
+  type ReadModelFailedEntry,
+  type ReadModelGap,
+} from '@metad/contract';
 import { findMissedErasures, planContinuation, type Continuation } from './continuation.js';
 import { findReasonNotToResume, findWaiting } from './job-rules.js';
 import { withoutReceived } from './known-namespaces.js';
 import type { ModelRunner } from './model-runner.js';
 import { positionOf, type Job, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
-import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
+import { failuresOf } from './parking/parked-namespaces.js';
+import type { ReadModelReport } from './read-model-handle.js';
 
 /** A model remembers this many skipped entries. */
 const skipsMax = 1_000;
@@ -115,15 +121,18 @@ export class ModelRequests {
     this.runner.wake();
   }
 
-  async skip({ record, position }: Pick<ReadModelError, 'record' | 'position'>): Promise<void> {
+  async skip({ record, position, namespace }: ReadModelFailedEntry): Promise<void> {
     if (record === null) throw refusal(`only a handler's failure can be skipped in ${this.title}`);
     await this.store.update(['model'], ({ model, live, build }) => {
-      const failure = [live.failure, build.failure].find(
-        (one) =>
-          one?.position === position &&
-          one.record?.kind === record.kind &&
-          one.record.id === record.id,
-      );
+      const failure = [live, build]
+        .flatMap(failuresOf)
+        .find(
+          (one) =>
+            one.position === position &&
+            one.namespace === (namespace ?? one.namespace) &&
+            one.record?.kind === record.kind &&
+            one.record.id === record.id,
+        );
       if (!failure) throw refusal(`${this.title} does not fail at that record and position`);
       if (model.skips.includes(failure.key)) return {};
       if (model.skips.length >= skipsMax)

@@ -6,12 +6,13 @@ import { isBehindPeer } from '../typeorm/lock-watch.js';
 import { clearReportsIfErased, mustClearReports } from './erased-reports.js';
 import { JobDriver } from './job-driver.js';
 import { measureProgress } from './job-progress.js';
-import { describeWaiting, findJobCause, findObstacle } from './job-rules.js';
+import { describeWaiting, findJobCause, findObstacle, findWaiting } from './job-rules.js';
 import { ModelCaller } from './model-caller.js';
 import { ModelLog } from './model-log.js';
 import { positionOf, type FeedRow, type ModelState } from './model-state.js';
 import { describeUniqueConstraints } from './model-warnings.js';
 import { describeOutsideWrites } from './outside-writes.js';
+import { isParked, listParked, toReadModelError } from './parking/parked-namespaces.js';
 import { PositionWaits } from './position-waits.js';
 import { isSameIncarnation } from './positions.js';
 import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
@@ -25,6 +26,8 @@ export interface RunnerDependencies extends Omit<FeedDependencies, 'onChanged'> 
   /** Stops the runner. */
   readonly signal: AbortSignal;
 }
+
+type Condition = Pick<ReadModelStatus, 'state' | 'lastError' | 'waitingReason'>;
 
 /** An idle instance reads the state this many times per longest backoff, which is once a second by default. */
 const pollsPerBackoff = 10;
@@ -122,8 +125,14 @@ export class ModelRunner {
    * Returns the error for a wait that cannot end soon, or null. It omits the cause, which may name a record
    * of another namespace, because a reconciler stores its errors in its records.
    */
-  findStandstill(stored: ModelState): MetadError | null {
-    const { state } = this.statusOf(stored, null);
+  findStandstill(stored: ModelState, namespace: string): MetadError | null {
+    const { title } = this.dependencies.model;
+    if (isParked(stored.live, namespace)) {
+      const message = `${title} has parked the namespace ${namespace}, so its tables lack the latest changes. Its status has the cause`;
+      return new MetadError('POSITION_NOT_REACHED', message);
+    }
+    const status = this.statusOf(stored, null);
+    const state = status.stateOfOthers ?? status.state;
     if (state !== 'failing' && state !== 'waiting') return null;
     // The live tables follow the log while only a job fails or waits.
     const concernsJob =
@@ -131,7 +140,7 @@ export class ModelRunner {
         ? stored.build.failure !== null
         : this.lease.describeWaiting(stored) === null;
     if (concernsJob && findObstacle(stored) === null) return null;
-    const message = `${this.dependencies.model.title} is ${state}, so its tables lack the latest changes. Its status has the cause`;
+    const message = `${title} is ${state}, so its tables lack the latest changes. Its status has the cause`;
     return new MetadError('POSITION_NOT_REACHED', message);
   }
 
@@ -148,10 +157,20 @@ export class ModelRunner {
     const progress = measureProgress(build, end, this.inquiries.snapshotSizeOf(state));
     // A model that stands still is reported as failing, but is not ready for that reason, as it may go on.
     const stall = findSlowCall(state) ?? this.dependencies.store.transactions.lockWait;
-    return {
+    const condition: Condition = {
       ...this.conditionOf(state),
-      ...describeOutsideWrites(state),
       ...(stall !== null && { state: 'failing', lastError: stall }),
+    };
+    const parked = listParked(state);
+    return {
+      ...condition,
+      ...(parked[0] !== undefined && {
+        state: 'failing',
+        lastError: condition.lastError ?? parked[0].lastError,
+        parked,
+        stateOfOthers: condition.state,
+      }),
+      ...describeOutsideWrites(state),
       position,
       lag: position === null || end === null ? null : countEntriesBetween(position, end),
       progress: model.job && { job: model.job.type, ...progress },
@@ -175,28 +194,26 @@ export class ModelRunner {
     return this.dependencies.backoff.capMs / pollsPerBackoff;
   }
 
-  private conditionOf(
-    state: ModelState,
-  ): Pick<ReadModelStatus, 'state' | 'lastError' | 'waitingReason'> {
+  /** Returns the condition of the model for the namespaces that are not parked. */
+  private conditionOf(state: ModelState): Condition {
     const { model, live, build } = state;
     const waitingReason = this.describeWaiting(state);
     const local = this.feeds.find((feed) => feed.localError)?.localError;
-    const failure = live.failure ?? build.failure ?? local ?? this.error;
-    if (failure !== null) {
-      const { message, time, record, position, records, namespace } = failure;
-      const lastError = {
-        message,
-        time,
-        record,
-        position,
-        ...(records && { records }),
-        ...(namespace && { namespace }),
-      };
-      return { state: 'failing', lastError, waitingReason };
-    }
+    // Without the option, this instance does not advance tables that have parked events.
+    const parked = this.dependencies.model.isolate ? undefined : listParked(state)[0]?.lastError;
+    const failure = live.failure ?? build.failure ?? local ?? parked ?? this.error;
+    if (failure !== null)
+      return { state: 'failing', lastError: toReadModelError(failure), waitingReason };
     const hasJob = model.job !== null || findJobCause(live) !== null;
     const activity = live.checkpoint === null ? 'building' : hasJob ? 'rebuilding' : 'following';
-    return { state: waitingReason === null ? activity : 'waiting', lastError: null, waitingReason };
+    const isWaiting = waitingReason !== null && !this.waitsForParked(state);
+    return { state: isWaiting ? 'waiting' : activity, lastError: null, waitingReason };
+  }
+
+  private waitsForParked(state: ModelState): boolean {
+    const waiting = findWaiting(state);
+    const isOfJob = this.lease.describeWaiting(state) === null;
+    return isOfJob && waiting?.isForParked === true && !waiting.isActivated;
   }
 
   private async run(): Promise<void> {
@@ -234,7 +251,8 @@ export class ModelRunner {
     this.error = null;
     if (hasAdvanced) return 0;
     const isBusy = state.model.job !== null || !this.isReady;
-    return isBusy && !this.isStopped(state) ? this.busyPollMs : this.idlePollMs;
+    const isHeldUp = this.isStopped(state) || this.waitsForParked(state);
+    return isBusy && !isHeldUp ? this.busyPollMs : this.idlePollMs;
   }
 
   /** An instance that must leave the schema to others stops its feeds. */

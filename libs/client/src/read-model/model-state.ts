@@ -46,6 +46,8 @@ export interface ModelRow extends ModelIdentity {
   readonly skips: readonly string[];
   /** The key of the latest conflict in the live tables. It starts no further rebuild. */
   readonly conflictKey?: string;
+  /** The keys of the parked conflicts that there were at that time. They start no further rebuild either. */
+  readonly parkedConflictKeys?: readonly string[];
   /** The defaults that last caused a rebuild. They stand in if an instance of 0.9 has applied that rebuild. */
   readonly rebuiltFor?: KindDefaults['hashes'];
 }
@@ -67,6 +69,8 @@ export interface Job {
     readonly generation: string;
     readonly reason: string;
     readonly isActivated: boolean;
+    /** Set if the job decides again as soon as it has no parked events. */
+    readonly isForParked?: true;
   } | null;
 }
 
@@ -87,6 +91,25 @@ export interface Received {
   readonly hasErasures: boolean;
 }
 
+/** The failure of a handler, with the key by which it can be skipped. A conflict is one between two rows. */
+export interface FeedFailure extends ReadModelError {
+  readonly key: string;
+  readonly isConflict?: true;
+}
+
+/** A namespace whose events wait in the table `metad_parked`. */
+export interface ParkedNamespace {
+  readonly namespace: string;
+  readonly events: number;
+  readonly failure: FeedFailure;
+  /** The number of consecutive failures. It is 0 while the namespace catches up. */
+  readonly failures: number;
+  /** The time that the latest failure has taken if that was long, and otherwise 0. */
+  readonly slowMs: number;
+  /** Milliseconds since the epoch. */
+  readonly retryAt: number;
+}
+
 export interface FeedRow {
   /** A random id that changes whenever the tables are emptied or a rebuild is applied to them. */
   readonly generation: string;
@@ -94,8 +117,12 @@ export interface FeedRow {
   readonly checkpoint: string | null;
   /** A position that the feed must reach exactly, and not pass. */
   readonly limit: string | null;
-  /** The failure of a handler at the checkpoint, with the key by which it can be skipped. A conflict is one between two rows. */
-  readonly failure: (ReadModelError & { readonly key: string; readonly isConflict?: true }) | null;
+  /** The failure at the checkpoint. */
+  readonly failure: FeedFailure | null;
+  /** The namespaces whose events up to the checkpoint the tables partly lack. The list is never empty. */
+  readonly parked?: readonly ParkedNamespace[] | undefined;
+  /** A random id that changes whenever parked events are applied, which leaves the checkpoint as it is. */
+  readonly lastRetry?: string;
   /**
    * A key for the last handled event of each partition. It outlasts a change of the layout, which
    * changes all positions.

@@ -2,17 +2,21 @@ import { isDeepStrictEqual } from 'node:util';
 import type { EntityManager } from 'typeorm';
 import { parseJson } from '@metad/foundation';
 import { sqlStateOf } from '../typeorm/server-sessions.js';
+import type { FeedName } from './feed-checkpoints.js';
 import { KnownNamespaces, tracksNamespaces } from './known-namespaces.js';
 import {
   createFeedRow,
   createModelState,
   homeOf,
   STATE_FORMAT,
+  type FeedRow,
   type ModelIdentity,
   type ModelState,
   type RowName,
 } from './model-state.js';
 import { runUnlessLocked, type ModelTransactions } from './model-transactions.js';
+import { ParkedEvents, parkedSchemaOf } from './parking/parked-events.js';
+import { fromStoredRow, toStoredRow } from './parking/parked-namespaces.js';
 import { describeMismatch, quoteName, type TableSet } from './tables/index.js';
 
 /** The rows are always locked in this order, which rules out deadlock. */
@@ -33,7 +37,7 @@ type Rows = readonly { readonly name: RowName; readonly state: string }[];
 
 const parseRows = (rows: Rows): ModelState =>
   Object.fromEntries(
-    rows.map(({ name, state }) => [name, parseJson(state)]),
+    rows.map(({ name, state }) => [name, fromStoredRow(parseJson(state) as Partial<FeedRow>)]),
   ) as unknown as ModelState;
 
 /** Drops the schemas whose state is `stored` and returns null, or returns the reason why they must stay. */
@@ -60,6 +64,7 @@ export class ModelStore {
   checkMayUpdate: (state: ModelState) => void = () => undefined;
   /** Null unless the model needs the history of all namespaces. */
   namespaces: KnownNamespaces | null = null;
+  readonly parked: Readonly<Record<FeedName, ParkedEvents>>;
   private readonly table: string;
   /** What `open` has found, from which a lost state is created again. */
   private opened: { readonly identity: ModelIdentity; readonly id: string } | null = null;
@@ -73,6 +78,10 @@ export class ModelStore {
     readonly transactions: ModelTransactions,
   ) {
     this.table = stateTableIn(live.schema);
+    this.parked = {
+      live: new ParkedEvents(parkedSchemaOf(live.schema)),
+      build: new ParkedEvents(build.schema),
+    };
   }
 
   /** Runs `work` with a manager of the data source of `tables`. */
@@ -194,7 +203,7 @@ export class ModelStore {
   async write(manager: EntityManager, rows: Partial<ModelState>): Promise<void> {
     for (const [name, state] of Object.entries(rows)) {
       const sql = `UPDATE ${this.table} SET state = $2 WHERE name = $1`;
-      await manager.query(sql, [name, JSON.stringify(state)]);
+      await manager.query(sql, [name, JSON.stringify(toStoredRow(state as Partial<FeedRow>))]);
     }
   }
 
@@ -263,6 +272,7 @@ export class ModelStore {
   /** `pg_dump` holds a lock that delays TRUNCATE, but not DELETE. */
   async emptyBuildTables(manager: EntityManager): Promise<void> {
     await this.namespaces?.clear(manager, 'build');
+    await this.parked.build.clear(manager);
     if (await runUnlessLocked(manager, () => this.build.truncate(manager))) return;
     for (const { path } of this.build.definitions) await manager.query(`DELETE FROM ${path}`);
   }
@@ -364,6 +374,7 @@ export class ModelStore {
     }
     // Scratch tables that have outlasted their state may belong to another definition.
     await manager.query(this.dropBuildSql);
+    await this.parked.live.clear(manager);
     // The state is text, because `jsonb` rejects some characters that an error message can contain.
     const create = `CREATE TABLE ${this.table} (name text PRIMARY KEY, state text NOT NULL)`;
     await manager.query(hasTable ? `DELETE FROM ${this.table}` : create);

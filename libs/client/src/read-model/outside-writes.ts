@@ -9,6 +9,7 @@ import type { LoggerService } from '@nestjs/common';
 import type { EntityManager } from 'typeorm';
 import type { FeedTransaction } from './feed-checkpoints.js';
 import type { ModelState } from './model-state.js';
+import { PARKED_TABLE } from './parking/parked-events.js';
 
 const outsideTablesMax = 10;
 
@@ -20,7 +21,7 @@ const WRITTEN_TABLES = `SELECT DISTINCT format('%I.%I', nspname, relname) AS nam
     JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
   WHERE l.pid = pg_backend_pid() AND l.mode IN ('RowExclusiveLock', 'AccessExclusiveLock')
     AND relkind IN ('r', 'p', 'f') AND relpersistence <> 't'
-    AND relname NOT IN ('metad_state', 'metad_namespaces')
+    AND relname NOT IN ('metad_state', 'metad_namespaces', '${PARKED_TABLE}')
     AND nspname NOT IN ($1, 'pg_catalog')
   ORDER BY 1 LIMIT ${outsideTablesMax}`;
 

@@ -2,6 +2,7 @@ import { setTimeout as after } from 'node:timers/promises';
 import { MetadError, parseLogPosition, type ClusterLogPosition } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
 import { positionOf, type FeedRow, type ModelState } from './model-state.js';
+import { isParked } from './parking/parked-namespaces.js';
 
 export interface PositionWaitDependencies {
   readonly title: string;
@@ -11,11 +12,16 @@ export interface PositionWaitDependencies {
   forceProgress(): void;
 }
 
-/** Returns the error that ends a wait early in this state, or null. */
-type FindError = (state: ModelState) => Error | null;
+interface WaitOptions {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** The namespace whose parked events the wait includes. By default, it includes those of all. */
+  readonly namespace?: string | undefined;
+  /** Returns the error that ends the wait early in this state, or null. */
+  readonly findError?: ((state: ModelState) => Error | null) | undefined;
+}
 
-interface Wait {
-  readonly findError: FindError | undefined;
+interface Wait extends Pick<WaitOptions, 'namespace' | 'findError'> {
   readonly target: ClusterLogPosition;
   readonly startedAt: number;
   /** The number of entries that the tables lacked at the last look. */
@@ -54,9 +60,7 @@ export class PositionWaits {
 
   async wait(
     position: string,
-    timeoutMs: number,
-    signal: AbortSignal,
-    findError?: FindError,
+    { timeoutMs, signal, namespace, findError }: WaitOptions,
   ): Promise<void> {
     const target = parseLogPosition(position);
     const now = performance.now();
@@ -64,17 +68,19 @@ export class PositionWaits {
     const reached = new Promise<void>((resolve, reject) => (settle = { resolve, reject }));
     const wait = {
       ...settle,
+      namespace,
       findError,
       target,
       startedAt: now,
       missing: Infinity,
       changedAt: now,
     };
-    const message = `${this.dependencies.title} has not reached ${position} within ${timeoutMs} ms`;
-    const timer = setTimeout(
-      () => wait.reject(new MetadError('DEADLINE_EXCEEDED', message)),
-      timeoutMs,
-    );
+    const timer = setTimeout(() => {
+      const parked = namespace === undefined ? 'a namespace' : `the namespace ${namespace}`;
+      const cause = wait.missing === 0 ? `, because ${parked} is parked` : '';
+      const message = `${this.dependencies.title} has not reached ${position} within ${timeoutMs} ms${cause}`;
+      wait.reject(new MetadError('DEADLINE_EXCEEDED', message));
+    }, timeoutMs);
     this.waits.add(wait);
     if (this.pause === null) void this.poll();
     else this.pause.abort();
@@ -91,7 +97,7 @@ export class PositionWaits {
     const reached = position === null ? null : parseLogPosition(position);
     for (const wait of waits) {
       const missing = countMissing(reached, wait.target);
-      if (missing === 0) {
+      if (missing === 0 && !isParked(live, wait.namespace)) {
         this.waits.delete(wait);
         wait.resolve();
       } else if (missing !== wait.missing) {
@@ -122,7 +128,10 @@ export class PositionWaits {
       if (error) wait.reject(error);
     }
     const now = performance.now();
-    const still = waits.filter((wait) => this.waits.has(wait) && now - wait.changedAt >= stillMs);
+    // The feed cannot help a wait that lacks only parked events.
+    const still = waits.filter(
+      (wait) => this.waits.has(wait) && wait.missing > 0 && now - wait.changedAt >= stillMs,
+    );
     if (still.length === 0) return;
     for (const wait of still) wait.changedAt = now;
     if (live.lost === null && still.every(({ missing }) => missing < Infinity))

@@ -27,6 +27,17 @@ export interface ReadModelError {
   readonly records?: readonly { readonly kind: string; readonly id: string }[];
 }
 
+/** A namespace whose events wait, because a handler of a model with `isolate` has failed for one of them. */
+export interface ReadModelParkedNamespace {
+  readonly namespace: string;
+  /** The number of events that wait. */
+  readonly events: number;
+  /** The latest failure. `skip` accepts it. */
+  readonly lastError: ReadModelError;
+  /** Set if the live tables have all events of the namespace, and only the running job lacks some. */
+  readonly isOnlyInJob?: true;
+}
+
 export interface ReadModelProgress {
   readonly job: 'rebuild' | 'verify';
   /** The number of records and events that the job has handled. */
@@ -52,6 +63,10 @@ export interface ReadModelStatus {
   /** The running job, or null. */
   readonly progress: ReadModelProgress | null;
   readonly lastError: ReadModelError | null;
+  /** The parked namespaces, if there are any. The state is then `failing`. */
+  readonly parked?: readonly ReadModelParkedNamespace[];
+  /** Only with `parked`: the state of the model for all other namespaces. */
+  readonly stateOfOthers?: ReadModelStatus['state'];
   /** The first ten tables outside the model's schema that were changed with the live tables, if there are any. */
   readonly outsideTables?: readonly string[];
   /** What the model waits for, and what an operator can do about it, or null. */
@@ -91,7 +106,8 @@ export interface ReadModelHandle {
   repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row>;
   /**
    * Resolves once the tables contain the log as of this process's start, or exist while the model is
-   * `waiting` or `failing`. Tables with another cluster's rows do not count.
+   * `waiting` or `failing` as a whole. It does not wait for parked events. Tables with another cluster's
+   * rows do not count.
    */
   ready(options?: ReadModelWaitOptions): Promise<void>;
   /** Returns true from the moment at which `ready` resolves. */
@@ -99,11 +115,14 @@ export interface ReadModelHandle {
   /**
    * Resolves when the tables contain the write whose reply had `position`. Rejects with
    * INCARNATION_CHANGED if a restore lies in between, and with DEADLINE_EXCEEDED after `timeoutMs`,
-   * by default 30,000.
+   * by default 30,000. It also waits while `namespace` is parked or, without that option, while any is.
    */
   waitFor(
     position: string,
-    options?: ReadModelWaitOptions & { readonly timeoutMs?: number | undefined },
+    options?: ReadModelWaitOptions & {
+      readonly timeoutMs?: number | undefined;
+      readonly namespace?: string | undefined;
+    },
   ): Promise<void>;
   status(): Promise<ReadModelStatus>;
   /** Fills new tables, and applies their differences to the live ones. Rejects if the model must wait. */
@@ -114,8 +133,8 @@ export interface ReadModelHandle {
   activate(options?: ReadModelWaitOptions): Promise<ReadModelReport>;
   /** Ends the running job, or discards the result for which the model waits. */
   cancel(): Promise<void>;
-  /** Passes the command that `status().lastError` names. Rejects if the model no longer fails there. */
-  skip(lastError: Pick<ReadModelError, 'record' | 'position'>): Promise<void>;
+  /** Passes the command that a `lastError` of the status names. Rejects if the model no longer fails there. */
+  skip(lastError: Pick<ReadModelError, 'record' | 'position' | 'namespace'>): Promise<void>;
   /**
    * Makes a `history` model that cannot follow the log keep its rows and continue, and ends any job. Read
    * `status().gapIfResumed` first. Resolves with the gap, or with null if nothing was missed.

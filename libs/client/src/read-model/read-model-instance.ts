@@ -1,9 +1,21 @@
 import { setMaxListeners } from 'node:events';
 import type { DataSource } from 'typeorm';
-import { ALL_NAMESPACES, MetadError, type ReadModelGap } from '@metad/contract';
+import {
+  ALL_NAMESPACES,
+  INVALID_NAME_MESSAGE,
+  MetadError,
+  NAME_PATTERN,
+  type ReadModelGap,
+} from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
 import type { BackoffOptions } from '../call/backoff.js';
-import { checkOptions, checks, integer, optional } from '../coordination/check-options.js';
+import {
+  checkOptions,
+  checks,
+  integer,
+  optional,
+  type Check,
+} from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import type { MetadClient } from '../metad-client.js';
 import { currentReconcileCall, type ReconcileCall } from '../reconcile/current-call.js';
@@ -21,8 +33,8 @@ import { registeredIdOf } from './model-state.js';
 import { ModelStore, UNDEFINED_TABLE } from './model-store.js';
 import { ModelTransactions } from './model-transactions.js';
 import { openSchema } from './open-schema.js';
+import { parkedSchemaOf } from './parking/parked-events.js';
 import type {
-  ReadModelError,
   ReadModelHandle,
   ReadModelReport,
   ReadModelRepository,
@@ -65,6 +77,11 @@ const stopMsMax = 5_000;
 const interruptMs = 7_000;
 /** A lease expires by itself, so a shutdown waits only this long for its deletion. */
 const releaseMsMax = 1_000;
+
+const namespaceCheck: Check = (value) => {
+  if (value === ALL_NAMESPACES) return 'must be one namespace. Omit it to wait for all';
+  return typeof value === 'string' && NAME_PATTERN.test(value) ? null : INVALID_NAME_MESSAGE;
+};
 
 /** The handle of a read model. The model starts with the application, or with an earlier use of the handle. */
 export class ReadModelInstance implements ReadModelHandle {
@@ -119,7 +136,8 @@ export class ReadModelInstance implements ReadModelHandle {
   async dropSchemas(): Promise<void> {
     if (this.opened === null) return;
     const { store } = this.opened;
-    const names = [store.build, store.live].map(({ schema }) => quoteName(schema)).join(', ');
+    const { schema } = store.live;
+    const names = [store.build.schema, schema, parkedSchemaOf(schema)].map(quoteName).join(', ');
     await store.transaction((manager) => manager.query(`DROP SCHEMA IF EXISTS ${names} CASCADE`));
   }
 
@@ -143,11 +161,19 @@ export class ReadModelInstance implements ReadModelHandle {
 
   async waitFor(
     position: string,
-    { timeoutMs = waitMsDefault, ...options }: Parameters<ReadModelHandle['waitFor']>[1] = {},
+    {
+      timeoutMs = waitMsDefault,
+      namespace,
+      ...options
+    }: Parameters<ReadModelHandle['waitFor']>[1] = {},
   ): Promise<void> {
-    checkOptions('waitFor', { timeoutMs }, { timeoutMs: optional(integer(1, timerMsMax)) });
+    checkOptions(
+      'waitFor',
+      { timeoutMs, namespace },
+      { timeoutMs: optional(integer(1, timerMsMax)), namespace: optional(namespaceCheck) },
+    );
     await this.waitWith('waitFor', options, ({ runner }, signal) =>
-      runner.waits.wait(position, timeoutMs, signal),
+      runner.waits.wait(position, { timeoutMs, signal, namespace }),
     );
   }
 
@@ -179,7 +205,7 @@ export class ReadModelInstance implements ReadModelHandle {
     await (await this.start()).requests.cancel();
   }
 
-  async skip(lastError: Pick<ReadModelError, 'record' | 'position'>): Promise<void> {
+  async skip(lastError: Parameters<ReadModelHandle['skip']>[0]): Promise<void> {
     await (await this.start()).requests.skip(lastError);
   }
 
@@ -287,9 +313,12 @@ export class ReadModelInstance implements ReadModelHandle {
     if (namespace !== ALL_NAMESPACES && namespace !== call.namespace) return;
     if (!call.kinds.some((kind) => this.model.kinds.has(kind))) return;
     await this.waitWith('waitFor', { signal: call.signal }, (_running, signal) =>
-      runner.waits.wait(call.position, waitMsDefault, signal, (state) =>
-        runner.findStandstill(state),
-      ),
+      runner.waits.wait(call.position, {
+        timeoutMs: waitMsDefault,
+        signal,
+        namespace: call.namespace,
+        findError: (state) => runner.findStandstill(state, call.namespace),
+      }),
     );
     this.reachedCalls.add(call);
   }

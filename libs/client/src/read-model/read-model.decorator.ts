@@ -25,6 +25,13 @@ export interface ReadModelOptions {
    * namespaces, every other entity must have `namespace` in its primary key.
    */
   readonly shared?: readonly EntityType[] | undefined;
+  /**
+   * Promises that no row depends on the order of different namespaces. If a handler then fails, only the
+   * events of that namespace wait. It needs `over`, but no new version. Default false.
+   */
+  readonly isolate?: boolean | undefined;
+  /** With `isolate`, a call for an event that takes longer counts as a failure. Default 5,000. */
+  readonly handlerTimeoutMs?: number | undefined;
 }
 
 /** A deleted record whose history an administrator has erased. */

@@ -17,7 +17,7 @@ import { WATCH_REQUEST } from '../watch/watch-wire.js';
 import { ModelLog } from './model-log.js';
 import type { RunnerDependencies } from './model-runner.js';
 import { positionOf, type ModelState } from './model-state.js';
-import { lockSchema, stateTableIn } from './model-store.js';
+import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
 import { incarnationOf } from './positions.js';
 import { describeReplacement } from './recreate-tables.js';
 
@@ -27,6 +27,13 @@ interface Lease {
   readonly incarnation: string;
   /** Milliseconds since the epoch, by the database's clock. */
   readonly expiresAt: number;
+  /** True if the instance's model has the option `isolate`. */
+  readonly isolates?: boolean;
+}
+
+interface StoredLease extends Lease {
+  readonly name: string;
+  readonly isExpired: boolean;
 }
 
 const renewMs = 3_000;
@@ -37,7 +44,7 @@ const graceMs = renewMs + retryMs;
 
 const ROW_PREFIX = 'lease-';
 const NOW_MS = '(extract(epoch FROM clock_timestamp()) * 1000)::float8';
-const NEW_LEASE = `json_build_object('incarnation', $2::text, 'expiresAt', ${NOW_MS} + ${leaseMs})::text`;
+const NEW_LEASE = `json_build_object('incarnation', $2::text, 'isolates', $3::boolean, 'expiresAt', ${NOW_MS} + ${leaseMs})::text`;
 
 const isReal = (incarnation: string): boolean => incarnation.length !== MEMORY_INCARNATION_LENGTH;
 
@@ -53,6 +60,25 @@ export function isOfRealCluster(state: ModelState): boolean {
   return [...incarnationsOf(state), ...leased].some(isReal);
 }
 
+/** Returns true if a running instance would stand still beside parked events. */
+export async function hasInstanceWithoutIsolate(
+  manager: EntityManager,
+  { live }: ModelStore,
+): Promise<boolean> {
+  const leases = await readLeases(manager, stateTableIn(live.schema));
+  return leases.some(({ isolates, isExpired }) => isolates !== true && !isExpired);
+}
+
+async function readLeases(manager: EntityManager, table: string): Promise<StoredLease[]> {
+  const rows = await manager.query<{ name: string; state: string; now: number }[]>(
+    `SELECT name, state, ${NOW_MS} AS now FROM ${table} WHERE name LIKE '${ROW_PREFIX}%'`,
+  );
+  return rows.map(({ name, state, now }) => {
+    const lease = parseJson(state) as Lease;
+    return { ...lease, name, isExpired: lease.expiresAt <= now };
+  });
+}
+
 export const describeRealSchema = (schema: string): string =>
   `the schema ${schema} belongs to a real cluster, so a read model on MemoryMetad does not take it over. ` +
   'Connect the test with connectTestingModule of @metad/client/testing, or set schemaPrefix';
@@ -65,6 +91,7 @@ export class SchemaLease {
   private waitingReason: string | null = null;
   private readonly name = `${ROW_PREFIX}${randomUUID()}`;
   private readonly table: string;
+  private readonly isolates: boolean;
   private isHeld = false;
   /** Also true without a lease, if the cluster does not answer and no other instance runs. */
   private isPermitted = false;
@@ -81,6 +108,7 @@ export class SchemaLease {
 
   constructor(private readonly dependencies: Dependencies) {
     this.table = stateTableIn(dependencies.store.live.schema);
+    this.isolates = dependencies.model.isolate === true;
   }
 
   /** True while this instance must leave the schema to another cluster. */
@@ -170,7 +198,7 @@ export class SchemaLease {
     const sql = `WITH renewed AS (UPDATE ${this.table} SET state = ${NEW_LEASE} WHERE name = $1 RETURNING 1)
       SELECT 1 FROM renewed`;
     const rows = await this.quietly((manager) =>
-      manager.query<unknown[]>(sql, [this.name, this.incarnation]),
+      manager.query<unknown[]>(sql, [this.name, this.incarnation, this.isolates]),
     );
     return rows.length > 0;
   }
@@ -194,6 +222,7 @@ export class SchemaLease {
       await manager.query(`INSERT INTO ${table} VALUES ($1, ${NEW_LEASE})`, [
         this.name,
         incarnation,
+        this.isolates,
       ]);
       return found;
     });
@@ -236,17 +265,8 @@ export class SchemaLease {
     return store.transaction(work, store.live, true);
   }
 
-  private async readOthers(
-    manager: EntityManager,
-  ): Promise<{ name: string; incarnation: string; isExpired: boolean }[]> {
-    const rows = await manager.query<{ name: string; state: string; now: number }[]>(
-      `SELECT name, state, ${NOW_MS} AS now FROM ${this.table} WHERE name LIKE '${ROW_PREFIX}%' AND name <> $1`,
-      [this.name],
-    );
-    return rows.map(({ name, state, now }) => {
-      const { incarnation, expiresAt } = parseJson(state) as Lease;
-      return { name, incarnation, isExpired: expiresAt <= now };
-    });
+  private async readOthers(manager: EntityManager): Promise<StoredLease[]> {
+    return (await readLeases(manager, this.table)).filter(({ name }) => name !== this.name);
   }
 
   /** Returns the failure if the cluster does not answer. The last known incarnation then stays. */

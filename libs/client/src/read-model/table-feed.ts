@@ -15,10 +15,12 @@ import {
   missedErasuresOf,
   type MessageSource,
 } from './feed-messages.js';
-import type { ModelDefinition } from './model-definition.js';
+import { feedTitleOf, type ModelDefinition } from './model-definition.js';
 import { ModelLog } from './model-log.js';
 import type { FeedRow, ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
+import { CallTimeout, handlerTimeoutMsDefault } from './parking/call-timeout.js';
+import { ParkedRetries } from './parking/parked-retries.js';
 import type { ReadModelError } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
 import { writeNote } from './slow-call-notes.js';
@@ -49,6 +51,8 @@ export class TableFeed {
   private readonly subscription: EventSubscription;
   private readonly checkpoints: FeedCheckpoints;
   private readonly applier: BatchApplier;
+  /** Also an instance without the option isolate applies the events that others have parked. */
+  private readonly retries: ParkedRetries | null;
   private readonly source: MessageSource;
   private readonly standbyMs: number;
   /** The row with which the current watch was opened. */
@@ -81,7 +85,7 @@ export class TableFeed {
         handlerLimits: dependencies.handlerLimits,
         onSlow: (call) => this.noteSlowCall(call),
         batchHandler: {
-          title: isLive ? model.title : `the job of ${model.title}`,
+          title: feedTitleOf(model, name),
           lingerMs: isLive ? 0 : buildLingerMs,
           standbyMs: this.standbyMs,
           handle: (messages, isRepeated) =>
@@ -90,8 +94,11 @@ export class TableFeed {
       },
       { name, checkpoints: this.checkpoints, from: 'snapshot', batchSize: batchSizeMax, backoff },
     );
-    const caller = new WatchedCaller(this.subscription.calls, model, handler);
+    const { isolate = false, handlerTimeoutMs = handlerTimeoutMsDefault } = model;
+    const timeout = isolate ? new CallTimeout(buffer, handlerTimeoutMs) : null;
+    const caller = new WatchedCaller(this.subscription.calls, timeout, model, handler);
     this.applier = new BatchApplier(name, store, buffer, caller, dependencies);
+    this.retries = model.over === undefined ? null : new ParkedRetries(name, dependencies);
     this.subscription.start();
   }
 
@@ -103,7 +110,7 @@ export class TableFeed {
   }
 
   async stop(): Promise<void> {
-    await this.subscription.stop();
+    await Promise.all([this.subscription.stop(), this.retries?.stop()]);
     await this.noting;
   }
 
@@ -119,6 +126,7 @@ export class TableFeed {
     }
     if (state.model.skips.length !== this.skips) subscription.endDelay('retry');
     this.skips = state.model.skips.length;
+    this.retries?.observe(state);
   }
 
   /** Moves the checkpoint past the entries that the model ignores, if this instance is the one that advances. */
@@ -151,6 +159,7 @@ export class TableFeed {
 
   private onSaved(row: FeedRow, before: FeedRow): void {
     if (row.generation !== before.generation) this.opened = row;
+    this.retries?.observeRow(row);
     this.dependencies.onChanged(row);
   }
 

@@ -33,6 +33,24 @@ const poolsAfterTimeout = new WeakSet<PgPool>();
 /** The pools whose role may not take the advisory lock that marks a transaction. */
 const poolsWithoutMarks = new WeakSet<PgPool>();
 
+/** Reaches the running statement of a transaction from outside. */
+export interface StatementControl {
+  /** Returns true if the statement waits for a lock, or if that cannot be found out. */
+  isBlocked(): Promise<boolean>;
+  cancel(): Promise<void>;
+}
+
+/** A look at a statement, and its cancellation, wait this long for the server. */
+const controlMsMax = 3_000;
+const NO_CONTROL: StatementControl = {
+  isBlocked: () => Promise.resolve(true),
+  cancel: () => Promise.resolve(),
+};
+const controls = new WeakMap<QueryRunner, StatementControl>();
+
+export const statementControlOf = (runner: QueryRunner): StatementControl =>
+  controls.get(runner) ?? NO_CONTROL;
+
 const ignore = (): void => {};
 const ignoreErrorEvents = (client: PgClient): void => void client.on('error', ignore);
 
@@ -130,7 +148,11 @@ export class PostgresTransactions {
     const peerTimer = endsPeersAfterMs && setInterval(() => void locks.look(), endsPeersAfterMs);
     signal?.addEventListener('abort', close);
     try {
-      session = await this.begin(runner, pool, isolation, settings);
+      const begun = (session = await this.begin(runner, pool, isolation, settings));
+      controls.set(runner, {
+        isBlocked: () => sessions.isBlocked(begun, controlMsMax),
+        cancel: () => sessions.cancel(begun, controlMsMax),
+      });
       if (poolsAfterTimeout.delete(pool)) await endSilentPeers(runner);
       const result = await work(runner.manager);
       await runner.commitTransaction();

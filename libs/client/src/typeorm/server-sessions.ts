@@ -104,6 +104,22 @@ export class ServerSessions {
     return (await this.ask(FIND_BLOCKERS, [pid, startedAt, peerAgeMsMax])) as Blocker[];
   }
 
+  /** Returns true if the session waits for a lock, or the server does not answer. */
+  isBlocked({ pid, startedAt }: Session, waitMs: number): Promise<boolean> {
+    const sql = `SELECT 1 FROM pg_stat_activity WHERE ${IS_SESSION} AND wait_event_type = 'Lock'`;
+    return this.ask(sql, [pid, startedAt], waitMs).then(
+      (rows) => rows.length > 0,
+      () => true,
+    );
+  }
+
+  /** Fails the running statement of the session, if it has one. Its transaction stays open. */
+  async cancel({ pid, startedAt }: Session, waitMs: number): Promise<void> {
+    const sql = `SELECT pg_cancel_backend(pid) FROM pg_stat_activity
+      WHERE ${IS_SESSION} AND pid <> pg_backend_pid()`;
+    await this.ask(sql, [pid, startedAt], waitMs).catch(ignore);
+  }
+
   /** A server process notices a closed connection only after its statement, and keeps its locks until then. */
   async end({ pid, startedAt }: Session, waitMs: number): Promise<void> {
     const sql = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity

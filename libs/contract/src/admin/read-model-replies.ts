@@ -22,6 +22,19 @@ export interface ReadModelFailure {
   readonly records?: readonly { readonly kind: string; readonly id: string }[] | undefined;
 }
 
+/** Selects a failure. Records of different namespaces can have the same id and position. */
+export type ReadModelFailedEntry = Pick<ReadModelFailure, 'record' | 'position' | 'namespace'>;
+
+/** A namespace whose events wait, because a handler of a model with `isolate` has failed for one of them. */
+export interface ParkedNamespaceSummary {
+  readonly namespace: string;
+  /** The number of events that wait. */
+  readonly events: number;
+  readonly lastError: ReadModelFailure;
+  /** Set if the live tables have all events of the namespace, and only the running job lacks some. */
+  readonly isOnlyInJob?: true | undefined;
+}
+
 export interface ReadModelJob {
   readonly jobId: string;
   readonly type: 'rebuild' | 'verify';
@@ -65,6 +78,10 @@ export interface ReadModelCondition {
   readonly outsideTables?: readonly string[] | undefined;
   readonly job: ReadModelJob | null;
   readonly lastError: ReadModelFailure | null;
+  /** The parked namespaces, if there are any. The state is then `failing`. */
+  readonly parked?: readonly ParkedNamespaceSummary[] | undefined;
+  /** Only with `parked`: the state of the model for all other namespaces. */
+  readonly stateOfOthers?: ReadModelCondition['state'] | undefined;
   readonly waitingReason: string | null;
   /** What `resume` has passed since the tables were built, or null. */
   readonly gap?: ReadModelGap | null | undefined;
@@ -141,7 +158,7 @@ export interface ReadModelJobSelection extends ReadModelSelection {
 
 export interface ReadModelSkipRequest extends ReadModelSelection {
   /** The failure to skip, as `lastError` has shown it. The default is the current one. */
-  readonly failure?: Pick<ReadModelFailure, 'record' | 'position'> | undefined;
+  readonly failure?: ReadModelFailedEntry | undefined;
 }
 
 export interface ReadModelResumeRequest extends ReadModelSelection {
@@ -164,7 +181,7 @@ export interface ReadModelJobReply extends ReadModelIdentity {
 }
 
 export interface ReadModelSkipReply extends ReadModelIdentity {
-  readonly skipped: Pick<ReadModelFailure, 'record' | 'position'>;
+  readonly skipped: ReadModelFailedEntry;
 }
 
 export interface ReadModelDropReply extends ReadModelIdentity {

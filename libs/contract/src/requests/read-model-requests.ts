@@ -4,7 +4,7 @@ import { parseLogPosition } from '../position.js';
 import { READ_MODEL_LIMITS, type ModelAnswer } from '../read-models.js';
 import { INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
 
-const { textCharsMax, versionMax } = READ_MODEL_LIMITS;
+const { parkedNamespacesMax, textCharsMax, versionMax } = READ_MODEL_LIMITS;
 const examplesMax = 10;
 
 const name = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
@@ -40,12 +40,12 @@ export const modelIdentitySchema = z.strictObject({
 export const failedEntrySchema = z.object({
   record: z.object({ kind: name, id: z.string().max(4_096) }).nullable(),
   position,
+  namespace: name.optional(),
 });
 
 const failure = failedEntrySchema.extend({
   message: text,
   time: z.iso.datetime(),
-  namespace: name.optional(),
   records: examples(z.object({ kind: name, id: text })).optional(),
 });
 
@@ -58,8 +58,17 @@ const gap = z
   })
   .nullable();
 
+const state = z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']);
+
+const parkedNamespace = z.object({
+  namespace: name,
+  events: count,
+  lastError: failure,
+  isOnlyInJob: z.literal(true).optional(),
+});
+
 const condition = z.object({
-  state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
+  state,
   needs: z.enum(['records', 'history']).optional(),
   position,
   holdsErasedRows: z.boolean(),
@@ -78,6 +87,12 @@ const condition = z.object({
     })
     .nullable(),
   lastError: failure.nullable(),
+  // The live tables and a job each have their own.
+  parked: z
+    .array(parkedNamespace)
+    .max(2 * parkedNamespacesMax)
+    .optional(),
+  stateOfOthers: state.optional(),
   waitingReason: text.nullable(),
   gap: gap.optional(),
   gapIfResumed: gap.optional(),

@@ -44,6 +44,17 @@ it('describes each problem in one line, and names a failing record first', async
   ]);
 });
 
+it('names the first parked namespaces, unless the whole model has stopped', async () => {
+  const lastError = { message: 'no', record: { kind: 'cell', id: 'eu-1' }, namespace: 'a' };
+  const parked = ['a', 'b', 'c', 'd', 'e'].map((namespace) => ({ namespace }));
+  const failing = { ...model, problem: 'failing', lastError, parked };
+  const items = ['following', 'failing'].map((stateOfOthers) => ({ ...failing, stateOfOthers }));
+  expect(await findReadModelWarnings(listing(items), reports)).toEqual([
+    'version 2 of read model bills in prod has parked a, b, c and 2 more: cell eu-1 in a: no',
+    'version 2 of read model bills in prod is failing: cell eu-1 in a: no',
+  ]);
+});
+
 it('names five models, and then counts all', async () => {
   const items = Array(7).fill({ ...model, problem: 'missing' });
   const warnings = await findReadModelWarnings(listing(items), reports);

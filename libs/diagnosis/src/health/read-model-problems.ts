@@ -5,6 +5,8 @@ import type { AdminRequester } from './findings.js';
 
 /** Maximum number of models that get a warning of their own. */
 const namedMax = 5;
+/** Maximum number of parked namespaces that a warning names. */
+const namedParkedMax = 3;
 
 /**
  * Warns of the read models that have a problem. The nodes' reports only count them, because their
@@ -38,7 +40,17 @@ function describeProblem(model: ReadModelSummary): string {
   if (problem === 'behind') return `${title} has been behind for ${formatDuration(behindMs)}`;
   if (problem === 'differs') return `${title} has failed its verification; rebuild it`;
   // A warning is one line.
-  return `${title} is ${problem}: ${describeModelError(model)}`.replaceAll('\n', ' ');
+  return `${title} ${describeStandstill(model)}: ${describeModelError(model)}`.replaceAll(
+    '\n',
+    ' ',
+  );
+}
+
+function describeStandstill({ problem, parked, stateOfOthers }: ReadModelSummary): string {
+  if (parked === undefined || stateOfOthers === 'failing') return `is ${problem}`;
+  const names = parked.slice(0, namedParkedMax).map(({ namespace }) => namespace);
+  const others = parked.length > names.length ? ` and ${parked.length - names.length} more` : '';
+  return `has parked ${names.join(', ')}${others}`;
 }
 
 /** Returns what is wrong with a model. The record comes first, because a narrow table cuts off the end. */

@@ -38,6 +38,8 @@ const modelColumn = (
   of: (row) => of(row as unknown as ReadModelSummary),
 });
 
+const PARKED_COUNT_COLUMN = modelColumn('parked', ({ parked }) => parked?.length);
+
 const STATE_COLUMNS = [
   fieldColumn('state'),
   modelColumn('behind', ({ behindMs }) => (behindMs < 1_000 ? null : formatDuration(behindMs))),
@@ -57,6 +59,7 @@ export const listReadModels = subcommandWithRequestTimeout(
       { ...fieldColumn('name'), isWhole: true } as const,
       fieldColumn('version'),
       ...(items.some(({ over }) => over) ? fieldColumns('over') : []),
+      ...(items.some(({ parked }) => parked) ? [PARKED_COUNT_COLUMN] : []),
       ...(versions.size < items.length ? [modelColumn('id', ({ id }) => id.slice(0, 8))] : []),
       ...STATE_COLUMNS,
     ];
@@ -68,12 +71,34 @@ export const listReadModels = subcommandWithRequestTimeout(
       if (gap) printer.note(`Version ${version} of ${name} in ${own} was resumed. ${gap.message}`);
     }
     if (left > 0) printer.note(`Versions not listed: ${left}.`);
+    printParked(session, items);
     if (unavailablePartitions.length === 0) return;
     throw new CheckFailedError(
       `the list may be incomplete, because no leader answered for partition ${unavailablePartitions.join(', ')}`,
     );
   },
 );
+
+/** The other formats have the parked namespaces within each version. */
+function printParked({ printer }: MetactlSession, models: readonly ReadModelSummary[]): void {
+  const rows = models.flatMap((model) =>
+    (model.parked ?? []).map(({ namespace, events, lastError, isOnlyInJob }) => ({
+      model: model.name,
+      version: model.version,
+      parked: isOnlyInJob ? `${namespace} (in the job)` : namespace,
+      events,
+      error: describeModelError({ ...model, lastError: { ...lastError, namespace: undefined } }),
+    })),
+  );
+  if (printer.format !== 'table' || rows.length === 0) return;
+  printer.text('');
+  printer.rows(rows, [
+    ...fieldColumns('model', 'version'),
+    { ...fieldColumn('parked'), isWhole: true },
+    fieldColumn('events'),
+    markColumnToTruncateFirst(fieldColumn('error')),
+  ]);
+}
 
 const SELECTION_FLAGS = {
   namespace: NAMESPACE_FLAG,
@@ -185,13 +210,29 @@ export const cancelReadModelJob = subcommandWithRequestTimeout(
 );
 
 export const skipReadModelEntry = subcommandWithRequestTimeout(
-  SELECTION_FLAGS,
+  {
+    ...SELECTION_FLAGS,
+    parked: stringFlag(
+      '<namespace>',
+      'the parked namespace whose command to pass (default: the one that has failed first)',
+    ),
+  },
   async (session, flags, name) => {
     const { printer } = session;
     const selection = selectionOf(session, flags, name);
-    const { version, id, lastError } = await send(session, 'show', selection);
+    const { version, id, parked = [], ...shown } = await send(session, 'show', selection);
+    const chosen = parked.find(({ namespace }) => namespace === flags.parked);
+    if (flags.parked !== undefined && chosen === undefined) {
+      const names = parked.map(({ namespace }) => namespace).join(', ') || 'none';
+      throw new UsageError(`--parked must name a parked namespace of ${name}, which has ${names}`);
+    }
+    const { lastError } = chosen ?? shown;
     // The request names the entry, so that the audit log does too.
-    const failure = lastError && { record: lastError.record, position: lastError.position };
+    const failure = lastError && {
+      record: lastError.record,
+      position: lastError.position,
+      namespace: lastError.namespace,
+    };
     const reply = await send(session, 'skip', {
       ...selection,
       version,
@@ -204,6 +245,7 @@ export const skipReadModelEntry = subcommandWithRequestTimeout(
       model: name,
       version,
       skipped: describeSkippedRecords(lastError ?? skipped),
+      ...(lastError?.namespace && { namespace: lastError.namespace }),
       position: skipped.position,
     });
     printer.note(

@@ -30,25 +30,37 @@ export interface ModelAction {
   readonly content?: (model: ListedModel) => ComponentChildren;
   /** Names the failure, job or position that was shown, so that the instance refuses if it has another by now. */
   readonly body?: (model: ListedModel) => object;
+  /** Returns the further flags of the equivalent metactl command, each after a space. */
+  readonly flags?: (model: ListedModel) => string;
 }
 
 const isIdle = ({ state, job }: ListedModel): boolean => state !== 'missing' && job === null;
 
+export const SKIP_ACTION: ModelAction = {
+  verb: 'skip',
+  title: 'Skip',
+  object: 'the entry',
+  look: 'danger',
+  does: 'Passes the failing command. The tables lack its change until the handler is corrected and the model is rebuilt.',
+  isPossible: ({ lastError }) => lastError !== null && lastError.record !== null,
+  content: ({ namespace, lastError }) =>
+    lastError && <FailureDetails namespace={namespace} failure={lastError} />,
+  body: ({ lastError }) => ({
+    failure: {
+      record: lastError?.record,
+      position: lastError?.position,
+      namespace: lastError?.namespace,
+    },
+  }),
+  flags: ({ lastError, parked = [] }) =>
+    parked.some(({ namespace }) => namespace === lastError?.namespace)
+      ? ` --parked ${lastError?.namespace}`
+      : '',
+};
+
 /** The actions on a model's current failure or job. */
 export const PANEL_ACTIONS: readonly ModelAction[] = [
-  {
-    verb: 'skip',
-    title: 'Skip',
-    object: 'the entry',
-    look: 'danger',
-    does: 'Passes the failing command. The tables lack its change until the handler is corrected and the model is rebuilt.',
-    isPossible: ({ lastError }) => lastError !== null && lastError.record !== null,
-    content: ({ namespace, lastError }) =>
-      lastError && <FailureDetails namespace={namespace} failure={lastError} />,
-    body: ({ lastError }) => ({
-      failure: { record: lastError?.record, position: lastError?.position },
-    }),
-  },
+  SKIP_ACTION,
   {
     verb: 'activate',
     title: 'Activate',
@@ -132,7 +144,7 @@ export function confirmModelAction(action: ModelAction, model: ActedModel): void
     ...(verb === 'cancel' && { cancel: 'Leave it' }),
     whyNot: adminDeniedReason(),
     line: () =>
-      `metactl read-model ${verb} ${name} --model-version ${version}${idFlag} -n ${namespace}`,
+      `metactl read-model ${verb} ${name} --model-version ${version}${idFlag}${action.flags?.(model) ?? ''} -n ${namespace}`,
     onSubmit: () => send(action, model).finally(model.onActed),
   });
 }

@@ -5,21 +5,26 @@ import { Button, StatusBadge } from '../parts/parts.js';
 import { FailureDetails } from './failure-details.js';
 import { confirmModelAction, PANEL_ACTIONS, type ActedModel } from './model-dialog.js';
 import { JOB_TYPE_LABELS, stateLabelOf, titleOf } from './model-labels.js';
+import { ParkedNamespaces } from './parked-namespaces.js';
 
 /** Renders a version's job, failure and reason for waiting, or nothing if it has none of them. */
 export function ModelPanel(model: ActedModel) {
-  const { namespace, job, lastError, waitingReason } = model;
-  if (job === null && lastError === null && waitingReason === null) return null;
+  const { namespace, job, waitingReason, stateOfOthers = 'failing' } = model;
+  if (job === null && model.lastError === null && waitingReason === null) return null;
+  // Each parked namespace shows its own error.
+  const lastError = stateOfOthers === 'failing' ? model.lastError : null;
   const title = titleOf(model);
-  const buttons = PANEL_ACTIONS.filter(({ isPossible }) => isPossible(model)).map((action) => (
-    <Button
-      key={action.verb}
-      label={`${action.title}: ${title}`}
-      onClick={() => confirmModelAction(action, model)}
-    >
-      {action.title}…
-    </Button>
-  ));
+  const buttons = PANEL_ACTIONS.filter(({ isPossible }) => isPossible({ ...model, lastError })).map(
+    (action) => (
+      <Button
+        key={action.verb}
+        label={`${action.title}: ${title}`}
+        onClick={() => confirmModelAction(action, model)}
+      >
+        {action.title}…
+      </Button>
+    ),
+  );
   return (
     <article class="panel padded job" aria-label={title}>
       <div class="job-head">
@@ -27,6 +32,7 @@ export function ModelPanel(model: ActedModel) {
         <StatusBadge is={stateLabelOf(model)} />
       </div>
       {lastError !== null && <FailureDetails namespace={namespace} failure={lastError} />}
+      <ParkedNamespaces {...model} />
       {waitingReason !== null && <p class="small">{toSentence(waitingReason)}</p>}
       {job === null ? (
         buttons.length > 0 && <div class="acts">{buttons}</div>

@@ -1,5 +1,6 @@
 // Runs `historyModel()` of model-rig.ts with the client and the libraries of another build.
 // Usage: node released-instance.mjs <root of the build>, with NATS_URL, PREFIX and DATABASE_URL.
+// With OVER, it runs `usageModel()` of usage-model.ts instead, and reports whether its tables contain POSITION.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -43,6 +44,35 @@ class Moves {
 EventsHandler(ResourceAssigned)(Moves);
 ReadModel({ name: 'moves', version: 1, entities: [Assignment], needs: 'history' })(Moves);
 
+class Usage {}
+for (const key of ['namespace', 'id']) PrimaryColumn('text')(Usage.prototype, key);
+Column('varchar', { length: 8 })(Usage.prototype, 'node');
+Column('text')(Usage.prototype, 'trail');
+Entity()(Usage);
+
+class Total {}
+PrimaryColumn('text')(Total.prototype, 'name');
+Column('integer')(Total.prototype, 'count');
+Entity()(Total);
+
+class CountUsage {
+  async handle({ change: { namespace, id }, data: { node } }, tables) {
+    if (node === 'bad') throw new Error(`cannot bill ${id}`);
+    const before = await tables.get(Usage, { namespace, id });
+    tables.put(Usage, { namespace, id, node, trail: before ? `${before.trail} ${node}` : node });
+  }
+
+  onErased() {}
+
+  onNamespaceErased() {}
+}
+const { OVER: over, POSITION: position } = process.env;
+EventsHandler(ResourceAssigned)(CountUsage);
+ReadModel({ name: 'usage', version: 1, entities: [Usage, Total], needs: 'history', over })(
+  CountUsage,
+);
+
+const Model = over ? CountUsage : Moves;
 const { NATS_URL: servers, PREFIX: subjectPrefix, DATABASE_URL: url } = process.env;
 class Application {}
 Module({
@@ -51,11 +81,18 @@ Module({
     TypeOrmModule.forRoot({ type: 'postgres', url }),
     MetadataClientModule.forRoot({ namespace: 'prod', servers, subjectPrefix }),
     MetadataReadModelModule.forRoot({ backoff: { baseMs: 5, capMs: 500 } }),
-    MetadataReadModelModule.forFeature([Moves]),
+    MetadataReadModelModule.forFeature([Model]),
   ],
-  providers: [Moves],
+  providers: [Model],
 })(Application);
 
 const app = await NestFactory.createApplicationContext(Application, { logger: ['warn', 'error'] });
-await app.get(getReadModelToken(Moves)).ready();
+const handle = app.get(getReadModelToken(Model));
+if (position) {
+  await handle.waitFor(position, { timeoutMs: 2_000 }).then(
+    () => console.log('waitFor: contained'),
+    ({ code }) => console.log(`waitFor: ${code}`),
+  );
+}
+await handle.ready();
 console.log('ready');

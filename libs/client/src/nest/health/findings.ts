@@ -24,7 +24,12 @@ export interface CheckedCache {
  */
 export interface CheckedReadModel {
   isReady(): boolean;
-  status(): Promise<{ readonly state: string; readonly lag: number | null }>;
+  status(): Promise<{
+    readonly state: string;
+    readonly lag: number | null;
+    readonly parked?: readonly unknown[];
+    readonly stateOfOthers?: string;
+  }>;
 }
 
 /** Returns a finding that is down if there is a problem. */
@@ -86,12 +91,14 @@ export const judgeReadiness = (model: CheckedReadModel): Finding =>
 export async function judgeReadModel(model: CheckedReadModel, maxLag = Infinity): Promise<Finding> {
   const status = await model.status().catch(() => null);
   if (status === null) return findingOf('the status of the read model cannot be read');
-  const { state, lag } = status;
+  // A restart would not help a parked namespace, and the instance still serves the others.
+  const { state, lag, parked, stateOfOthers: own = state } = status;
   const ready = model.isReady();
-  const down = (problem: string): Finding => findingOf(problem, { ready, state, lag });
-  if (state !== 'following' && state !== 'rebuilding') return down(`the read model is ${state}`);
+  const details = { ready, state, lag, ...(parked && { parkedNamespaces: parked.length }) };
+  const down = (problem: string): Finding => findingOf(problem, details);
+  if (own !== 'following' && own !== 'rebuilding') return down(`the read model is ${own}`);
   if (lag === null) return down('the cluster does not answer, or has been restored');
   if (!ready) return down('the read model is catching up');
   if (lag > maxLag) return down(`the lag of the read model exceeds ${maxLag}`);
-  return findingOf(null, { ready, state, lag });
+  return findingOf(null, details);
 }

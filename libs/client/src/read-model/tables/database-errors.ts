@@ -8,7 +8,17 @@ const UNRESOLVED_NAME = ['42704', '42883', '42804'];
 /** The functions of the server that reject a statement because of row-level security. */
 const ROW_SECURITY_ROUTINES = ['check_enable_rls', 'ExecWithCheckOptions'];
 
-const fieldsOf = (error: unknown): { code?: string; routine?: string } => error ?? {};
+/** The classes of SQLSTATE for lost connections, conflicts, shortages, lock timeouts and shutdowns. */
+const TRANSIENT_ERROR = /^(08|25|40|53|55P03|57P)/;
+
+const fieldsOf = (error: unknown): Partial<Record<'code' | 'routine' | 'severity', string>> =>
+  error ?? {};
+
+/** Returns true for an error of PostgreSQL that repeating the transaction may mend. */
+export function isTransient(error: unknown): boolean {
+  const { code = '', severity } = fieldsOf(error);
+  return severity !== undefined && TRANSIENT_ERROR.test(code);
+}
 
 /** Returns true if PostgreSQL has rejected a row because of another row. */
 export const isConflict = (error: unknown): boolean =>

@@ -1,4 +1,4 @@
-export { addRemedy, isConflict } from './database-errors.js';
+export { addRemedy, isConflict, isTransient } from './database-errors.js';
 export {
   applyDifferences,
   compareTables,

@@ -5,6 +5,7 @@
 // - Whatever the buffer cannot predict, it writes and then reads back.
 
 import type { EntityManager, QueryRunner } from 'typeorm';
+import { statementControlOf, type StatementControl } from '../../typeorm/postgres-transactions.js';
 import { createGuardedManager } from '../../typeorm/typeorm-internals.js';
 import { makeOpaque } from '../../opaque.js';
 import { explainRowSecurity } from './database-errors.js';
@@ -117,6 +118,12 @@ export class TableBuffer implements Tables {
   get isFlushDue(): boolean {
     const { mode } = this.requireTransaction();
     return mode === 'batched' ? this.isFull : mode === 'at-once';
+  }
+
+  /** The statement that the buffer or a handler is waiting for, or null. */
+  get runningStatement(): StatementControl | null {
+    const { transaction } = this;
+    return transaction?.running ? statementControlOf(transaction.runner) : null;
   }
 
   /** Binds the buffer to the transaction of `manager`. */

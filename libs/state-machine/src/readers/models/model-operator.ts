@@ -88,7 +88,8 @@ export class ModelOperator {
     const target = await this.findRunning(selection);
     const failure = given ?? target.condition.lastError;
     if (failure === null) throw refusal(`${titleOf(target.model)} is not failing`);
-    const skipped = { record: failure.record, position: failure.position };
+    const { record, position, namespace } = failure;
+    const skipped = { record, position, ...(namespace && { namespace }) };
     await this.ask(target, { action: 'skip', failure: skipped });
     return { ...target.model, skipped };
   }

@@ -54,7 +54,8 @@ export class ModelProgress {
     if (state !== 'missing') this.runningAt = now;
     if (state !== 'missing' && !isStopped(state)) this.workingAt = now;
     // Tables that do not exist yet are not behind.
-    if (state === 'building') this.tables = new ReaderProgress(now);
+    if ((this.condition?.stateOfOthers ?? state) === 'building')
+      this.tables = new ReaderProgress(now);
     const report = position === null ? null : parseLogPosition(position);
     this.tables.recordSurvey(state === 'missing' ? [] : [report], now);
     this.tables.compare(newest);
@@ -67,8 +68,10 @@ export class ModelProgress {
     const now = this.clock.monotonic();
     // The error's own time outlasts a change of the leader.
     const failingMs = lastError === null ? 0 : this.clock.now() - Date.parse(lastError.time);
-    const liveFailingMs = condition.job?.isFailing ? 0 : failingMs;
-    const isBehind = state !== 'building' && !this.tables.isCurrent;
+    // A parked namespace does not hold up the tables.
+    const stateOfTables = this.condition?.stateOfOthers ?? state;
+    const liveFailingMs = condition.job?.isFailing || stateOfTables !== state ? 0 : failingMs;
+    const isBehind = stateOfTables !== 'building' && !this.tables.isCurrent;
     const behindMs = isBehind ? Math.max(1, this.tables.behindMs(now), liveFailingMs) : 0;
     const [problem, problemMs]: [ReadModelProblem, number] = isStopped(state)
       ? [state, Math.max(now - this.workingAt, failingMs)]

@@ -97,7 +97,7 @@ export class ModelWatches {
 /** The instances share their state. If only some of them fail, the others keep the model going. */
 function rankOf(condition: ReadModelCondition | null): number {
   if (condition === null) return 0;
-  return condition.state === 'failing' ? 1 : 2;
+  return (condition.stateOfOthers ?? condition.state) === 'failing' ? 1 : 2;
 }
 
 /** Keeps the best answer for each version, and adds up its instances. */

@@ -172,7 +172,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     plant: () =>
       patch(BatchApplier, 'callOrSkip', async (self, callOrSkip, transaction, messages) => {
         const { skips } = (await self.store.readIn(transaction.manager)).model;
-        await callOrSkip(transaction, skips.length > 0 && messages.length > 1 ? [] : messages);
+        return callOrSkip(transaction, skips.length > 0 && messages.length > 1 ? [] : messages);
       }),
     scenario: async (world) => {
       // The model rejects the rewrite of `c`.
