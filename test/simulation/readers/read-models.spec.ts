@@ -134,6 +134,17 @@ describe('problems', () => {
     expect(await list()).toMatchObject([{ problem: null, behindMs: 0 }]);
   });
 
+  it('reports a parked namespace, but does not count its age as a lag of the tables', async () => {
+    const { clock, run, list, failure } = start();
+    const failing = failure('no');
+    const parked = [{ namespace: 'acme', events: 2, lastError: failing.lastError }];
+    await clock.advance(600_000);
+    await run(identityOf(1), { ...failing, parked, stateOfOthers: 'following' });
+    const [listed] = await list();
+    expect(listed).toMatchObject({ problem: 'failing', parked, stateOfOthers: 'following' });
+    expect(listed.behindMs).toBeLessThan(READ_MODEL_LIMITS.problemMs);
+  });
+
   it('reports differing rows at once', async () => {
     const { run, list } = start();
     await run(identityOf(1), { differingRows: 3 });

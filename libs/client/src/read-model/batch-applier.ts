@@ -104,12 +104,16 @@ export class BatchApplier {
     await manager.query('SAVEPOINT metad_attempt');
     const startedAt = performance.now();
     const rejection = await work();
-    if (rejection === null) return null;
+    if (rejection === null) {
+      // Otherwise each update of the locked row would make PostgreSQL create a multixact.
+      await manager.query('RELEASE SAVEPOINT metad_attempt');
+      return null;
+    }
     // The end of the instance is not the message's fault.
     if (this.caller.isAbandoned) throw rejection.error;
     const elapsedMs = Math.round(performance.now() - startedAt);
     // This fails if the connection is lost, which therefore parks nobody.
-    await manager.query('ROLLBACK TO SAVEPOINT metad_attempt');
+    await manager.query('ROLLBACK TO SAVEPOINT metad_attempt; RELEASE SAVEPOINT metad_attempt');
     this.buffer.discard();
     transaction.row = row;
     const isSlow = rejection.slowMs === 0 && elapsedMs >= slowFailureMs;

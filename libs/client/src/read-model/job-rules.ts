@@ -69,9 +69,12 @@ export function findWaiting(state: ModelState): Job['waiting'] {
 }
 
 /** Tables that lack parked events must not replace others, unless those cannot serve or follow the log. */
-const mustWaitForParked = (state: ModelState, hasOlderTables: boolean): boolean =>
-  state.build.parked !== undefined &&
-  (state.live.checkpoint === null ? hasOlderTables : findObstacle(state) === null);
+function mustWaitForParked({ live, build }: ModelState, hasOlderTables: boolean): boolean {
+  const [from, to] = [positionOf(live), positionOf(build)];
+  if (build.parked === undefined) return false;
+  if (from === null) return hasOlderTables;
+  return live.lost === null && isSameIncarnation(from, to ?? from);
+}
 
 /** Returns what the model waits for, or null. */
 export function describeWaiting(state: ModelState, plan?: Continuation): string | null {
