@@ -317,8 +317,10 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     const connection = { servers: cluster.broker.url, subjectPrefix: cluster.broker.prefix };
     const before = ({ namespace: customer }) =>
       ['acme', 'globex'].includes(customer) || Promise.reject(new Error(AWKWARD));
-    const usage = await rig.start(usageModel({ hooks: { before } }), { connection, namespace });
+    const model = usageModel({ hooks: { before }, needs: 'records' });
+    const usage = await rig.start(model, { connection, namespace });
     await usage.ready();
+    await assign(rig.client, `${'W'.repeat(64)}@1`);
     const last = await assign(rig.client, 'acme@bad', 'globex@bad', 'globex@1');
     const globex = page.getByRole('group', { name: 'Parked: globex' });
     await desk.show('projections');

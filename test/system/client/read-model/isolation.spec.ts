@@ -4,10 +4,13 @@ import { describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
 import { Client } from 'pg';
 import { EntitySchema } from 'typeorm';
+import { eventsOf } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
+import { parseKindDeclaration } from '@metad/kinds/rules';
 import { judgeReadModel } from '../../../../libs/client/src/nest/health/findings.js';
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
 import { RESOURCE_EVENTS, untilState, useModelRig } from './model-rig.js';
+import { siteKind } from './site-model.js';
 import {
   assign,
   release,
@@ -315,6 +318,37 @@ describe('an isolated model', () => {
     await expect(usage.skip(lastError)).rejects.toThrow('does not fail at that record');
   });
 
+  it('parks and skips a transaction whole', async () => {
+    const usage = await start();
+    const steps = Object.entries({ r1: '1', r2: 'bad', r3: '1' }).map(([resourceId, node]) => ({
+      command: 'AssignResource',
+      data: { tenantId: 't', resourceId, node },
+    }));
+    await rig.client.in('acme').transaction(steps);
+    const last = await put('acme@2');
+    const { lastError } = await untilParked(usage, { acme: 4 });
+    expect([lastError.records.length, await trailsOf(usage)]).toEqual([3, []]);
+    await usage.skip(lastError);
+    await usage.waitFor(last);
+    expect([await trailsOf(usage), await totalOf(usage)]).toEqual([['acme: 2'], 1]);
+  });
+
+  it('applies each parked event once, although a retry loses its session', async () => {
+    const hooks: any = {};
+    const usage = await start({ hooks });
+    const last = await put('acme@bad', 'acme@1', 'acme@2');
+    await untilParked(usage, { acme: 3 });
+    hooks.before = async ({ record }, tables) => {
+      if (record.data.node !== '2') return;
+      delete hooks.before;
+      await (await tables.manager()).query('SELECT pg_terminate_backend(pg_backend_pid())');
+    };
+    hooks.isMended = true;
+    await usage.waitFor(last);
+    expect(rig.errors.join()).toContain('failed to retry its parked events');
+    expect([await trailsOf(usage), await totalOf(usage)]).toEqual([['acme: bad 1 2'], 3]);
+  });
+
   it('parks nobody for a wait for a lock, a deadlock or a lost connection', async () => {
     const statements = [
       `DO $$ BEGIN RAISE deadlock_detected; END $$`,
@@ -561,7 +595,7 @@ describe('an isolated model', () => {
     @EventsHandler(...RESOURCE_EVENTS)
     class Seats {
       handle({ change: { namespace, id, record } }, tables) {
-        if (record.data.node === 'first' && !canProceed) throw new Error('not yet');
+        if (id === 't/b' && !canProceed) throw new Error('not yet');
         tables.put(Seat, { namespace, id, node: record.data.node });
       }
     }
@@ -572,8 +606,8 @@ describe('an isolated model', () => {
       return JSON.parse(state).outcomes.slice(1);
     };
     // The event that frees the value is parked behind the one that takes it.
-    const last = await put('acme/a@first', 'acme/a@1', 'acme/b@1', 'acme/a@2');
-    await untilParked(seats, { acme: 4 });
+    const last = await put('acme/a@1', 'acme/b@1', 'acme/a@2');
+    await untilParked(seats, { acme: 2 });
     canProceed = true;
     await seats.waitFor(last);
     const rows = await seats.repository(Seat).find({ order: { id: 'ASC' } });
@@ -587,5 +621,35 @@ describe('an isolated model', () => {
       { report: {} },
       { error: expect.stringContaining('a new snapshot has the conflict too') },
     ]);
+  });
+});
+
+describe('an entry with the events of several namespaces', () => {
+  const rig = useModelRig({ gathered: '*', partitions: 1, kinds: [siteKind] });
+
+  it('is parked only for those that fail', async () => {
+    const { SiteChanged }: any = eventsOf(parseKindDeclaration(siteKind, []));
+    const options = { name: 'sites', version: 1, entities: [Usage], isolate: true };
+    @ReadModel({ ...options, needs: 'history', over: '_all' })
+    @EventsHandler(SiteChanged)
+    class Sites {
+      handle({ change: { namespace, id }, data: { double = 0 } }, tables) {
+        tables.put(Usage, { namespace, id, node: '', trail: String(double) });
+        if (double > 0 && namespace !== 'c2') throw new Error('bad');
+      }
+
+      onErased() {}
+
+      onNamespaceErased() {}
+    }
+    for (const customer of ['c1', 'c2', 'c3'])
+      await rig.client.in(customer).command('PutSite', { site: 's', domain: 'x', pages: 1 });
+    const sites = await rig.start(Sites, { namespace: 'fleet' });
+    await sites.ready();
+    const double = { type: 'integer', from: 'self.pages * 2' };
+    await rig.memory.applyKind({ ...siteKind, fields: { ...siteKind.fields, double } });
+    const { parked } = await untilParked(sites, { c1: 1, c3: 1 });
+    expect(parked[0].lastError.position).toBe(parked[1].lastError.position);
+    expect(await trailsOf(sites)).toEqual(['c1: 0', 'c2: 2', 'c3: 0']);
   });
 });
