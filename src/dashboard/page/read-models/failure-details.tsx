@@ -15,7 +15,7 @@ export const FailureDetails = ({
   failure: { message, time, record, records, namespace = home },
 }: FailureParts) => (
   <div class="model-failure">
-    <p class="small long-value">
+    <p class="small">
       Failing since <time>{formatDateTime(time)}</time>
       {record?.kind === NAMESPACE_ERASURE_KIND && ` at the erasure of namespace ${record.id}`}
       {record !== null && record.kind !== NAMESPACE_ERASURE_KIND && (

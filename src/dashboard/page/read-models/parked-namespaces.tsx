@@ -17,7 +17,7 @@ export function ParkedNamespaces(model: ActedModel) {
       </p>
       {parked.map(({ namespace, events, lastError, isOnlyInJob }) => (
         <div key={namespace} class="model-failure" role="group" aria-label={`Parked: ${namespace}`}>
-          <p class="small long-value">
+          <p class="small">
             <strong>{namespace}</strong>: {pluralize(events, 'event waits', 'events wait')}
             {isOnlyInJob && ' in the job'}.
           </p>
