@@ -198,7 +198,7 @@ describe('an isolated model', () => {
   describe('whose handler hangs', () => {
     it('keeps a call that wakes up from writing into the transaction of another', async () => {
       let wake;
-      let lateWrite;
+      let lateWrite: Promise<{ status: string }[]>;
       const before = async ({ record }, tables) => {
         if (record.data.node === 'late') {
           const manager = await tables.manager();
