@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import { recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { ListScope } from '@metad/state-machine';
@@ -26,13 +27,37 @@ export class SnapshotBarrier {
    * Ensures that every later snapshot of the partitions contains all matching writes that
    * took effect before this call. A snapshot is never older than its partition's head, so it is
    * enough to advance the head. Returns the index that covers those writes in each partition. Throws
-   * NO_LEADER or POSITION_NOT_REACHED.
+   * NO_LEADER or POSITION_NOT_REACHED, whose `unavailablePartitions` names every partition that failed.
    */
   async wait(
     partitions: readonly PartitionId[],
     filter: WatchFilter,
   ): Promise<ReadonlyMap<PartitionId, number>> {
-    const { consensusService, transactionBarrier, clusterEntrySource } = this;
+    const indexes = new Map<PartitionId, number>();
+    const errors = new Map<PartitionId, MetadError>();
+    for (const [partition, outcome] of await this.attempt(partitions, filter)) {
+      if (outcome instanceof MetadError) errors.set(partition, outcome);
+      else indexes.set(partition, outcome);
+    }
+    const [first] = errors.values();
+    if (first === undefined) return indexes;
+    const unavailablePartitions = [...errors.keys()];
+    throw new MetadError(first.code, first.message, { ...first.details, unavailablePartitions });
+  }
+
+  /** Returns the partitions for which `wait` would fail. */
+  async findUnavailable(
+    partitions: readonly PartitionId[],
+    filter: WatchFilter,
+  ): Promise<PartitionId[]> {
+    const outcomes = await this.attempt(partitions, filter);
+    return outcomes.filter(([, outcome]) => outcome instanceof MetadError).map(([one]) => one);
+  }
+
+  private attempt(
+    partitions: readonly PartitionId[],
+    filter: WatchFilter,
+  ): Promise<(readonly [PartitionId, number | MetadError])[]> {
     const { namespace, kind, id, partitionKeys } = filter;
     const scope: ListScope = {
       namespace,
@@ -42,19 +67,28 @@ export class SnapshotBarrier {
       selects: (record) =>
         (id === null || id === record.key) && recordMatchesFilter(filter, record),
     };
-    const indexes = await Promise.all(
+    return Promise.all(
       partitions.map(async (partition) => {
-        const index = await transactionBarrier.listIndex(
-          partition,
-          scope,
-          stepTimeoutMs,
-          stepTimeoutMs,
-        );
-        if (!clusterEntrySource.isLocal(partition)) clusterEntrySource.raiseHead(partition, index);
-        else await consensusService.reach(partition, index, stepTimeoutMs);
-        return [partition, index] as const;
+        try {
+          return [partition, await this.advanceHead(partition, scope)] as const;
+        } catch (error) {
+          if (error instanceof MetadError) return [partition, error] as const;
+          throw error;
+        }
       }),
     );
-    return new Map(indexes);
+  }
+
+  private async advanceHead(partition: PartitionId, scope: ListScope): Promise<number> {
+    const { consensusService, transactionBarrier, clusterEntrySource } = this;
+    const index = await transactionBarrier.listIndex(
+      partition,
+      scope,
+      stepTimeoutMs,
+      stepTimeoutMs,
+    );
+    if (!clusterEntrySource.isLocal(partition)) clusterEntrySource.raiseHead(partition, index);
+    else await consensusService.reach(partition, index, stepTimeoutMs);
+    return index;
   }
 }

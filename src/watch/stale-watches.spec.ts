@@ -89,6 +89,14 @@ describe('a node with a stale partition', () => {
     expect((await watch('first', inFirst)).reply).toMatchObject({ staleMs: 5_000 });
   });
 
+  it('is current for a ping that omits that partition', async () => {
+    const { clock, log, request } = startNode();
+    log.stale.set(1, 5_000);
+    const reply = request({ ping: true, filter: {}, without: [1] });
+    await clock.advance(100);
+    expect(await reply).toEqual({ node: 'n1' });
+  });
+
   it('answers a ping late, unless its filter avoids that partition', async () => {
     const { clock, log, request } = startNode();
     log.stale.set(1, 5_000);

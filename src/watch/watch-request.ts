@@ -51,6 +51,7 @@ const openSchema = z.strictObject({
   filter: z.unknown().optional(),
   kinds: z.unknown().optional(),
   erasures: z.unknown().optional(),
+  without: z.unknown().optional(),
   from: z.string().min(1).default('now'),
   orSnapshot: z.boolean().default(false),
   consistency: z.unknown().optional(),
@@ -84,7 +85,7 @@ export function parseOpenWatchRequest(
   inboxes: ReplySubjectPolicy,
   parseFilter: (filter: unknown, options: WatchFilterOptions) => WatchFilter,
 ): OpenWatch {
-  const { inbox, filter, kinds, erasures, from, consistency, ...rest } = parseWithSchema(
+  const { inbox, filter, kinds, erasures, without, from, consistency, ...rest } = parseWithSchema(
     openSchema,
     value,
   );
@@ -94,7 +95,7 @@ export function parseOpenWatchRequest(
   // The subject of one kind forbids `kinds`, so a reader of that kind cannot register a model.
   if (rest.model !== undefined && !(Array.isArray(kinds) && kinds.length === 0))
     throw invalidFieldError('model', 'requires an empty list in kinds');
-  const parsed = parseFilter(filter, parseWatchFilterOptions({ kinds, erasures }));
+  const parsed = parseFilter(filter, parseWatchFilterOptions({ kinds, erasures, without }));
   return {
     ...rest,
     inbox,

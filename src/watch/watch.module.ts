@@ -22,6 +22,7 @@ import { ErasureTracker } from './erasure-tracker.js';
 import { InboxDelivery } from './inbox-delivery.js';
 import { KindChangeOperations } from './kind-change.operations.js';
 import { LocalRecordReader } from './local-record-reader.js';
+import { PartitionProber } from './partition-prober.js';
 import { ReadEventsHandler } from './read-events.handler.js';
 import { ModelInquiries } from './readers/model-inquiries.js';
 import { NodeReaderPorts } from './readers/node-reader-ports.js';
@@ -87,6 +88,7 @@ import { WatchService } from './watch.service.js';
     LocalRecordReader,
     ModelInquiries,
     NodeReaderPorts,
+    PartitionProber,
     {
       provide: NamedReaders,
       inject: [NodeReaderPorts],

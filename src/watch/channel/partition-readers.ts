@@ -1,5 +1,5 @@
 import type { PartitionId } from '@metad/foundation';
-import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
+import { partitionsForFilter, selectedPartitionsOf, type WatchFilter } from '@metad/kinds/queries';
 import {
   coversSelection,
   mergeSelectors,
@@ -80,7 +80,7 @@ export class PartitionReaders {
       this.partitions.partitions().map((one) => [one, [] as ChangeSelector[]]),
     );
     for (const filter of this.filters) {
-      const covered = this.partitions.partitionsOf(filter.partitionKeys, filter.namespace);
+      const covered = selectedPartitionsOf(filter, this.partitions);
       const needed = selectionOfFilter(filter);
       if (covered === null) everywhere.push(...needed);
       for (const partition of covered ?? []) narrow.get(partition)?.push(...needed);

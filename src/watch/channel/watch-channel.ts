@@ -36,6 +36,7 @@ export class WatchChannel {
    */
   offer(entry: AppliedEntry, texts: readonly EncodedChange[]): void {
     const { partition, index } = entry;
+    if (this.filter.omittedPartitions.includes(partition)) return;
     const previous = this.passed.get(partition) ?? 0;
     this.passed.set(partition, index);
     this.scheduleFlush();

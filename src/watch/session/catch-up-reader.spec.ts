@@ -107,6 +107,44 @@ describe('watchers whose missed entries are no longer in memory', () => {
   });
 });
 
+describe('the partitions in which a watcher is behind', () => {
+  const appendBurst = (partition: number): void => {
+    for (let at = 0; at < entries; at += 1) log.append(partition, { key: `burst${at}`, value: {} });
+  };
+
+  /** Acknowledges one window at a time, as a slow consumer does. */
+  async function readSlowly(consumer: TestWatchConsumer, count: number): Promise<void> {
+    for (let turn = 0; turn < 500 && keys(consumer).length < count; turn += 1) {
+      consumer.watcher?.answered(consumer.marks.at(-1) as number);
+      await node.settle();
+    }
+  }
+
+  it.each([
+    ['in memory', 0],
+    ['replayed', entries - 10],
+  ])('take turns beside a burst that is %s', async (_case, replayedUpTo) => {
+    log.replayUpTo(1, replayedUpTo);
+    const consumer = watchFrom(0, false);
+    await node.settle();
+    log.append(2, { key: 'quiet', value: {} });
+    await node.settle();
+    await readSlowly(consumer, entries + 1);
+    expect(keys(consumer).indexOf('quiet')).toBeLessThanOrEqual(2 * narrow.window.messagesMax);
+    expect(keys(consumer).filter((key) => key !== 'quiet')).toEqual(after(0));
+  });
+
+  it('are replayed one after the other, and only once each', async () => {
+    appendBurst(2);
+    log.replayUpTo(2, entries - 10);
+    const consumer = watchFrom(0, false);
+    await node.settle();
+    await readSlowly(consumer, 2 * entries);
+    expect(keys(consumer)).toHaveLength(2 * entries);
+    expect(log.replays).toBe(2);
+  });
+});
+
 describe('the position of a watcher whose filter matches no change', () => {
   it('is reported early after many entries, so that another node still has them', async () => {
     const consumer = node.watch('now', { kind: 'tenant' });

@@ -25,6 +25,9 @@ interface ReadEntries {
 /**
  * Sends missed events to watchers that have fallen behind, by reading the log from each watcher's
  * own position. A watcher that has caught up receives further events from the shared `WatchHub`.
+ *
+ * A watcher's partitions take turns, so that a burst in one does not delay the events of the others.
+ * Only one of them is replayed at a time, because a node caches one replay for each reader.
  */
 export class CatchUpReader {
   private reading = 0;
@@ -125,20 +128,28 @@ export class CatchUpReader {
 
   /**
    * Sends a watcher its next missed events from one partition. If the events come from a replay of
-   * old log entries, this method keeps reading until the watcher has caught up in the partition.
-   * Switching to another partition could force the replay to start over. That holds even after the
-   * replay has ended, because it ends at the oldest entry in memory, which is the next to be
-   * evicted.
+   * old log entries, this method keeps reading until the watcher has caught up in the partition or
+   * its window is full. That holds even after the replay has ended, because it ends at the oldest
+   * entry in memory, which is the next to be evicted.
    */
   private async follow(watcher: Watcher, partition: PartitionId): Promise<void> {
     let hasReplayed = false;
     do {
       if (watcher.ended || !watcher.hasRoom) return;
       const replays = this.replays(watcher, partition);
-      if (replays && !this.turns.has(watcher)) return;
+      if (replays && !this.claimReplay(watcher, partition)) return;
       hasReplayed ||= replays;
       await this.advance(watcher, partition, hasReplayed);
     } while (hasReplayed ? watcher.behind.has(partition) : this.replays(watcher, partition));
+  }
+
+  /** Returns false if the watcher has no replay slot, or would abandon the replay of another partition. */
+  private claimReplay(watcher: Watcher, partition: PartitionId): boolean {
+    if (!this.turns.has(watcher)) return false;
+    const current = watcher.replayedPartition ?? partition;
+    if (current !== partition && this.replays(watcher, current)) return false;
+    watcher.replayedPartition = partition;
+    return true;
   }
 
   private replays(watcher: Watcher, partition: PartitionId): boolean {
@@ -181,13 +192,16 @@ export class CatchUpReader {
 
   /** Sends the events of the entries that follow `after`, except those that were already sent. */
   private deliverAll(watcher: Watcher, { partition, after, entries, erased }: ReadEntries): void {
-    let at = watcher.behind.get(partition);
-    if (at === undefined || at.cursor < after) return;
+    const from = watcher.behind.get(partition);
+    if (from === undefined || from.cursor < after) return;
+    let at = from;
     for (const entry of entries) {
       if (!watcher.hasRoom) break;
       if (entry.index > at.cursor) at = this.deliver(watcher, entry, erased, at);
     }
     watcher.flush();
+    // A partition that has had its turn goes to the end of the queue.
+    if (at !== from) watcher.behind.delete(partition);
     watcher.behind.set(partition, at);
     const hubCursor = this.hub.cursorOf(partition);
     if (at.cursor < hubCursor) return;

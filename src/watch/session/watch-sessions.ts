@@ -8,6 +8,8 @@ import {
   defaultsHashOf,
   filterCoversKind,
   partitionsForFilter,
+  requireCoveredPartition,
+  selectedPartitionsOf,
   type WatchFilter,
 } from '@metad/kinds/queries';
 import type { KindRegistry } from '@metad/kinds/rules';
@@ -132,6 +134,7 @@ export class WatchSessions {
   open(filter: WatchFilter, from: WatchStartPosition, sink: WatchSink): Watcher {
     const { partitions, concurrencyLimits: shares, clock, limits } = this;
     const covered = partitionsForFilter(filter, partitions);
+    requireCoveredPartition(filter, partitions);
     if (covered.length === 0) throw starting();
     if (typeof from !== 'string') validateStartPosition(from, covered, 'from');
     const watcher = new Watcher(filter, sink, () => clock.monotonic(), limits.window);
@@ -178,10 +181,9 @@ export class WatchSessions {
         if (!hub.follows(watcher)) continue;
         // All up-to-date watchers that cover every partition have the same position. Format that
         // position only once, because it may list thousands of partitions.
-        const { partitionKeys, namespace } = watcher.filter;
         const isLevel =
           watcher.isLiveEverywhere &&
-          this.partitions.partitionsOf(partitionKeys, namespace) === null;
+          selectedPartitionsOf(watcher.filter, this.partitions) === null;
         const position = isLevel ? (shared ??= hub.positionOf(watcher)) : hub.positionOf(watcher);
         watcher.progressAt = now;
         watcher.progressEntries = hub.entriesDispatched;
@@ -237,8 +239,8 @@ export class WatchSessions {
     }
     if (stale.size === 0) return () => null;
     const overall = highestOf([...stale.values()]);
-    return ({ partitionKeys, namespace }) => {
-      const covered = this.partitions.partitionsOf(partitionKeys, namespace);
+    return (filter) => {
+      const covered = selectedPartitionsOf(filter, this.partitions);
       return covered === null ? overall : highestOf(covered.map((one) => stale.get(one) ?? null));
     };
   }

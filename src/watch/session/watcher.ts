@@ -36,7 +36,10 @@ export class Watcher {
   readonly selection: ChangeSelection;
   /** Selects the records of the base, and the changes that the watcher has missed. */
   readonly selector: ChangeSelector;
+  /** The partitions in which the watcher is behind, in the order of their turns. */
   readonly behind = new Map<PartitionId, CatchUpPosition>();
+  /** The partition whose log was last replayed for this watcher. */
+  replayedPartition: PartitionId | null = null;
   /**
    * The last log index that this watcher has read, for each partition in which it is ahead of the
    * shared `WatchHub`. Entries up to that index are not sent again.

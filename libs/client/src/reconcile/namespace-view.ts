@@ -1,5 +1,6 @@
 // Presents a cache of all namespaces as one cache for each namespace.
 import type { RecordBody } from '@metad/contract';
+import type { Outage } from '../watch/outage.js';
 import type { Indexes, ReadableCache } from './cache-view.js';
 
 /** The index of the records by namespace. The control character sets it apart from the application's. */
@@ -20,9 +21,19 @@ export function indexesByNamespace(indexes: Indexes): Indexes {
   return { ...Object.fromEntries(qualified), [NAMESPACE_INDEX]: ({ namespace }) => namespace };
 }
 
-export function viewOfNamespace(cache: ReadableCache, namespace: string): ReadableCache {
+/** `omitted` has the partitions that the cache lacks. A record there must not look deleted. */
+export function viewOfNamespace(
+  cache: ReadableCache,
+  namespace: string,
+  omitted: Outage,
+): ReadableCache {
   return {
-    get: (id, other = namespace) => cache.get(id, other),
+    get(id, other = namespace) {
+      const record = cache.get(id, other);
+      if (record === null && other !== namespace && omitted.mayHoldPartOf(other))
+        throw omitted.toError(`the reconciler's cache lacks records of the namespace ${other}`);
+      return record;
+    },
     all: () => cache.by(NAMESPACE_INDEX, namespace).values(),
     by: (index, value) => cache.by(index, qualify(namespace, value)),
     get size() {

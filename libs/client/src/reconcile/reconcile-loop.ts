@@ -6,6 +6,7 @@ import type { Leadership } from '../coordination/election.js';
 import { toError } from '../coordination/errors.js';
 import { checkBeforeReading } from '../coordination/lease.js';
 import { isRuleViolation } from '../kinds/rule-violation.js';
+import type { Outage } from '../watch/outage.js';
 import { DelayQueue } from './delay-queue.js';
 import { ErrorWriter } from './error-writer.js';
 import { HandlerCaller } from './handler-caller.js';
@@ -42,6 +43,8 @@ const immediateWakesMax = 3;
 const wokenRetryMsMax = 10_000;
 /** Calls that do no I/O would otherwise keep the event loop from renewing the leadership. */
 const callsPerTurnMax = 64;
+/** With `over`, the write of a result gives up its slot after this time, because its partition may have no leader. */
+const writeInSlotMsMax = 500;
 
 export interface ReconcilerDefinition {
   readonly kind: ReconciledKind;
@@ -62,11 +65,11 @@ interface Failure extends Pick<FailingRecord, 'error' | 'failures'> {
 }
 
 /**
- * Schedules the calls of one period of leadership.
+ * Schedules the calls for the records of one set of caches.
  *
  * Invariants:
- * - A record that needs calls is queued, running, deferred or delayed. No collection holds a key
- *   twice, or after its record and its call are gone.
+ * - A record that needs calls is queued, running, deferred, delayed or suspended. No collection
+ *   holds a key twice, or after its record and its call are gone.
  * - A record is not queued while its call runs, or while the cache lacks the last write to it.
  */
 export class ReconcileLoop {
@@ -81,20 +84,30 @@ export class ReconcileLoop {
   private readonly workQueue: WorkQueue;
   private readonly delayQueue: DelayQueue<Priority>;
   private readonly running = new Set<string>();
-  /** The running calls that have timed out or are inherited. `concurrency` does not count them. */
+  /** The running calls that `concurrency` counts. */
+  private readonly inSlots = new Set<string>();
+  /** The running calls that have timed out or are inherited. */
   private readonly overdue = new Set<string>();
   private readonly unsettledCalls: UnsettledCalls;
   /** The records that are due, but must wait for their running call or for the cache. */
   private readonly deferred = new Map<string, Priority>();
+  /** The records that are due, but must wait for an unavailable partition. */
+  private readonly suspended = new Map<string, Priority>();
+  /** The partitions that are unavailable now. They include the omitted ones. */
+  private outage: Outage;
   private readonly failing = new Map<string, Failure>();
   private callsInTurn = 0;
   private wake = (): void => {};
+  private readonly onLeadershipEnded = (): void => this.stop(this.leadership.signal.reason);
 
   constructor(
     private readonly context: CoordinationContext,
     private readonly definition: ReconcilerDefinition,
     private readonly leadership: Leadership,
+    /** The partitions that the caches omit. */
+    readonly omitted: Outage,
   ) {
+    this.outage = omitted;
     const { clock } = context.core;
     const { kind, options, handler } = definition;
     const keys = (this.keys = new RecordKeys(context.client, options.over !== undefined));
@@ -103,7 +116,7 @@ export class ReconcileLoop {
     this.signal = checkBeforeReading(this.stopping.signal, () => leadership.signal.aborted);
     // Every write in flight listens to the signal.
     setMaxListeners(0, this.signal);
-    leadership.signal.addEventListener('abort', () => this.stop(leadership.signal.reason));
+    leadership.signal.addEventListener('abort', this.onLeadershipEnded);
     this.handlerCaller = new HandlerCaller(clock, handler, options.timeoutMs, this.signal);
     const scope = `${context.client.namespace}/${options.name}/${kind.name}/${options.over ?? ''}`;
     this.unsettledCalls = new UnsettledCalls(context.core, scope);
@@ -116,7 +129,7 @@ export class ReconcileLoop {
       report: (error, key) => definition.report(error, keys.nameOf(key)),
     });
     this.delayQueue = new DelayQueue(clock, (key, priority) => this.enqueue(key, priority));
-    this.caches = new ReconcilerCaches(context.client, kind.name, keys, options, {
+    this.caches = new ReconcilerCaches(context.client, kind.name, keys, options, omitted, {
       onChange: (record, before) => {
         const key = keys.keyOf((record ?? before) as RecordBody);
         this.errorWriter.observe(key);
@@ -131,7 +144,22 @@ export class ReconcileLoop {
 
   get isIdle(): boolean {
     const pending = this.running.size + this.workQueue.size + this.deferred.size;
-    return pending === 0 && this.errorWriter.isIdle && this.caches.isConnected;
+    return (
+      pending === 0 && this.errorWriter.isIdle && this.caches.isReporting && this.areCachesConnected
+    );
+  }
+
+  get isStopped(): boolean {
+    return this.signal.aborted;
+  }
+
+  /** A stale node counts, because `idle()` would otherwise wait for the end of an outage. */
+  get areCachesConnected(): boolean {
+    return this.caches.isConnected;
+  }
+
+  get areCachesLive(): boolean {
+    return this.caches.isLive;
   }
 
   status(): ReconcilerStatus {
@@ -145,14 +173,27 @@ export class ReconcileLoop {
         error,
         failures,
       })),
+      ...(!this.outage.isEmpty && { unavailablePartitions: [...this.outage.partitions] }),
     };
   }
 
+  /** Suspends the calls in the partitions that have become unavailable, and resumes the others. */
+  setOutage(outage: Outage): void {
+    const hasReturned = !outage.covers(this.outage);
+    this.outage = outage;
+    if (hasReturned) for (const [key, priority] of [...this.suspended]) this.enqueue(key, priority);
+  }
+
+  stop(reason: unknown): void {
+    this.stopping.abort(reason);
+    this.wake();
+  }
+
   /**
-   * Works until the leadership ends or a cache fails, waits for the running calls, and throws the
+   * Works until it is stopped, the leadership ends or a cache fails, waits for the running calls, and throws the
    * reason. All calls start here, so that `close()` can recognize them as the election's handler.
    */
-  async run(): Promise<void> {
+  async run(): Promise<never> {
     const { caches, signal } = this;
     try {
       await rejectOnAbort(caches.ready(), signal);
@@ -165,8 +206,9 @@ export class ReconcileLoop {
         this.startCalls();
         await woken;
       }
-      signal.throwIfAborted();
+      throw signal.reason;
     } finally {
+      this.leadership.signal.removeEventListener('abort', this.onLeadershipEnded);
       this.delayQueue.stopTimer();
       this.errorWriter.stopTimers();
       await caches.close();
@@ -187,15 +229,11 @@ export class ReconcileLoop {
 
   private markOverdue(key: string, error: Error): void {
     this.overdue.add(key);
+    this.inSlots.delete(key);
     this.workQueue.release(key);
     this.caches.lookupTracker.end(key, null);
     // An overdue call also holds up the generations that followed its own.
     if (!this.signal.aborted) this.recordFailure(key, this.find(key), error);
-    this.wake();
-  }
-
-  private stop(reason: unknown): void {
-    this.stopping.abort(reason);
     this.wake();
   }
 
@@ -223,6 +261,7 @@ export class ReconcileLoop {
   }
 
   private enqueue(key: string, wanted: Priority): void {
+    this.suspended.delete(key);
     if (this.find(key) === null) return;
     const priority = this.deferred.get(key) === 'changed' ? 'changed' : wanted;
     this.delayQueue.delete(key);
@@ -246,7 +285,7 @@ export class ReconcileLoop {
 
   /** Compares the cached record with an earlier state, and queues or forgets the record. */
   private examine(key: string, before: RecordBody | null): void {
-    const { resultWriter, workQueue, delayQueue, deferred, failing } = this;
+    const { resultWriter, workQueue, delayQueue, deferred, suspended, failing } = this;
     const record = this.find(key);
     const isOwnWrite = record !== null && resultWriter.hasWritten(key, record);
     resultWriter.observe(key, record);
@@ -254,7 +293,8 @@ export class ReconcileLoop {
       !resultWriter.isAheadOfCache(key) && this.caches.lookupTracker.end(key, record);
     if (wasMissed) deferred.set(key, 'changed');
     if (record === null) {
-      for (const collection of [workQueue, delayQueue, deferred, failing]) collection.delete(key);
+      for (const collection of [workQueue, delayQueue, deferred, suspended, failing])
+        collection.delete(key);
     } else if (!isOwnWrite && this.findUnchanged(key, before) === null) {
       failing.delete(key);
       this.enqueue(key, 'changed');
@@ -262,16 +302,26 @@ export class ReconcileLoop {
   }
 
   private startCalls(): void {
-    while (
-      this.running.size - this.overdue.size < this.concurrency &&
-      this.callsInTurn < callsPerTurnMax
-    ) {
+    while (this.inSlots.size < this.concurrency && this.callsInTurn < callsPerTurnMax) {
       const next = this.signal.aborted ? null : this.workQueue.take();
       if (next === null) return;
+      if (this.mustSuspend(this.keys.namespaceOf(next.key))) {
+        this.workQueue.release(next.key);
+        this.suspended.set(next.key, next.priority);
+        continue;
+      }
       if (this.callsInTurn === 0) setImmediate(() => this.beginTurn());
       this.callsInTurn += 1;
       void this.process(next.key, next.priority);
     }
+  }
+
+  /**
+   * A record that the caches lack would look deleted to a call in its namespace. A call in an unavailable
+   * partition could write nothing, and would keep its slot until its commands time out.
+   */
+  private mustSuspend(namespace: string): boolean {
+    return this.omitted.mayHoldPartOf(namespace) || this.outage.holdsAllOf(namespace);
   }
 
   private beginTurn(): void {
@@ -282,6 +332,7 @@ export class ReconcileLoop {
   private async process(key: string, priority: Priority): Promise<void> {
     const record = this.find(key) as RecordBody;
     this.running.add(key);
+    this.inSlots.add(key);
     const reportSettled = this.unsettledCalls.add(key);
     this.caches.lookupTracker.begin(key, record);
     try {
@@ -304,6 +355,7 @@ export class ReconcileLoop {
 
   private endCall(key: string, seen: RecordBody | null): void {
     this.running.delete(key);
+    this.inSlots.delete(key);
     this.overdue.delete(key);
     this.workQueue.release(key);
     if (!this.signal.aborted) this.examine(key, seen);
@@ -312,7 +364,7 @@ export class ReconcileLoop {
 
   /** A call follows unless the record is finalized, because a watch may have asked for one. */
   private async repeatWrites(key: string): Promise<ReconcileResult> {
-    await this.resultWriter.send(key);
+    await this.sendWrites(key);
     return { requeueAfterMs: 0 };
   }
 
@@ -339,8 +391,19 @@ export class ReconcileLoop {
     const current = this.findUnchanged(key, record);
     if (result === null || current === null) return null;
     this.resultWriter.add(key, kind.generationOf(current), kind.writesFor(current, result));
-    await this.resultWriter.send(key);
+    await this.sendWrites(key);
     return result;
+  }
+
+  /** A slow write keeps its part of the namespace's share of the slots, which limits the number of such writes. */
+  private async sendWrites(key: string): Promise<void> {
+    if (!this.keys.spansNamespaces || !this.resultWriter.hasUnsent(key))
+      return this.resultWriter.send(key);
+    const cancelTimer = this.context.core.clock.after(writeInSlotMsMax, () => {
+      this.inSlots.delete(key);
+      this.wake();
+    });
+    await this.resultWriter.send(key).finally(cancelTimer);
   }
 
   private scheduleNextCall(key: string, priority: Priority, result: ReconcileResult): void {

@@ -11,7 +11,7 @@ import type { Election } from '../coordination/election.js';
 import { isTransient, reportError, toError } from '../coordination/errors.js';
 import { isParsedDeclaration } from '../kinds/kind-names.js';
 import { checkReconciler, nameOfKind, requireArgument } from './check-reconciler.js';
-import { ReconcileLoop } from './reconcile-loop.js';
+import { LoopSupervisor } from './loop-supervisor.js';
 import { ReconciledKind } from './reconciled-kind.js';
 import type {
   KindReference,
@@ -44,7 +44,7 @@ interface ReconcilerContext extends CoordinationContext {
 }
 
 /**
- * Competes in a reconciler's election, and runs a `ReconcileLoop` whenever it leads.
+ * Competes in a reconciler's election, and runs a `LoopSupervisor` whenever it leads.
  *
  * A reconciler keeps no work queue in the cluster. A new leader loads a linearizable snapshot,
  * whose records show what is left to do.
@@ -56,7 +56,7 @@ export class ReconcilerInstance implements RunningReconciler {
   private readonly forget: () => void;
   private election: Election | null = null;
   private statusWriter: StatusWriter | null = null;
-  private loop: ReconcileLoop | null = null;
+  private supervisor: LoopSupervisor | null = null;
   /** The error of the latest attempt to start working. */
   private startError: Error | null = null;
 
@@ -78,7 +78,7 @@ export class ReconcilerInstance implements RunningReconciler {
   }
 
   status(): ReconcilerStatus {
-    return this.loop?.status() ?? { ...STANDBY, failing: [] };
+    return this.supervisor?.loop.status() ?? { ...STANDBY, failing: [] };
   }
 
   async idle(): Promise<void> {
@@ -113,7 +113,7 @@ export class ReconcilerInstance implements RunningReconciler {
   }
 
   private async isIdle(): Promise<boolean> {
-    if (this.loop !== null) return this.loop.isIdle;
+    if (this.supervisor !== null) return this.supervisor.loop.isIdle;
     if (this.closing.signal.aborted) return true;
     if (this.startError !== null) throw this.startError;
     if (this.election === null) return false;
@@ -165,8 +165,8 @@ export class ReconcilerInstance implements RunningReconciler {
     this.election = context.client.elect(name, { ttlMs, owner, onError }, async (leadership) => {
       if (writer !== null) await checkLeadingWriters(context.client, writer, leadership.signal);
       this.startError = null;
-      this.loop = new ReconcileLoop(context, definition, leadership);
-      await this.loop.run().finally(() => (this.loop = null));
+      this.supervisor = new LoopSupervisor(context, definition, leadership);
+      await this.supervisor.run().finally(() => (this.supervisor = null));
     });
   }
 

@@ -199,6 +199,8 @@ export interface ReconcilerStatus {
   /** The longest time for which a queued record has waited, or 0 if none is queued. */
   readonly oldestWaitMs: number;
   readonly failing: readonly FailingRecord[];
+  /** With `over`, the partitions whose namespaces wait. Absent if there are none, and unless the instance leads. */
+  readonly unavailablePartitions?: readonly number[];
 }
 
 /** One instance of a reconciler. */

@@ -171,7 +171,7 @@ export class WorkQueue {
     return waitMs;
   }
 
-  /** Returns the next namespace that has a free slot. At most two namespaces have none. */
+  /** Returns the next namespace that has a free slot. */
   private takeTurn(priority: Priority): string | null {
     const turns = this.turns[priority];
     for (let left = turns.size; left > 0; left -= 1) {

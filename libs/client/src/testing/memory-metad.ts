@@ -6,6 +6,7 @@ import {
   findLayoutError,
   invalidFieldError,
   parseGatheredNamespaces,
+  requireValidName,
   type Layout,
 } from '@metad/contract';
 import { isKeysRequest } from '@metad/contract/requests';
@@ -222,6 +223,23 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     readonly id?: string;
   }): Promise<void> {
     await this.partitions.whileNoPartIsOpen(() => eraseHistory(this.partitions, target));
+  }
+
+  /**
+   * Makes the partition of a gathered namespace lose its majority, and returns its number. A spread
+   * namespace loses one of its partitions. Commands and linearizable reads there fail with NO_LEADER,
+   * nothing expires, and the watches that cover the partition are stale.
+   */
+  losePartitionOf(namespace: string): number {
+    requireValidName('namespace', namespace);
+    const partition = this.partitions.map.homeOf(namespace);
+    this.partitions.lose(partition);
+    return partition;
+  }
+
+  /** Gives all lost partitions their majority back. */
+  recoverPartitions(): void {
+    this.partitions.recover();
   }
 
   /** Marks the present for `restore`. The backup includes the transactions that are being committed. */

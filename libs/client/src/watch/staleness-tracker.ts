@@ -1,4 +1,4 @@
-import type { RecordFilter, WatchTransport } from './watch-types.js';
+import type { WatchedScope, WatchTransport } from './watch-types.js';
 
 /** The pause between two searches for a current node doubles between these limits. */
 const searchPauseMsMin = 1_000;
@@ -25,7 +25,7 @@ export class StalenessTracker {
 
   constructor(
     private readonly transport: Pick<WatchTransport, 'clock' | 'random' | 'ping'>,
-    private readonly filter: RecordFilter,
+    private readonly scope: WatchedScope,
     private readonly moveTo: (node: string) => void,
   ) {}
 
@@ -65,7 +65,7 @@ export class StalenessTracker {
     const { host, transport } = this;
     this.nextSearchAt = now + this.searchPauseMs * (1 + jitter * transport.random.fraction());
     this.searchPauseMs = Math.min(2 * this.searchPauseMs, searchPauseMsMax);
-    const { node, isStale } = (await transport.ping?.(this.filter)) ?? {};
+    const { node, isStale } = (await transport.ping?.(this.scope)) ?? {};
     if (host !== this.host || host?.isStale !== true) return;
     if (node !== undefined && node !== host.node && isStale !== true) this.moveTo(node);
   }

@@ -31,9 +31,12 @@ export {
   partitionsForFilter,
   changeMatchesFields,
   recordMatchesFilter,
+  requireCoveredPartition,
+  selectedPartitionsOf,
   watchedKindsMax,
   WatchFilter,
 } from './watch-filter.js';
+export { checkProbeRequest, createProbeReply } from './probe.js';
 export { ChangeSelector, type ErasedHistory } from './change-selector.js';
 export type { WatchConsistency, WatchFilterOptions } from './watch-filter.js';
 export { defaultsHashOf, describeDefaults, requireKindForDefaults } from './defaults-hash.js';

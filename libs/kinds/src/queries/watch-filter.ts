@@ -41,12 +41,16 @@ type Wanted = Readonly<Record<string, unknown>>;
 
 /** Maximum number of kinds that one watch can name. */
 export const watchedKindsMax = 64;
+/** Maximum number of partitions that one watch can omit. */
+const omittedMax = 4_096;
 
 /** The fields of a watch request, beside its filter, that select its messages. */
 export interface WatchFilterOptions {
   /** Distinct and sorted. The kinds need not exist yet. */
   readonly kinds?: readonly string[];
   readonly erasures?: true;
+  /** The partitions that the watch omits, distinct and sorted. */
+  readonly without?: readonly PartitionId[];
 }
 
 /** Why a filter that was valid when its watch was opened is no longer valid. */
@@ -79,6 +83,8 @@ export class WatchFilter {
   readonly listedKinds: readonly string[] | null;
   readonly id: string | null;
   readonly reportsErasures: boolean;
+  /** The partitions of the option `without`. */
+  readonly omittedPartitions: readonly PartitionId[];
   /**
    * A string that identifies the filter. Equal filters have the same string, in any field order.
    */
@@ -104,10 +110,12 @@ export class WatchFilter {
     this.listedKinds = options.kinds ?? null;
     this.id = id;
     this.reportsErasures = options.erasures === true;
+    this.omittedPartitions = options.without ?? [];
     this.fields = fields;
     this.testOf = Object.keys(fields).length === 0 ? null : new Map();
     const sorted = Object.entries(wanted).sort(([a], [b]) => (a < b ? -1 : 1));
-    this.key = JSON.stringify([namespace, sorted, this.listedKinds, this.reportsErasures]);
+    const selection = [this.listedKinds, this.reportsErasures, this.omittedPartitions];
+    this.key = JSON.stringify([namespace, sorted, ...selection]);
     this.seen = this.latest;
     if (this.listedKinds !== null) {
       if (sorted.length > 0) throw invalidFieldError('kinds', 'cannot be combined with a filter');
@@ -217,14 +225,34 @@ export function parseWatchFilter(
   return new WatchFilter(namespace, { ...filter }, kinds, options);
 }
 
-/** Parses the fields `kinds` and `erasures` of a watch request. Throws INVALID_ARGUMENT. */
-export function parseWatchFilterOptions({ kinds, erasures }: Wanted): WatchFilterOptions {
+/** Parses the fields `kinds`, `erasures` and `without` of a watch request. Throws INVALID_ARGUMENT. */
+export function parseWatchFilterOptions({ kinds, erasures, without }: Wanted): WatchFilterOptions {
   if (erasures !== undefined && typeof erasures !== 'boolean')
     throw invalidFieldError('erasures', 'must be true or false');
   return {
     ...(kinds !== undefined && { kinds: parseKindNames(kinds) }),
     ...(erasures === true && { erasures }),
+    ...(without !== undefined && { without: parseOmittedPartitions(without) }),
   };
+}
+
+function parseOmittedPartitions(without: unknown): readonly PartitionId[] {
+  const isPartition = (one: unknown): one is PartitionId =>
+    Number.isSafeInteger(one) && (one as number) > 0;
+  if (!Array.isArray(without) || without.length > omittedMax || !without.every(isPartition))
+    throw invalidFieldError('without', `must be a list of at most ${omittedMax} partition numbers`);
+  return [...new Set(without)].sort((a, b) => a - b);
+}
+
+/** Throws INVALID_ARGUMENT if the field `without` leaves a watch no partition. */
+export function requireCoveredPartition(filter: WatchFilter, all: Partitions): void {
+  const isKnown = all.partitions().length > 0;
+  if (
+    filter.omittedPartitions.length > 0 &&
+    isKnown &&
+    partitionsForFilter(filter, all).length === 0
+  )
+    throw invalidFieldError('without', 'names every partition of the watch');
 }
 
 function parseKindNames(kinds: unknown): readonly string[] {
@@ -260,11 +288,18 @@ export function parseWatchConsistency(value: unknown): WatchConsistency {
 }
 
 /** Returns, in order, this node's partitions that can hold records which match the filter. */
-export function partitionsForFilter(
-  { partitionKeys, namespace }: WatchFilter,
+export const partitionsForFilter = (filter: WatchFilter, all: Partitions): readonly PartitionId[] =>
+  selectedPartitionsOf(filter, all) ?? all.partitions();
+
+/** Like `partitionsForFilter`, but returns null if the filter does not limit the partitions. */
+export function selectedPartitionsOf(
+  { partitionKeys, namespace, omittedPartitions }: WatchFilter,
   all: Partitions,
-): readonly PartitionId[] {
-  return all.partitionsOf(partitionKeys, namespace)?.sort((a, b) => a - b) ?? all.partitions();
+): readonly PartitionId[] | null {
+  const selected = all.partitionsOf(partitionKeys, namespace)?.sort((a, b) => a - b) ?? null;
+  if (omittedPartitions.length === 0) return selected;
+  const omitted = new Set(omittedPartitions);
+  return (selected ?? all.partitions()).filter((partition) => !omitted.has(partition));
 }
 
 export const kindMatchesFilter = (filter: WatchFilter, kind: string): boolean =>

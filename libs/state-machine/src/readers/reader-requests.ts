@@ -37,10 +37,16 @@ interface ClusterKinds {
 }
 
 /** Returns the reader of a request that opens a watch, or null. Throws INVALID_ARGUMENT. */
-export function parseWatchReader(request: object, { kind }: WatchFilter): Reader | null {
+export function parseWatchReader(request: object, filter: WatchFilter): Reader | null {
+  const { kind, omittedPartitions } = filter;
   const { reader } = parseWithSchema(namedWatchSchema, request);
   if (reader === undefined) return null;
   if (kind === null) throw invalidFieldError('filter.kind', 'is required for a named reader');
+  if (omittedPartitions.length > 0)
+    throw invalidFieldError(
+      'without',
+      'cannot be combined with reader, which must see every write',
+    );
   return { ...reader, kind };
 }
 

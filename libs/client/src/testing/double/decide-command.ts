@@ -98,6 +98,7 @@ export async function decideCommand(
   const partition = asPartitionId(checked.partition);
   const scope = { incarnation: partitions.incarnation, partition };
   const { parts } = checked;
+  partitions.requireLeaders((parts ?? [checked]).map((part) => asPartitionId(part.partition)));
   for (const part of parts ?? [checked]) {
     const { records } = partitions.machine(asPartitionId(part.partition));
     checkRecordBytesPerCommand(records, namespace, part, partitions.level);

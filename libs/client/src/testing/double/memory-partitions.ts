@@ -18,7 +18,7 @@ import {
   type ActiveKinds,
   type AppliedKindSet,
 } from '@metad/kinds/rules';
-import { PartitionMap, type Layout } from '@metad/contract';
+import { MetadError, PartitionMap, type Layout } from '@metad/contract';
 import { MEMORY_INCARNATION_LENGTH } from '../../test-marks.js';
 import { MemoryClientClock } from './memory-client-clock.js';
 import { createMemoryKinds } from './memory-kinds.js';
@@ -79,6 +79,9 @@ export class MemoryPartitions {
   private readonly listeners = new Set<(entry: AppliedEntry) => void>();
   private readonly kindsListeners: (() => void)[] = [];
   private readonly restoreListeners: (() => void)[] = [];
+  /** The partitions without a majority, each with the time at which it was lost. */
+  private readonly lostAt = new Map<PartitionId, number>();
+  private readonly availabilityListeners: (() => void)[] = [];
 
   /** `time` is the current time in milliseconds since 1970. Only `advance` changes it. */
   constructor(
@@ -113,6 +116,40 @@ export class MemoryPartitions {
 
   partitionsOf(keys: readonly string[] | null, namespace: string | null): PartitionId[] | null {
     return this.map.partitionsOf(keys, namespace);
+  }
+
+  lose(partition: PartitionId): void {
+    if (!this.lostAt.has(partition)) this.lostAt.set(partition, this.time);
+    for (const listener of this.availabilityListeners) listener();
+  }
+
+  recover(): void {
+    this.lostAt.clear();
+    for (const listener of this.availabilityListeners) listener();
+  }
+
+  onAvailabilityChanged(listener: () => void): void {
+    this.availabilityListeners.push(listener);
+  }
+
+  /** Returns those of `partitions` that have no majority. */
+  findUnavailable(partitions: Iterable<PartitionId>): PartitionId[] {
+    return [...partitions].filter((partition) => this.lostAt.has(partition));
+  }
+
+  /** Throws NO_LEADER unless each of the partitions has a majority. */
+  requireLeaders(partitions: Iterable<PartitionId>): void {
+    const unavailablePartitions = this.findUnavailable(partitions);
+    const [partition] = unavailablePartitions;
+    if (partition === undefined) return;
+    const details = { partition, unavailablePartitions, leader: null, retryAfterMs: 100 };
+    throw new MetadError('NO_LEADER', `partition ${partition} has no leader now; retry`, details);
+  }
+
+  /** Returns the field `staleMs` of a watch of the partitions, which is absent if all have a majority. */
+  describeStaleness(partitions: Iterable<PartitionId>): { readonly staleMs?: number } {
+    const times = [...partitions].flatMap((partition) => this.lostAt.get(partition) ?? []);
+    return times.length === 0 ? {} : { staleMs: this.time - Math.min(...times) };
   }
 
   machine(partition: PartitionId): PartitionStateMachine {
@@ -210,7 +247,7 @@ export class MemoryPartitions {
   advance(ms: number): void {
     this.time += ms;
     for (const [partition, { machine }] of this.states) {
-      for (;;) {
+      while (!this.lostAt.has(partition)) {
         const due = machine.takeDueExpiries(onlyTerm, this.time, expiriesPerEntryMax);
         if (due.length === 0) break;
         const records = due.map(({ kind, namespace, key, version }) => {
@@ -227,8 +264,8 @@ export class MemoryPartitions {
   /** Returns a positive time within which no lease or record expires, or Infinity if none will. */
   msUntilNextExpiry(): number {
     let ms = Infinity;
-    for (const { machine } of this.states.values())
-      ms = Math.min(ms, machine.msUntilNextExpiry(this.time));
+    for (const [partition, { machine }] of this.states)
+      if (!this.lostAt.has(partition)) ms = Math.min(ms, machine.msUntilNextExpiry(this.time));
     return Math.max(1, ms);
   }
 

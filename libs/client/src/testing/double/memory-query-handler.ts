@@ -80,12 +80,13 @@ export class MemoryQueryHandler {
 
   private record(
     query: RecordByKeyQuery,
-    { namespace, params }: ValidatedQueryRequest,
+    { namespace, params, consistency }: ValidatedQueryRequest,
   ): QueryReply {
     const { partitions: state } = this;
     checkQueryNamespaceScope(namespace, query.name);
     const partitionKey = query.partitionKey(namespace, params as never) ?? '';
     const partition = state.map.partitionOf(partitionKey, true, namespace);
+    if (consistency === 'linearizable') state.requireLeaders([partition]);
     const key = query.key(params as never);
     const record = state.machine(partition).lookup(query.kind, namespace, key);
     const item =
@@ -123,7 +124,7 @@ export class MemoryQueryHandler {
 
   private list(
     query: ListQuery,
-    { namespace, params, limit, cursor }: ValidatedQueryRequest,
+    { namespace, params, limit, cursor, consistency }: ValidatedQueryRequest,
   ): QueryReply {
     const { partitions: state } = this;
     const list = this.listsOf(state.now).get(query.name);
@@ -138,6 +139,7 @@ export class MemoryQueryHandler {
     const key = query.partitionKey?.(spanned, params as never) ?? null;
     const partitions =
       state.partitionsOf(key === null ? null : [key], spanned) ?? state.partitions();
+    if (consistency === 'linearizable') state.requireLeaders(partitions);
     const records = (kind: string) =>
       partitions.flatMap((one) => [...state.machine(one).records.records(kind, spanned)]);
     const sign = order.isDescending ? -1 : 1;

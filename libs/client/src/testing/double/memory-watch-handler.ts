@@ -15,6 +15,8 @@ import {
 } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import {
+  checkProbeRequest,
+  createProbeReply,
   defaultsHashOf,
   filterCoversKind,
   isReplayWatch,
@@ -23,6 +25,8 @@ import {
   parseWatchConsistency,
   parseWatchFilter,
   parseWatchFilterOptions,
+  partitionsForFilter,
+  requireCoveredPartition,
   requireKindForDefaults,
   type WatchFilter,
 } from '@metad/kinds/queries';
@@ -77,6 +81,9 @@ export class MemoryWatchHandler {
     partitions.onKindsChanged(() => {
       for (const { watch } of this.open.values()) watch.resetAfterKindChange();
     });
+    partitions.onAvailabilityChanged(() => {
+      for (const { watch } of this.open.values()) watch.sendProgress();
+    });
     partitions.onRestore(() => {
       for (const { watch } of this.open.values()) watch.reset('INCARNATION_CHANGED');
     });
@@ -89,7 +96,8 @@ export class MemoryWatchHandler {
     const { namespace: inBody, ...given } = omitEmptyWatchFields(body);
     const value = limitWatchRequestToKind(given, kind);
     const namespace = resolveRequestNamespace(sentTo, inBody);
-    if (value['ping'] === true) return { node: 'memory' };
+    if (value['ping'] === true) return this.answerPing(namespace, value);
+    if (value['probe'] === true) return this.answerProbe(namespace, given);
     if (typeof value['confirm'] === 'string') return this.confirm(value['confirm'], value['token']);
     if (value['report'] !== undefined) return readerRequests.report(namespace, given);
     if (value['unregister'] !== undefined) return readerRequests.unregister(namespace, value);
@@ -107,14 +115,33 @@ export class MemoryWatchHandler {
     }));
   }
 
+  private answerPing(
+    namespace: string,
+    { filter, without }: Readonly<Record<string, unknown>>,
+  ): object {
+    const { partitions: state } = this;
+    const options = parseWatchFilterOptions({ without });
+    const covered =
+      filter === undefined
+        ? state.partitions()
+        : partitionsForFilter(parseWatchFilter(namespace, filter, state, options), state);
+    return { node: 'memory', ...state.describeStaleness(covered) };
+  }
+
+  private answerProbe(namespace: string, request: object): object {
+    const { partitions: state } = this;
+    checkProbeRequest(request);
+    const covered = partitionsForFilter(parseWatchFilter(namespace, {}, state), state);
+    return createProbeReply(namespace, state.findUnavailable(covered), state.map);
+  }
+
   private parseOpenRequest(
     namespace: string,
     value: Readonly<Record<string, unknown>>,
   ): OpenRequest {
     const { partitions: state } = this;
     const { watchId = '', from, inbox = '' } = value as Readonly<Record<string, string>>;
-    // Every snapshot is linearizable here, because each partition has only one replica.
-    parseWatchConsistency(value['consistency']);
+    const consistency = parseWatchConsistency(value['consistency']);
     const isBeginning =
       from === 'now' || from === 'snapshot' || from === 'base' || from === undefined;
     const history = { incarnation: state.incarnation, partitions: state.partitions() };
@@ -130,6 +157,9 @@ export class MemoryWatchHandler {
     const watchDefaults = value['watchDefaults'] === true;
     if (watchDefaults) requireKindForDefaults(filter);
     const reader = parseWatchReader(value, filter);
+    requireCoveredPartition(filter, state);
+    if (from === 'snapshot' && consistency === 'linearizable')
+      state.requireLeaders(partitionsForFilter(filter, state));
     return { namespace, watchId, inbox, filter, from, indexes, watchDefaults, reader };
   }
 
@@ -171,6 +201,7 @@ export class MemoryWatchHandler {
       ...(applied && { kindGeneration: applied.generation }),
       ...(watch.defaultsHash !== null && { defaultsHash: watch.defaultsHash }),
       ...(hasPosition && { position }),
+      ...state.describeStaleness(watch.previous.keys()),
     };
   }
 
@@ -185,6 +216,7 @@ export class MemoryWatchHandler {
     const open = this.open.get(watchId);
     if (open === undefined || open.watch.hasEnded)
       throw new MetadError('NOT_FOUND', 'there is no open watch with that id');
+    this.partitions.requireLeaders(open.watch.previous.keys());
     const send = (): object => {
       open.watch.sendProgress({ confirmed: String(token) });
       return { watchId };

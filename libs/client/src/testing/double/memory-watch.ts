@@ -126,6 +126,7 @@ export class MemoryWatch {
 
   sendEntry(entry: AppliedEntry, erasedLater: ErasedHistory = new ErasureIndexes()): void {
     const { partition, index, time, erased } = entry;
+    if (this.filter.omittedPartitions.includes(partition)) return;
     const previous = this.previous.get(partition);
     if (!erased || previous === undefined || !erasureMatchesFilter(this.filter, erased))
       return this.sendChanges(entry, this.selector.select(entry, erasedLater));
@@ -211,6 +212,7 @@ export class MemoryWatch {
       event: 'progress',
       position: this.position(),
       messages: this.messages,
+      ...this.partitions.describeStaleness(this.previous.keys()),
       ...purpose,
     });
   }
