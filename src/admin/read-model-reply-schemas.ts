@@ -50,6 +50,10 @@ const condition = identity.extend({
   state: z.enum(STATES),
   needs: z.enum(['records', 'history']).optional(),
   position: text.nullable().describe('The live tables contain the log up to this position'),
+  unavailablePartitions: z
+    .array(count)
+    .optional()
+    .describe('The first 256 partitions whose events a model of all namespaces cannot get now'),
   holdsErasedRows: z.boolean().describe('True while the tables have rows of an erased namespace'),
   differingRows: count.describe('What the latest verification has found, until a rebuild'),
   outsideTables,

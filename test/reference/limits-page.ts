@@ -237,6 +237,11 @@ function applicationRows(): Row[] {
       'Further records of that namespace wait',
     ],
     [
+      'Time for which the write of a result counts toward `concurrency`, with `over`',
+      `${ofClient('reconcile/reconcile-loop', 'writeInSlotMsMax')} ms`,
+      'Another namespace may use the slot',
+    ],
+    [
       'Delay before a reconciler retries a record',
       `${ofClient('reconcile/reconcile-loop', 'retryMsMin')} ms, doubling up to ${seconds(ofClient('reconcile/reconcile-loop', 'retryMsMax'))}`,
       'The retries continue at that interval',

@@ -59,6 +59,18 @@ export const readModelMetrics = (models: () => readonly ReadModelSummary[]): Met
     `Events that wait in the parked namespaces of a read model. At most ${seriesMax} series.`,
     () => measureParked(models(), (parked) => parked.reduce((sum, { events }) => sum + events, 0)),
   ],
+  'metad_read_model_unavailable_partitions{namespace,model,version}': [
+    `Partitions whose events a read model of all namespaces cannot get, if there are any. At most ${seriesMax} series.`,
+    () =>
+      selectSeries(models().filter((one) => one.unavailablePartitions !== undefined)).map(
+        ({ namespace, name, version, unavailablePartitions = [] }) => [
+          namespace,
+          name,
+          String(version),
+          unavailablePartitions.length,
+        ],
+      ),
+  ],
   'metad_read_model_problem{namespace,model,version,problem}': [
     `1 while a read model has been \`failing\`, \`waiting\`, \`behind\` or \`missing\` for over a minute, or \`differs\` after a verification. At most ${seriesMax} series.`,
     () =>

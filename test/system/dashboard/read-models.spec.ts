@@ -336,6 +336,16 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     expect([await trailsOf(usage), desk.faults]).toEqual([['globex: 1'], []]);
   });
 
+  it('name the partitions for which they wait', async () => {
+    const [model] = (await cluster.admin('_any', 'read-model.list')).items;
+    const items = [{ ...model, unavailablePartitions: [1, 2] }];
+    const json = { items, left: 0, unavailablePartitions: [] };
+    await page.route(LIST_URL, (route) => route.fulfill({ json }));
+    await desk.show('projections');
+    await section().getByText('Partitions 1, 2 are unavailable').waitFor();
+    await page.unroute(LIST_URL);
+  });
+
   it('are paged, those with a problem first', async () => {
     const [model] = (await cluster.admin('_any', 'read-model.list')).items;
     const items = Array.from({ length: 12 }, (_, at) => ({

@@ -93,6 +93,7 @@ export class AdministratorRequests {
     const tables = {
       needs: model.needs,
       position,
+      unavailablePartitions: status.unavailablePartitions,
       holdsErasedRows: live.isErased,
       differingRows: countDifferences(model.outcomes),
       ...describeOutsideWrites(stored),

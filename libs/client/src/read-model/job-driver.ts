@@ -50,6 +50,8 @@ export interface JobDependencies {
   readonly inquiries: Pick<ClusterInquiries, 'refresh' | 'factsOf'>;
   /** Returns the end of the log, with every write that has taken effect. */
   readLogEnd(): Promise<string>;
+  /** Returns false while a partition is known to be unavailable. The feeds could then not meet at a limit. */
+  hasAllPartitions(): boolean;
   /** Makes a feed pass the entries that the model ignores. */
   requestProgress(feed: 'live' | 'build'): void;
 }
@@ -189,6 +191,7 @@ export class JobDriver {
 
   private isLimitOverdue(limit: string | null): boolean {
     if (limit === null) return false;
+    if (!this.dependencies.hasAllPartitions()) return true;
     const now = performance.now();
     if (this.limitSeen?.limit !== limit) this.limitSeen = { limit, at: now };
     if (now - this.limitSeen.at < limitMsMax) return false;
@@ -198,6 +201,7 @@ export class JobDriver {
 
   private async hasCaughtUp(generation: string, position: string): Promise<boolean> {
     const { dependencies } = this;
+    if (!dependencies.hasAllPartitions()) return false;
     const readTarget = async (): Promise<string> => {
       this.target = { generation, position: await dependencies.readLogEnd() };
       return this.target.position;

@@ -1,5 +1,6 @@
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import type { MetadClient } from '../metad-client.js';
+import { OMITTED_PARTITIONS } from '../watch/watch.js';
 import type { ModelDefinition } from './model-definition.js';
 import { furthestOf } from './positions.js';
 
@@ -26,13 +27,15 @@ export class ModelLog {
   constructor(
     private readonly client: Pick<MetadClient, 'watch'>,
     private readonly model: Pick<ModelDefinition, 'kinds'>,
+    /** Returns the partitions that a new watch omits. */
+    private readonly findOmitted: () => readonly number[] = () => [],
   ) {}
 
   /** Streams the model's records, events and erasures. */
   async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {
     const kinds = [...this.model.kinds.keys()];
     const options = { from, signal, kinds, erasures: true, progress: true, snapshotBatches: true };
-    const watch = (this.open = this.client.watch({}, options));
+    const watch = (this.open = this.client.watch({}, { ...options, ...this.omission }));
     for await (const message of watch) {
       if (this.isProgressWanted) this.requestProgress();
       yield message;
@@ -47,7 +50,7 @@ export class ModelLog {
   /** Returns the end of the log. With `isConfirmed`, it includes every write that has taken effect. */
   async readEnd(isConfirmed: boolean, signal: AbortSignal): Promise<string> {
     signal.throwIfAborted();
-    const watch = this.client.watch({}, { progress: true });
+    const watch = this.client.watch({}, { progress: true, ...this.omission });
     const close = (): void => watch.close();
     const timer = setTimeout(close, logEndWaitMsMax);
     signal.addEventListener('abort', close);
@@ -89,5 +92,9 @@ export class ModelLog {
     }
     signal.throwIfAborted();
     throw new Error('the client was closed during the search for erasures');
+  }
+
+  private get omission(): object {
+    return { [OMITTED_PARTITIONS]: this.findOmitted() };
   }
 }

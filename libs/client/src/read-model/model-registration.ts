@@ -6,11 +6,14 @@ import {
   type ModelQuestion,
   type RegisteringModel,
 } from '@metad/contract';
-import { REGISTERED_MODEL } from '../watch/watch.js';
+import { OMITTED_PARTITIONS, REGISTERED_MODEL, type Watch } from '../watch/watch.js';
 import type { AdministratorRequests } from './administrator-requests.js';
 import type { RunnerDependencies } from './model-runner.js';
 
-type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'backoff' | 'signal'>;
+type Dependencies = Pick<
+  RunnerDependencies,
+  'model' | 'client' | 'partitions' | 'logger' | 'backoff' | 'signal'
+>;
 
 /**
  * Keeps the watch without events that registers a model and brings its administrators' requests, until
@@ -19,7 +22,7 @@ type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'ba
 export async function stayRegistered(
   identity: RegisteringModel,
   requests: Pick<AdministratorRequests, 'perform'>,
-  { model, client, logger, backoff, signal }: Dependencies,
+  { model, client, partitions, logger, backoff, signal }: Dependencies,
 ): Promise<void> {
   const options = { kinds: [], progress: true, signal, [REGISTERED_MODEL]: identity };
   const answering = new Set<Promise<void>>();
@@ -28,9 +31,15 @@ export async function stayRegistered(
     ? '. Give its client a home namespace, and the model the option over'
     : '';
   let warning: string | null = null;
+  let open: Watch | null = null;
+  // Administrators must also reach a model while one of its partitions has no replica.
+  partitions.onChange(() => open?.close());
   while (!signal.aborted) {
+    const { unavailable } = partitions;
     try {
-      const watch = client.watch({}, options);
+      const omission: object = { [OMITTED_PARTITIONS]: unavailable };
+      const watch = client.watch({}, { ...options, ...omission });
+      partitions.registration = open = watch;
       const answer = async ({ token, request }: ModelQuestion): Promise<void> =>
         watch.answerQuestion(token, await requests.perform(request).catch(describeError));
       for await (const message of watch) {
@@ -46,7 +55,8 @@ export async function stayRegistered(
       if (text !== warning && !signal.aborted) logger.warn(text);
       warning = text;
     }
-    await after(backoff.capMs, undefined, { signal }).catch(() => undefined);
+    if (unavailable.join() === partitions.unavailable.join())
+      await after(backoff.capMs, undefined, { signal }).catch(() => undefined);
   }
   await Promise.all(answering);
 }

@@ -64,8 +64,8 @@ export class ModelRunner {
     private readonly dependencies: RunnerDependencies,
     private readonly lease: SchemaLease,
   ) {
-    const { model, client, store, handler, signal } = dependencies;
-    this.log = new ModelLog(client, model);
+    const { model, client, store, partitions, handler, signal } = dependencies;
+    this.log = new ModelLog(client, model, () => partitions.omitted.partitions);
     this.ready = new Promise((resolve) => (this.resolveReady = resolve));
     this.inquiries = new ClusterInquiries({
       ...dependencies,
@@ -78,7 +78,8 @@ export class ModelRunner {
       model,
       store,
       hasOnBase: new ModelCaller(model, handler).hasOnBase,
-      readLogEnd: () => this.log.readEnd(true, signal),
+      readLogEnd: () => new ModelLog(client, model).readEnd(true, signal),
+      hasAllPartitions: () => partitions.unavailable.length === 0,
       requestProgress: (feed) =>
         (feed === 'live' ? this.live : this.build?.feed)?.requestProgress(),
     });
@@ -89,6 +90,7 @@ export class ModelRunner {
       forceProgress: () => this.live?.forceProgress(),
     });
     signal.addEventListener('abort', () => this.wake());
+    if (model.isolate) partitions.onChange(() => this.followOtherPartitions());
     this.ended = this.run();
   }
 
@@ -153,6 +155,7 @@ export class ModelRunner {
   /** `end` is the end of the log, or null if it is unknown. */
   statusOf(state: ModelState, end: string | null): ReadModelStatus {
     const { model, live, build } = state;
+    const { unavailable } = this.dependencies.partitions;
     const position = positionOf(live);
     const progress = measureProgress(build, end, this.inquiries.snapshotSizeOf(state));
     // A model that stands still is reported as failing, but is not ready for that reason, as it may go on.
@@ -176,6 +179,7 @@ export class ModelRunner {
       progress: model.job && { job: model.job.type, ...progress },
       historySince: live.horizon,
       ...this.jobs.gapsOf(state),
+      ...(unavailable.length > 0 && { unavailablePartitions: [...unavailable] }),
     };
   }
 
@@ -313,6 +317,12 @@ export class ModelRunner {
       if (row.limit !== null || row.lost !== null || row.isErased) this.wake();
     };
     return new TableFeed(name, { ...this.dependencies, onChanged });
+  }
+
+  private followOtherPartitions(): void {
+    this.startEnd = null;
+    this.live?.reopen();
+    this.wake();
   }
 
   private logWaiting(reason: string | null): void {

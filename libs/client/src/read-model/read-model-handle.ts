@@ -71,6 +71,8 @@ export interface ReadModelStatus {
   readonly outsideTables?: readonly string[];
   /** What the model waits for, and what an operator can do about it, or null. */
   readonly waitingReason: string | null;
+  /** With `over`, the partitions whose events this instance cannot get now. Absent if there are none. */
+  readonly unavailablePartitions?: readonly number[];
   /** The time of the horizon if the live tables were built from a trimmed log, or null. */
   readonly historySince: string | null;
   /** What `resume` has passed since the tables were built, or null. */

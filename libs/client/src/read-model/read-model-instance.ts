@@ -25,6 +25,7 @@ import { AdministratorRequests } from './administrator-requests.js';
 import { findDatabaseWarnings } from './database-warnings.js';
 import { checkHandler, schemasOf, scopeOf, type ModelDefinition } from './model-definition.js';
 import { refuseTwinTables, requireNamespaceInKeys } from './model-entities.js';
+import { ModelPartitions } from './model-partitions.js';
 import { stayRegistered } from './model-registration.js';
 import { createModelRepository } from './model-repository.js';
 import { ModelRequests, refusal } from './model-requests.js';
@@ -64,6 +65,7 @@ interface Running {
   /** The namespace that the model reads, or `_all`. */
   readonly namespace: string;
   readonly store: ModelStore;
+  readonly partitions: ModelPartitions;
   readonly runner: ModelRunner;
   readonly requests: ModelRequests;
   /** Resolves when the instance has stopped taking administrators' requests. */
@@ -230,7 +232,9 @@ export class ReadModelInstance implements ReadModelHandle {
       this.findSurroundings();
     checkHandler(model, handler);
     const scope = scopeOf(model, client.namespace);
-    const shared = { ...rest, client: model.over === undefined ? client : client.in(model.over) };
+    const scoped = { ...rest, client: model.over === undefined ? client : client.in(model.over) };
+    const partitions = new ModelPartitions({ ...scoped, model, signal });
+    const shared = { ...scoped, partitions };
     const schemas = schemasOf(schemaPrefix, model);
     const live = await TableSet.open(dataSource, schemas.live, model.entities);
     const build = await TableSet.open(dataSource, schemas.build, model.entities);
@@ -261,6 +265,7 @@ export class ReadModelInstance implements ReadModelHandle {
     let state = await store.read();
     if (state.model.halt !== null && !(await lease.isExcluded(state)))
       state = await store.update(['model'], (now) => ({ model: { ...now.model, halt: null } }));
+    partitions.start();
     const handlerLimits = { slowMs: timeoutMs, stopMs: stopMsMax };
     const runner = new ModelRunner(
       { ...shared, model, store, handler, handlerLimits, signal },
@@ -278,7 +283,14 @@ export class ReadModelInstance implements ReadModelHandle {
       new AdministratorRequests(store, runner, requests, state),
       { ...shared, model, signal },
     );
-    return (this.running = { namespace: scope.namespace, store, runner, requests, registration });
+    return (this.running = {
+      namespace: scope.namespace,
+      store,
+      partitions,
+      runner,
+      requests,
+      registration,
+    });
   }
 
   /** Runs `wait` with a signal that the caller's signal and the end of the model both abort. */
@@ -306,14 +318,14 @@ export class ReadModelInstance implements ReadModelHandle {
 
   /** A reconciler that read a former row would complete the new generation with outdated values. */
   private async prepareRead(): Promise<void> {
-    const { namespace, runner } = await this.start();
+    const { namespace, partitions, runner } = await this.start();
     await runner.checkOrigin();
     const call = currentReconcileCall();
     if (call === null || this.reachedCalls.has(call)) return;
     if (namespace !== ALL_NAMESPACES && namespace !== call.namespace) return;
     if (!call.kinds.some((kind) => this.model.kinds.has(kind))) return;
     await this.waitWith('waitFor', { signal: call.signal }, (_running, signal) =>
-      runner.waits.wait(call.position, {
+      runner.waits.wait(partitions.narrowPosition(call.position, call.namespace), {
         timeoutMs: waitMsDefault,
         signal,
         namespace: call.namespace,

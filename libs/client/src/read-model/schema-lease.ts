@@ -21,7 +21,10 @@ import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
 import { incarnationOf } from './positions.js';
 import { describeReplacement } from './recreate-tables.js';
 
-type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'store' | 'logger' | 'signal'>;
+type Dependencies = Pick<
+  RunnerDependencies,
+  'model' | 'client' | 'store' | 'partitions' | 'logger' | 'signal'
+>;
 
 interface Lease {
   readonly incarnation: string;
@@ -271,9 +274,10 @@ export class SchemaLease {
 
   /** Returns the failure if the cluster does not answer. The last known incarnation then stays. */
   private async readIncarnation(): Promise<string | null> {
-    const { client, model, signal } = this.dependencies;
+    const { client, model, partitions, signal } = this.dependencies;
+    const log = new ModelLog(client, model, () => partitions.unavailable);
     try {
-      this.incarnation = incarnationOf(await new ModelLog(client, model).readEnd(false, signal));
+      this.incarnation = incarnationOf(await log.readEnd(false, signal));
       return null;
     } catch (error) {
       return String(error);

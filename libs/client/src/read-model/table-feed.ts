@@ -17,6 +17,7 @@ import {
 } from './feed-messages.js';
 import { feedTitleOf, type ModelDefinition } from './model-definition.js';
 import { ModelLog } from './model-log.js';
+import type { ModelPartitions } from './model-partitions.js';
 import type { FeedRow, ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import { CallTimeout, handlerTimeoutMsDefault } from './parking/call-timeout.js';
@@ -31,6 +32,7 @@ export interface FeedDependencies {
   readonly model: ModelDefinition;
   readonly client: Pick<MetadClient, 'watch' | 'namespace'>;
   readonly store: ModelStore;
+  readonly partitions: ModelPartitions;
   readonly handler: ReadModelHandler;
   readonly handlerLimits: HandlerLimits;
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
@@ -69,7 +71,9 @@ export class TableFeed {
     const isLive = name === 'live';
     const buffer = new TableBuffer(store[name], { bytesMax: bufferBytesMax });
     this.standbyMs = backoff.capMs / (isLive ? liveStandbyDivisor : 1);
-    this.log = new ModelLog(client, model);
+    this.log = new ModelLog(client, model, () =>
+      isLive ? dependencies.partitions.omitted.partitions : [],
+    );
     this.source = isLive
       ? new LiveMessages(this.log, (reason, signal) => this.reportLost(reason, signal))
       : new (model.over === undefined ? BuildMessages : CompleteMessages)(this.log, model.needs);
@@ -127,6 +131,11 @@ export class TableFeed {
     if (state.model.skips.length !== this.skips) subscription.endDelay('retry');
     this.skips = state.model.skips.length;
     this.retries?.observe(state);
+  }
+
+  /** Opens the watch again from the stored checkpoint. */
+  reopen(): void {
+    this.subscription.reopen();
   }
 
   /** Moves the checkpoint past the entries that the model ignores, if this instance is the one that advances. */

@@ -112,7 +112,8 @@ describe('a reconciler over all namespaces that starts while a partition is lost
     expect(errors).toMatchObject([
       {
         code: 'NO_LEADER',
-        message: 'partition 3 is unavailable, so the namespaces with records there are not reconciled',
+        message:
+          'partition 3 is unavailable, so the namespaces with records there are not reconciled',
         details: { unavailablePartitions: [3] },
       },
     ]);
@@ -219,7 +220,10 @@ describe('a linearizable cache of all namespaces', () => {
     await put('lost0');
     for (const namespace of ['acme', 'lost0']) memory.losePartitionOf(namespace);
     const cache = fleet.in('_all').cache('database', { consistency: 'linearizable' });
-    await eventually('the cache names the partitions', () => cache.standing().unavailablePartitions);
+    await eventually(
+      'the cache names the partitions',
+      () => cache.standing().unavailablePartitions,
+    );
     expect(cache.standing()).toMatchObject({ ready: false, unavailablePartitions: [2, 3] });
     memory.recoverPartitions();
     await cache.ready();

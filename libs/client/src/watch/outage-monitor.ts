@@ -24,9 +24,11 @@ export class OutageMonitor {
   /** Resolves when the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { dependencies } = this;
+    const { clock, intervalMs } = dependencies;
     try {
-      for (;;) {
-        await waitOrAbort(dependencies.clock, dependencies.intervalMs, signal);
+      // The first check comes early, because a consumer that starts during an outage serves nobody until then.
+      for (let waitMs = intervalMs / 3; ; waitMs = intervalMs) {
+        await waitOrAbort(clock, waitMs, signal);
         const before = this.outage;
         if (before.isEmpty && dependencies.isLive()) continue;
         const found = await rejectOnAbort(this.probe(), signal);

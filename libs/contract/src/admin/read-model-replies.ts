@@ -70,6 +70,8 @@ export interface ReadModelCondition {
   readonly needs?: 'records' | 'history' | undefined;
   /** The position up to which the live tables contain the log, or null before the first build. */
   readonly position: string | null;
+  /** The partitions whose events a model with `over` cannot get now, if there are any. */
+  readonly unavailablePartitions?: readonly number[] | undefined;
   /** True while the live tables still have the rows of an erased namespace. */
   readonly holdsErasedRows: boolean;
   /** The rows in which the latest verification has found a difference, unless a rebuild has followed. */

@@ -6,6 +6,7 @@ import { INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
 
 const { parkedNamespacesMax, textCharsMax, versionMax } = READ_MODEL_LIMITS;
 const examplesMax = 10;
+const listedPartitionsMax = 256;
 
 const name = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const count = z.int().min(0);
@@ -71,6 +72,10 @@ const condition = z.object({
   state,
   needs: z.enum(['records', 'history']).optional(),
   position,
+  unavailablePartitions: z
+    .array(count)
+    .transform((all) => all.slice(0, listedPartitionsMax))
+    .optional(),
   holdsErasedRows: z.boolean(),
   differingRows: count,
   outsideTables: examples(text).optional(),

@@ -55,6 +55,13 @@ it('names the first parked namespaces, unless the whole model has stopped', asyn
   ]);
 });
 
+it('names the partitions for which a model waits', async () => {
+  const items = [{ ...model, problem: 'behind', behindMs: 60_000, unavailablePartitions: [3, 7] }];
+  expect(await findReadModelWarnings(listing(items), reports)).toEqual([
+    expect.stringMatching(/behind for 1 min.*, and waits for the unavailable partitions 3, 7$/),
+  ]);
+});
+
 it('names five models, and then counts all', async () => {
   const items = Array(7).fill({ ...model, problem: 'missing' });
   const warnings = await findReadModelWarnings(listing(items), reports);

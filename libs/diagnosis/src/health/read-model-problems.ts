@@ -37,7 +37,10 @@ function describeProblem(model: ReadModelSummary): string {
   const { namespace, name, version, problem, behindMs } = model;
   if (problem === 'missing') return `no version of read model ${name} in ${namespace} is running`;
   const title = `version ${version} of read model ${name} in ${namespace}`;
-  if (problem === 'behind') return `${title} has been behind for ${formatDuration(behindMs)}`;
+  if (problem === 'behind') {
+    const outage = describeUnavailablePartitions(model);
+    return `${title} has been behind for ${formatDuration(behindMs)}${outage ? `, and ${outage}` : ''}`;
+  }
   if (problem === 'differs') return `${title} has failed its verification; rebuild it`;
   // A warning is one line.
   return `${title} ${describeStandstill(model)}: ${describeModelError(model)}`.replaceAll(
@@ -51,6 +54,14 @@ function describeStandstill({ problem, parked, stateOfOthers }: ReadModelSummary
   const names = parked.slice(0, namedParkedMax).map(({ namespace }) => namespace);
   const others = parked.length > names.length ? ` and ${parked.length - names.length} more` : '';
   return `has parked ${names.join(', ')}${others}`;
+}
+
+/** Returns a phrase such as `waits for the unavailable partition 3`, or null if all partitions are available. */
+export function describeUnavailablePartitions({
+  unavailablePartitions: all = [],
+}: Pick<ReadModelSummary, 'unavailablePartitions'>): string | null {
+  if (all.length === 0) return null;
+  return `waits for the unavailable ${all.length === 1 ? 'partition' : 'partitions'} ${all.join(', ')}`;
 }
 
 /** Returns what is wrong with a model. The record comes first, because a narrow table cuts off the end. */

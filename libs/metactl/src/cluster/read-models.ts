@@ -7,7 +7,10 @@ import {
   type ReadModelSelection,
   type ReadModelSummary,
 } from '@metad/contract';
-import { describeModelError } from '@metad/diagnosis/health/read-model-problems.js';
+import {
+  describeModelError,
+  describeUnavailablePartitions,
+} from '@metad/diagnosis/health/read-model-problems.js';
 import { formatDuration } from '@metad/foundation';
 import { CheckFailedError, UsageError } from '@metad/terminal/errors.js';
 import {
@@ -69,6 +72,11 @@ export const listReadModels = subcommandWithRequestTimeout(
     );
     for (const { namespace: own, name, version, gap } of items) {
       if (gap) printer.note(`Version ${version} of ${name} in ${own} was resumed. ${gap.message}`);
+    }
+    for (const model of items) {
+      const outage = describeUnavailablePartitions(model);
+      if (outage)
+        printer.note(`Version ${model.version} of ${model.name} in ${model.namespace} ${outage}.`);
     }
     if (left > 0) printer.note(`Versions not listed: ${left}.`);
     printParked(session, items);

@@ -10,7 +10,8 @@ import { ParkedNamespaces } from './parked-namespaces.js';
 /** Renders a version's job, failure and reason for waiting, or nothing if it has none of them. */
 export function ModelPanel(model: ActedModel) {
   const { namespace, job, waitingReason, stateOfOthers = 'failing' } = model;
-  if (job === null && model.lastError === null && waitingReason === null) return null;
+  const outage = describeOutage(model);
+  if ((job ?? model.lastError ?? waitingReason ?? outage) === null) return null;
   // Each parked namespace shows its own error.
   const lastError = stateOfOthers === 'failing' ? model.lastError : null;
   const title = titleOf(model);
@@ -33,6 +34,7 @@ export function ModelPanel(model: ActedModel) {
       </div>
       {lastError !== null && <FailureDetails namespace={namespace} failure={lastError} />}
       <ParkedNamespaces {...model} />
+      {outage !== null && <p class="small">{outage}</p>}
       {waitingReason !== null && <p class="small">{toSentence(waitingReason)}</p>}
       {job === null ? (
         buttons.length > 0 && <div class="acts">{buttons}</div>
@@ -43,6 +45,13 @@ export function ModelPanel(model: ActedModel) {
       )}
     </article>
   );
+}
+
+function describeOutage({ unavailablePartitions: all = [] }: ActedModel): string | null {
+  if (all.length === 0) return null;
+  const subject =
+    all.length === 1 ? `Partition ${all.join()} is` : `Partitions ${all.join(', ')} are`;
+  return `${subject} unavailable. The rows from there may be outdated, and no job can end.`;
 }
 
 function progressOf({ handled, lag, done = 0, total, isFailing, isWaiting }: ReadModelJob) {

@@ -29,6 +29,7 @@ export interface CheckedReadModel {
     readonly lag: number | null;
     readonly parked?: readonly unknown[];
     readonly stateOfOthers?: string;
+    readonly unavailablePartitions?: readonly number[];
   }>;
 }
 
@@ -37,6 +38,11 @@ export const findingOf = (problem: string | null, details: object = {}): Finding
   problem === null
     ? { status: 'up', ...details }
     : { status: 'down', message: problem, ...details };
+
+const partitionsOf = ({
+  unavailablePartitions,
+}: Pick<CacheStatus, 'unavailablePartitions'>): object =>
+  unavailablePartitions === undefined ? {} : { unavailablePartitions };
 
 /** A current node answers a ping before a stale one, so a reply with `staleMs` means that none is current. */
 export function judgePingReply(
@@ -58,7 +64,12 @@ export function judgePingError(error: unknown): Finding {
 export function judgeCache(cache: CheckedCache, maxStaleMs: number | undefined): Finding {
   const status = cache.standing();
   const { ready, live, staleMs } = status;
-  const details = { ready, live, staleMs: staleMs === null ? null : Math.round(staleMs) };
+  const details = {
+    ready,
+    live,
+    staleMs: staleMs === null ? null : Math.round(staleMs),
+    ...partitionsOf(status),
+  };
   if (!ready) return findingOf('the cache is not ready', details);
   return findingOf(findStaleness(status, maxStaleMs) ?? findReadFailure(cache), details);
 }
@@ -94,7 +105,13 @@ export async function judgeReadModel(model: CheckedReadModel, maxLag = Infinity)
   // A restart would not help a parked namespace, and the instance still serves the others.
   const { state, lag, parked, stateOfOthers: own = state } = status;
   const ready = model.isReady();
-  const details = { ready, state, lag, ...(parked && { parkedNamespaces: parked.length }) };
+  const details = {
+    ready,
+    state,
+    lag,
+    ...(parked && { parkedNamespaces: parked.length }),
+    ...partitionsOf(status),
+  };
   const down = (problem: string): Finding => findingOf(problem, details);
   if (own !== 'following' && own !== 'rebuilding') return down(`the read model is ${own}`);
   if (lag === null) return down('the cluster does not answer, or has been restored');
