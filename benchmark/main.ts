@@ -10,6 +10,7 @@ import { moves } from './control-plane/moves.js';
 import { ruleCost } from './control-plane/rule-cost.js';
 import { reconciler } from './control-plane/reconciler.js';
 import { customers } from './customers/customers.js';
+import { isolation } from './customers/isolation.js';
 import { fleet } from './fleet/fleet.js';
 import { instructions } from './instructions/instructions.js';
 import { ensureFolder } from './load/system-under-test.js';
@@ -105,6 +106,7 @@ const usage = `usage: npm run bench -- <what> [options]
   tenants                 one tenant's commands while another floods the same nodes
   customers               10,000 gathered namespaces beside one spread namespace: CPU time of creations,
                           a call to each at once, and the log entries of an idle back end
+  isolation               a quiet customer's wait for its row beside a flood, and beside 20 parked customers
   overload [operation]    200, 2,000 and 20,000 callers, with this client and that of 0.6; the
                           operations are writes, transactions, lookups, lists and snapshots;
                           a single operation is not saved
@@ -195,6 +197,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   members,
   tenants,
   customers,
+  isolation,
   overload: (options, operation) =>
     operation ? nothing(overload(options, operation).then(printFigures)) : overload(options, ''),
   coordination,

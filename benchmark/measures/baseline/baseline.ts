@@ -9,6 +9,7 @@ import { compareMoves, compareTransactions } from './gathered.js';
 import { compareImports } from './import.js';
 import { compareLists } from './lists.js';
 import { compareReadsAfterWrites } from './read-after-write.js';
+import { compareModelRebuilds } from './read-model.js';
 import { compareTrimming } from './trimming.js';
 import { compareRebuilds } from './rebuild.js';
 import { compareStarts } from './start.js';
@@ -30,6 +31,7 @@ const LOADS = new Map<string, CompareBuilds>([
   ['trimming', compareTrimming],
   ['import', compareImports],
   ['rebuild', compareRebuilds],
+  ['read-model', compareModelRebuilds],
   ['failover', compareFailovers],
   ['start', compareStarts],
 ]);
