@@ -624,32 +624,33 @@ describe('an isolated model', () => {
   });
 });
 
-describe('an entry with the events of several namespaces', () => {
-  const rig = useModelRig({ gathered: '*', partitions: 1, kinds: [siteKind] });
+describe('an entry with the expiries of several namespaces', () => {
+  const kind = { ...siteKind, ttl: 'optional' };
+  const rig = useModelRig({ gathered: '*', partitions: 1, kinds: [kind] });
 
   it('is parked only for those that fail', async () => {
-    const { SiteChanged }: any = eventsOf(parseKindDeclaration(siteKind, []));
+    const { SiteExpired }: any = eventsOf(parseKindDeclaration(kind, []));
     const options = { name: 'sites', version: 1, entities: [Usage], isolate: true };
     @ReadModel({ ...options, needs: 'history', over: '_all' })
-    @EventsHandler(SiteChanged)
+    @EventsHandler(SiteExpired)
     class Sites {
-      handle({ change: { namespace, id }, data: { double = 0 } }, tables) {
-        tables.put(Usage, { namespace, id, node: '', trail: String(double) });
-        if (double > 0 && namespace !== 'c2') throw new Error('bad');
+      handle({ change: { namespace, id } }, tables) {
+        tables.put(Usage, { namespace, id, node: '', trail: 'expired' });
+        if (namespace !== 'c2') throw new Error('bad');
       }
 
       onErased() {}
 
       onNamespaceErased() {}
     }
-    for (const customer of ['c1', 'c2', 'c3'])
-      await rig.client.in(customer).command('PutSite', { site: 's', domain: 'x', pages: 1 });
     const sites = await rig.start(Sites, { namespace: 'fleet' });
     await sites.ready();
-    const double = { type: 'integer', from: 'self.pages * 2' };
-    await rig.memory.applyKind({ ...siteKind, fields: { ...siteKind.fields, double } });
+    const site = { site: 's', domain: 'x', pages: 1, ttlMs: 5_000 };
+    for (const customer of ['c1', 'c2', 'c3'])
+      await rig.client.in(customer).command('PutSite', site);
+    await rig.memory.advance(60_000);
     const { parked } = await untilParked(sites, { c1: 1, c3: 1 });
     expect(parked[0].lastError.position).toBe(parked[1].lastError.position);
-    expect(await trailsOf(sites)).toEqual(['c1: 0', 'c2: 2', 'c3: 0']);
+    expect(await trailsOf(sites)).toEqual(['c2: expired']);
   });
 });
