@@ -237,6 +237,11 @@ function applicationRows(): Row[] {
       'Further records of that namespace wait',
     ],
     [
+      'Time for which the write of a result counts toward `concurrency`, with `over`',
+      `${ofClient('reconcile/reconcile-loop', 'writeInSlotMsMax')} ms`,
+      'Another namespace may use the slot',
+    ],
+    [
       'Delay before a reconciler retries a record',
       `${ofClient('reconcile/reconcile-loop', 'retryMsMin')} ms, doubling up to ${seconds(ofClient('reconcile/reconcile-loop', 'retryMsMax'))}`,
       'The retries continue at that interval',
@@ -305,6 +310,16 @@ function applicationRows(): Row[] {
       'Entries that a read model has skipped',
       count(ofClient('read-model/model-requests', 'skipsMax')),
       '`skip` throws',
+    ],
+    [
+      'Duration of a call in an [isolated](reference/read-models.md#isolate-the-namespaces) read model',
+      `${seconds(ofClient('read-model/parking/call-timeout', 'handlerTimeoutMsDefault'))}, or ${code('handlerTimeoutMs')}`,
+      'The call loses its tables, and its namespace is parked',
+    ],
+    [
+      'Namespaces that a read model has parked',
+      count(READ_MODEL_LIMITS.parkedNamespacesMax),
+      'A failure in a further namespace stops the whole model',
     ],
     [
       "Wait of a read model's live tables for a job to reach their position",

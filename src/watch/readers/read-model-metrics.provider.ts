@@ -17,6 +17,20 @@ function selectSeries(models: readonly ReadModelSummary[]): ReadModelSummary[] {
   return [...series.values()];
 }
 
+/** The names of the parked namespaces are no labels, because any customer can add one. */
+const measureParked = (
+  models: readonly ReadModelSummary[],
+  measure: (parked: NonNullable<ReadModelSummary['parked']>) => number,
+): [string, string, string, number][] =>
+  selectSeries(models.filter(({ parked }) => parked !== undefined)).map(
+    ({ namespace, name, version, parked = [] }) => [
+      namespace,
+      name,
+      String(version),
+      measure(parked),
+    ],
+  );
+
 export const readModelMetrics = (models: () => readonly ReadModelSummary[]): MetricDefinitions => ({
   'metad_read_models{state}': [
     "Versions of applications' read models in the partitions that this node leads.",
@@ -34,6 +48,26 @@ export const readModelMetrics = (models: () => readonly ReadModelSummary[]): Met
           name,
           String(version),
           behindMs / 1_000,
+        ],
+      ),
+  ],
+  'metad_read_model_parked_namespaces{namespace,model,version}': [
+    `Namespaces that a read model has parked, if there are any. At most ${seriesMax} series.`,
+    () => measureParked(models(), (parked) => parked.length),
+  ],
+  'metad_read_model_parked_events{namespace,model,version}': [
+    `Events that wait in the parked namespaces of a read model. At most ${seriesMax} series.`,
+    () => measureParked(models(), (parked) => parked.reduce((sum, { events }) => sum + events, 0)),
+  ],
+  'metad_read_model_unavailable_partitions{namespace,model,version}': [
+    `Partitions whose events a read model of all namespaces cannot get, if there are any. At most ${seriesMax} series.`,
+    () =>
+      selectSeries(models().filter((one) => one.unavailablePartitions !== undefined)).map(
+        ({ namespace, name, version, unavailablePartitions = [] }) => [
+          namespace,
+          name,
+          String(version),
+          unavailablePartitions.length,
         ],
       ),
   ],

@@ -7,6 +7,7 @@ import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith } from '../../fixtures/needs.js';
 import { historyModel, rowsOf, useModelRig } from '../client/read-model/model-rig.js';
+import { assign, trailsOf, usageModel } from '../client/read-model/usage-model.js';
 import { accessibilityFaults } from './accessibility.js';
 import { missingChromium, WatchedPage } from './browser.js';
 import { tokens, writeTokensFile } from './tokens.js';
@@ -318,6 +319,40 @@ describeWith(missingChromium(), 'read models in the dashboard', () => {
     await expectSoundLayout();
     await moves.waitFor(await rig.assign('a@3'));
     expect([await rowsOf(moves), desk.faults]).toEqual([['a@3*2'], []]);
+  });
+
+  it('show each parked namespace, and skip the command of the chosen one', async () => {
+    await useNamespace('parking');
+    const connection = { servers: cluster.broker.url, subjectPrefix: cluster.broker.prefix };
+    const before = ({ namespace: customer }) =>
+      ['acme', 'globex'].includes(customer) || Promise.reject(new Error(AWKWARD));
+    const model = usageModel({ hooks: { before }, needs: 'records' });
+    const usage = await rig.start(model, { connection, namespace });
+    await usage.ready();
+    await assign(rig.client, `${'W'.repeat(64)}@1`);
+    const last = await assign(rig.client, 'acme@bad', 'globex@bad', 'globex@1');
+    const globex = page.getByRole('group', { name: 'Parked: globex' });
+    await desk.show('projections');
+    await globex.filter({ hasText: /globex: 2 events wait.*cannot bill t\/db/ }).waitFor();
+    await section().getByText('The model handles the events of all others').waitFor();
+    await expectSoundLayout();
+    await globex.getByRole('button', { name: 'Skip' }).click();
+    await dialog().filter({ hasText: '--parked globex -n parking' }).waitFor();
+    await submit('Skip the entry');
+    await globex.waitFor({ state: 'detached' });
+    await usage.waitFor(last, { namespace: 'globex' });
+    await page.getByRole('group', { name: 'Parked: acme' }).waitFor();
+    expect([await trailsOf(usage), desk.faults]).toEqual([['globex: 1'], []]);
+  });
+
+  it('name the partitions for which they wait', async () => {
+    const [model] = (await cluster.admin('_any', 'read-model.list')).items;
+    const items = [{ ...model, unavailablePartitions: [1, 2] }];
+    const json = { items, left: 0, unavailablePartitions: [] };
+    await page.route(LIST_URL, (route) => route.fulfill({ json }));
+    await desk.show('projections');
+    await section().getByText('Partitions 1, 2 are unavailable').waitFor();
+    await page.unroute(LIST_URL);
   });
 
   it('are paged, those with a problem first', async () => {

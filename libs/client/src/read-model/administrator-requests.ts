@@ -94,12 +94,15 @@ export class AdministratorRequests {
     const tables = {
       needs: model.needs,
       position,
+      unavailablePartitions: status.unavailablePartitions,
       holdsErasedRows: live.isErased,
       differingRows: countDifferences(model.outcomes),
       skippedEntries: live.skippedEntries,
       ...describeOutsideWrites(stored),
     };
-    return { state, ...tables, job, lastError, waitingReason, gap, gapIfResumed };
+    const { parked, stateOfOthers } = status;
+    const failures = { lastError, ...(parked && { parked, stateOfOthers }) };
+    return { state, ...tables, job, ...failures, waitingReason, gap, gapIfResumed };
   }
 
   private async catchUp(end: string | null): Promise<void> {

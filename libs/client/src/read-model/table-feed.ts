@@ -15,10 +15,13 @@ import {
   missedErasuresOf,
   type MessageSource,
 } from './feed-messages.js';
-import type { ModelDefinition } from './model-definition.js';
+import { feedTitleOf, type ModelDefinition } from './model-definition.js';
 import { ModelLog } from './model-log.js';
+import type { ModelPartitions } from './model-partitions.js';
 import type { FeedRow, ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
+import { CallTimeout, handlerTimeoutMsDefault } from './parking/call-timeout.js';
+import { ParkedRetries } from './parking/parked-retries.js';
 import type { ReadModelError } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
 import { writeNote } from './slow-call-notes.js';
@@ -29,6 +32,7 @@ export interface FeedDependencies {
   readonly model: ModelDefinition;
   readonly client: Pick<MetadClient, 'watch' | 'namespace'>;
   readonly store: ModelStore;
+  readonly partitions: ModelPartitions;
   readonly handler: ReadModelHandler;
   readonly handlerLimits: HandlerLimits;
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
@@ -49,6 +53,8 @@ export class TableFeed {
   private readonly subscription: EventSubscription;
   private readonly checkpoints: FeedCheckpoints;
   private readonly applier: BatchApplier;
+  /** Also an instance without the option isolate applies the events that others have parked. */
+  private readonly retries: ParkedRetries | null;
   private readonly source: MessageSource;
   private readonly standbyMs: number;
   /** The row with which the current watch was opened. */
@@ -65,7 +71,9 @@ export class TableFeed {
     const isLive = name === 'live';
     const buffer = new TableBuffer(store[name], { bytesMax: bufferBytesMax });
     this.standbyMs = backoff.capMs / (isLive ? liveStandbyDivisor : 1);
-    this.log = new ModelLog(client, model);
+    this.log = new ModelLog(client, model, () =>
+      isLive ? dependencies.partitions.omitted.partitions : [],
+    );
     this.source = isLive
       ? new LiveMessages(this.log, (reason, signal) => this.reportLost(reason, signal))
       : new (model.over === undefined ? BuildMessages : CompleteMessages)(this.log, model.needs);
@@ -81,7 +89,7 @@ export class TableFeed {
         handlerLimits: dependencies.handlerLimits,
         onSlow: (call) => this.noteSlowCall(call),
         batchHandler: {
-          title: isLive ? model.title : `the job of ${model.title}`,
+          title: feedTitleOf(model, name),
           lingerMs: isLive ? 0 : buildLingerMs,
           standbyMs: this.standbyMs,
           handle: (messages, isRepeated) =>
@@ -90,8 +98,11 @@ export class TableFeed {
       },
       { name, checkpoints: this.checkpoints, from: 'snapshot', batchSize: batchSizeMax, backoff },
     );
-    const caller = new WatchedCaller(this.subscription.calls, model, handler);
+    const { isolate = false, handlerTimeoutMs = handlerTimeoutMsDefault } = model;
+    const timeout = isolate ? new CallTimeout(buffer, handlerTimeoutMs) : null;
+    const caller = new WatchedCaller(this.subscription.calls, timeout, model, handler);
     this.applier = new BatchApplier(name, store, buffer, caller, dependencies);
+    this.retries = model.over === undefined ? null : new ParkedRetries(name, dependencies);
     this.subscription.start();
   }
 
@@ -103,7 +114,7 @@ export class TableFeed {
   }
 
   async stop(): Promise<void> {
-    await this.subscription.stop();
+    await Promise.all([this.subscription.stop(), this.retries?.stop()]);
     await this.noting;
   }
 
@@ -119,6 +130,12 @@ export class TableFeed {
     }
     if (state.model.skips.length !== this.skips) subscription.endDelay('retry');
     this.skips = state.model.skips.length;
+    this.retries?.observe(state);
+  }
+
+  /** Opens the watch again from the stored checkpoint. */
+  reopen(): void {
+    this.subscription.reopen();
   }
 
   /** Moves the checkpoint past the entries that the model ignores, if this instance is the one that advances. */
@@ -151,6 +168,7 @@ export class TableFeed {
 
   private onSaved(row: FeedRow, before: FeedRow): void {
     if (row.generation !== before.generation) this.opened = row;
+    this.retries?.observeRow(row);
     this.dependencies.onChanged(row);
   }
 

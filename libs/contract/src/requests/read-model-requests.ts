@@ -4,8 +4,9 @@ import { parseLogPosition } from '../position.js';
 import { READ_MODEL_LIMITS, type ModelAnswer } from '../read-models.js';
 import { INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
 
-const { textCharsMax, versionMax } = READ_MODEL_LIMITS;
+const { parkedNamespacesMax, textCharsMax, versionMax } = READ_MODEL_LIMITS;
 const examplesMax = 10;
+const listedPartitionsMax = 256;
 
 const name = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const count = z.int().min(0);
@@ -40,12 +41,12 @@ export const modelIdentitySchema = z.strictObject({
 export const failedEntrySchema = z.object({
   record: z.object({ kind: name, id: z.string().max(4_096) }).nullable(),
   position,
+  namespace: name.optional(),
 });
 
 const failure = failedEntrySchema.extend({
   message: text,
   time: z.iso.datetime(),
-  namespace: name.optional(),
   records: examples(z.object({ kind: name, id: text })).optional(),
 });
 
@@ -58,10 +59,23 @@ const gap = z
   })
   .nullable();
 
+const state = z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']);
+
+const parkedNamespace = z.object({
+  namespace: name,
+  events: count,
+  lastError: failure,
+  isOnlyInJob: z.literal(true).optional(),
+});
+
 const condition = z.object({
-  state: z.enum(['building', 'following', 'rebuilding', 'failing', 'waiting']),
+  state,
   needs: z.enum(['records', 'history']).optional(),
   position,
+  unavailablePartitions: z
+    .array(count)
+    .transform((all) => all.slice(0, listedPartitionsMax))
+    .optional(),
   holdsErasedRows: z.boolean(),
   differingRows: count,
   skippedEntries: count.optional(),
@@ -79,6 +93,12 @@ const condition = z.object({
     })
     .nullable(),
   lastError: failure.nullable(),
+  // The live tables and a job each have their own.
+  parked: z
+    .array(parkedNamespace)
+    .max(2 * parkedNamespacesMax)
+    .optional(),
+  stateOfOthers: state.optional(),
   waitingReason: text.nullable(),
   gap: gap.optional(),
   gapIfResumed: gap.optional(),

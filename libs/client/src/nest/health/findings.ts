@@ -24,7 +24,13 @@ export interface CheckedCache {
  */
 export interface CheckedReadModel {
   isReady(): boolean;
-  status(): Promise<{ readonly state: string; readonly lag: number | null }>;
+  status(): Promise<{
+    readonly state: string;
+    readonly lag: number | null;
+    readonly parked?: readonly unknown[];
+    readonly stateOfOthers?: string;
+    readonly unavailablePartitions?: readonly number[];
+  }>;
 }
 
 /** Returns a finding that is down if there is a problem. */
@@ -32,6 +38,11 @@ export const findingOf = (problem: string | null, details: object = {}): Finding
   problem === null
     ? { status: 'up', ...details }
     : { status: 'down', message: problem, ...details };
+
+const partitionsOf = ({
+  unavailablePartitions,
+}: Pick<CacheStatus, 'unavailablePartitions'>): object =>
+  unavailablePartitions === undefined ? {} : { unavailablePartitions };
 
 /** A current node answers a ping before a stale one, so a reply with `staleMs` means that none is current. */
 export function judgePingReply(
@@ -53,7 +64,12 @@ export function judgePingError(error: unknown): Finding {
 export function judgeCache(cache: CheckedCache, maxStaleMs: number | undefined): Finding {
   const status = cache.standing();
   const { ready, live, staleMs } = status;
-  const details = { ready, live, staleMs: staleMs === null ? null : Math.round(staleMs) };
+  const details = {
+    ready,
+    live,
+    staleMs: staleMs === null ? null : Math.round(staleMs),
+    ...partitionsOf(status),
+  };
   if (!ready) return findingOf('the cache is not ready', details);
   return findingOf(findStaleness(status, maxStaleMs) ?? findReadFailure(cache), details);
 }
@@ -86,12 +102,20 @@ export const judgeReadiness = (model: CheckedReadModel): Finding =>
 export async function judgeReadModel(model: CheckedReadModel, maxLag = Infinity): Promise<Finding> {
   const status = await model.status().catch(() => null);
   if (status === null) return findingOf('the status of the read model cannot be read');
-  const { state, lag } = status;
+  // A restart would not help a parked namespace, and the instance still serves the others.
+  const { state, lag, parked, stateOfOthers: own = state } = status;
   const ready = model.isReady();
-  const down = (problem: string): Finding => findingOf(problem, { ready, state, lag });
-  if (state !== 'following' && state !== 'rebuilding') return down(`the read model is ${state}`);
+  const details = {
+    ready,
+    state,
+    lag,
+    ...(parked && { parkedNamespaces: parked.length }),
+    ...partitionsOf(status),
+  };
+  const down = (problem: string): Finding => findingOf(problem, details);
+  if (own !== 'following' && own !== 'rebuilding') return down(`the read model is ${own}`);
   if (lag === null) return down('the cluster does not answer, or has been restored');
   if (!ready) return down('the read model is catching up');
   if (lag > maxLag) return down(`the lag of the read model exceeds ${maxLag}`);
-  return findingOf(null, { ready, state, lag });
+  return findingOf(null, details);
 }
