@@ -45,6 +45,9 @@ export interface CheckDeclaration {
   readonly bindsSecrets?: boolean | undefined;
 }
 
+/** Conditions over a record and the record that it names, by their names. */
+export type Conditions = Readonly<Record<string, Omit<CheckDeclaration, 'bindsSecrets'>>>;
+
 /** An expression, a bare value of the field's enum, or a literal. Null removes the field. */
 export type AssignedValue = string | number | boolean | null;
 
@@ -79,7 +82,7 @@ export interface ReferenceDeclaration {
   /** The name by which `consumes` refers to the target. Defaults to `kind`. */
   readonly as?: string;
   /** Conditions over `self` and `target` that a write must meet when it sets the reference. */
-  readonly whenSet?: Readonly<Record<string, Omit<CheckDeclaration, 'bindsSecrets'>>>;
+  readonly whenSet?: Conditions;
 }
 
 /** Declares that each record of a kind lowers a remainder of the record that `kind` and `by` name. */
@@ -282,6 +285,10 @@ export interface KindDeclaration {
     readonly kind: string;
     readonly by: readonly [string, ...string[]];
     readonly required?: true;
+    /** Conditions over `self` and `parent` for a creation, and for a change of a field that they read. */
+    readonly whenSet?: Conditions;
+    /** Conditions over `self` and `parent` for every edit except a deletion. */
+    readonly whenChanged?: Conditions;
   };
   /** True if deleting a record deletes its children. */
   readonly cascade?: true;

@@ -512,8 +512,8 @@ export class CommandRunner {
 
 const renewalOf = (
   { renews }: Decision & { accepted: true },
-  { keepsExpiries }: EntryExecution,
-): LeaseRenewalTarget | null => (keepsExpiries ? null : renews);
+  { keepsValues }: EntryExecution,
+): LeaseRenewalTarget | null => (keepsValues ? null : renews);
 
 const acceptsMissingRecord = ({ ifExists }: RunnableCommand, level: number): boolean =>
   ifExists === true && level >= LEVEL_OF.deleteIfExists;

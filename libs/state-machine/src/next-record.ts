@@ -23,8 +23,8 @@ export interface RecordAddress {
 export interface AppliedEntryTime {
   readonly context: Pick<DecideContext, 'now' | 'index'>;
   readonly age: CumulativeLeaderTimeMs;
-  /** See `EntryExecution.keepsExpiries`. */
-  readonly keepsExpiries?: boolean;
+  /** See `EntryExecution.keepsValues`. */
+  readonly keepsValues?: boolean;
 }
 
 /** Returns a lease of `ttlMs` that starts now, or null if there is no TTL. */
@@ -61,7 +61,7 @@ export function recordAfterEvent(
   const { now, index } = moment.context;
   const startsLease =
     before === null ||
-    (kind.declaration.events[event.type] === 'put' && moment.keepsExpiries !== true);
+    (kind.declaration.events[event.type] === 'put' && moment.keepsValues !== true);
   return {
     kind: kind.kind,
     namespace,

@@ -286,7 +286,7 @@ export class RequestExecutor {
       return accepted(execution, false, [], null);
     }
     const reseals = isResealing(request);
-    execution.keepsExpiries =
+    execution.keepsValues =
       (reseals || isRewriteMeta(request.meta)) && execution.context.level >= LEVEL_OF.keptExpiries;
     if (command === REWRITE_COMMAND_NAME && execution.context.level >= LEVEL_OF.sharedRewrites)
       return this.runRewrite(namespace, request, execution);

@@ -5,7 +5,7 @@ import { SYSTEM_PARTITION } from '@metad/contract';
 import { hasSameJsonContent } from '@metad/eventsourcing';
 import { parseJson, type PartitionId } from '@metad/foundation';
 import { findPermanentOptionChange } from '@metad/kinds/typescript';
-import { ActiveKinds, referenceTargetErrors } from '@metad/kinds/rules';
+import { ActiveKinds, hasConditions, referenceTargetErrors } from '@metad/kinds/rules';
 import { readWholeFile, realFileSystem, writeFileAtomically } from '@metad/raft';
 import type { BusinessRulesFingerprint, SystemState } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
@@ -97,12 +97,14 @@ export class RulesChangeGuard {
     const all = registry.kinds.flatMap(({ declaration, next }) =>
       next ? [declaration, next.declaration] : [declaration],
     );
-    for (const referrer of all.filter(({ references }) => references !== undefined)) {
+    for (const referrer of all.filter(
+      (kind) => kind.references !== undefined || hasConditions(kind),
+    )) {
       const [error] = referenceTargetErrors(referrer, all);
       if (error === undefined) continue;
       throw new Error(
-        `the new rules break a reference of the kind ${referrer.kind} (${error.reason}). No data was changed. ` +
-          'Start the previous program, remove the reference, and start the new rules again',
+        `the new rules break a reference or condition of the kind ${referrer.kind} (${error.reason}). No data was changed. ` +
+          'Start the previous program, remove it, and start the new rules again',
       );
     }
   }

@@ -157,7 +157,7 @@ export class ApplyPlanner {
     return requests;
   }
 
-  /** Throws if a write cannot meet a condition on a reference. Returns the writes with the order that they need. */
+  /** Throws if a write cannot meet a condition. Returns the writes with the order that they need. */
   private async checkConditions(writes: readonly DocumentWrite[]): Promise<DocumentWrite[]> {
     const { ordered, unmet } = await reviewConditions(
       writes,

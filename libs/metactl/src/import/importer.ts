@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { isBeingDeleted, recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { isPermanentRejection, isTransientError, UsageError } from '@metad/terminal/errors.js';
-import { sharesCondition } from '../planner/conditions.js';
+import { sharesReferenceCondition } from '../planner/conditions.js';
 import { isShortage } from '../planner/demands.js';
 import { PathLayouts, pathsOf, type LineContent, type Paths } from '../planner/line-paths.js';
 import { StreamOrder } from '../planner/stream-order.js';
@@ -237,9 +237,12 @@ export class Importer {
     }
   }
 
-  /** A condition must see the earlier changes of its target and no later one, and a patch need not name that target. */
+  /**
+   * A condition must see the earlier changes of its target and no later one, and a patch need not name
+   * that target. The paths of the lines already keep a child in order with its parent.
+   */
   private async admitKind(kind: KindDeclaration): Promise<void> {
-    if ([...this.recentKinds].some((other) => sharesCondition(kind, other))) {
+    if ([...this.recentKinds].some((other) => sharesReferenceCondition(kind, other))) {
       await this.drain();
       this.recentKinds.clear();
     }

@@ -1,4 +1,4 @@
-// `consumes` and `references` make declarations depend on each other. This module reads declarations
+// `consumes`, `references` and conditions make declarations depend on each other. This module reads declarations
 // that have not been validated yet.
 import { isObject } from '@metad/foundation';
 import { parseRemainderName, consumedNameOf } from '@metad/kinds/rules';
@@ -26,12 +26,14 @@ const usedNamesOf = (declaration: unknown): string[] =>
   (membersOf(declaration, 'uses') as CapacityUse[]).map(consumedNameOf);
 
 /** Matches a path such as `target.spec.zone`, without a method that is called on it. */
-const TARGET_PATH = /(?<![\w.'"])target(?:\.\w+\b(?!\())+/g;
+const PATH = /(?<![\w.'"])\w+(?:\.\w+\b(?!\())+/g;
 
-const targetPathsOf = (reference: unknown): string[][] =>
-  membersOf(reference, 'whenSet')
-    .flatMap((check) => String(optionOf(check, 'rule')).match(TARGET_PATH) ?? [])
-    .map((path) => path.split('.').slice(1));
+/** Lists the paths below `variable` that the conditions on a parent or a reference read. */
+const pathsReadBy = (owner: unknown, variable: 'target' | 'parent'): string[][] =>
+  [...membersOf(owner, 'whenSet'), ...membersOf(owner, 'whenChanged')]
+    .flatMap((check) => String(optionOf(check, 'rule')).match(PATH) ?? [])
+    .map((path) => path.split('.'))
+    .flatMap(([name, ...path]) => (name === variable ? [path] : []));
 
 /** Returns true if a kind or an object declares a path. The keys of a map need no declaration. */
 function declaresPath(owner: unknown, [name, ...rest]: readonly string[]): boolean {
@@ -52,8 +54,10 @@ function* requirementsOf(
       kind: optionOf(reference, 'kind'),
       isMetBy: (target) =>
         !optionOf(target, 'ttl') &&
-        targetPathsOf(reference).every((path) => declaresPath(target, path)),
+        pathsReadBy(reference, 'target').every((path) => declaresPath(target, path)),
     };
+  for (const path of pathsReadBy(optionOf(declaration, 'parent'), 'parent'))
+    yield { kind: ancestors[0], isMetBy: (parent) => declaresPath(parent, path) };
   const names = [declaration, ...membersOf(declaration, 'fields')].flatMap((one) =>
     optionOf(one, 'consumes'),
   );

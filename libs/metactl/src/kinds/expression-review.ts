@@ -1,6 +1,6 @@
 // Reviews expressions against the kinds as the whole input leaves them. The server cannot do that,
 // because it receives one declaration at a time.
-import type { KindDeclaration } from '@metad/kinds';
+import { declaredConditionsOf, type KindDeclaration } from '@metad/kinds';
 import {
   affectsConditions,
   hasConditions,
@@ -47,8 +47,7 @@ export async function reviewExpressions(
   };
 
   const kind = versionsOf(await parseKindSource(session, source, sources));
-  const references = (kind.is.references ?? []).filter(({ whenSet }) => whenSet !== undefined);
-  const targets = await findAll(references.map((reference) => reference.kind));
+  const targets = await findAll(declaredConditionsOf(kind.is).map((one) => one.reference.kind));
   const own = [reviewOwnExpressions(kind), ...targets.map((one) => reviewConditions(kind, one))];
 
   const listed = affectsConditions(kind) ? await session.kinds.list() : [];

@@ -19,7 +19,7 @@ import {
   describeMissingTarget,
   findRecomputedFields,
   hasChecks,
-  hasConditions,
+  hasReferenceConditions,
   KindRegistry,
   needsFinalRewrite,
   targetsOf,
@@ -245,7 +245,7 @@ function locallyChecked(
   const { parent, uses } = declaration;
   // The names in `consumes` need their references, and the check of the layout needs the conditions.
   const rest =
-    (uses || hasConditions(declaration)) && references ? { ...local, references } : local;
+    (uses || hasReferenceConditions(declaration)) && references ? { ...local, references } : local;
   return parent === undefined || hasParents
     ? rest
     : { ...rest, parent: { ...parent, required: false } };

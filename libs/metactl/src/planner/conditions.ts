@@ -1,4 +1,4 @@
-// Finds the conditions on references that a set of writes does not meet, with the server's own
+// Finds the conditions on parents and references that a set of writes does not meet, with the server's own
 // functions. A dry run cannot tell, because the set may also change the targets and the declarations,
 // and because `SetRecord` is exempt. A target counts as the set leaves it.
 import { MetadError } from '@metad/contract';
@@ -53,8 +53,8 @@ export const describeCondition = ({ details, message }: MetadError): string =>
 const hasConditionOn = ({ references = [] }: KindDeclaration, target: KindDeclaration): boolean =>
   references.some(({ kind, whenSet }) => kind === target.kind && whenSet !== undefined);
 
-/** Returns true if either kind has a condition that reads the other. */
-export const sharesCondition = (one: KindDeclaration, other: KindDeclaration): boolean =>
+/** Returns true if either kind has a condition on a reference to the other. */
+export const sharesReferenceCondition = (one: KindDeclaration, other: KindDeclaration): boolean =>
   hasConditionOn(one, other) || hasConditionOn(other, one);
 
 /** `isAccepted` is true for a write that a dry run has already checked against the stored targets. */

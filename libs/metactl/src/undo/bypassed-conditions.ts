@@ -1,4 +1,4 @@
-// `SetRecord` is exempt from the conditions on references, so `undo` checks them itself.
+// `SetRecord` is exempt from the conditions on parents and references, so `undo` checks them itself.
 import { describeCondition, reviewConditions, type TargetReader } from '../planner/conditions.js';
 import { writesOf } from '../planner/write-planner.js';
 import { formatChangedRecord, type RevertWrite } from './changed-record.js';
@@ -26,7 +26,7 @@ export async function findConditionConflicts(
   ];
 }
 
-/** Returns warnings about the conditions on references that would reject a plan's writes as ordinary commands. */
+/** Returns warnings about the conditions that would reject a plan's writes as ordinary commands. */
 export async function describeBypassedConditions(
   { rounds }: { readonly rounds: readonly (readonly RevertRequest[])[] },
   readTarget: TargetReader,

@@ -40,7 +40,7 @@ export interface UndoPlan extends Omit<UndoSelection, 'writes'> {
 export interface UndoChecks {
   readonly readRemainder: RemainderReader;
   readonly dryRun: RevertSender;
-  /** Reads the targets of the conditions on references. Without it, the plan bypasses the conditions. */
+  /** Reads the targets of the conditions. Without it, the plan bypasses the conditions. */
   readonly readTarget?: TargetReader | undefined;
   readonly readDetours: DetourReader;
   /** Returns the names of a record's children, except those that are being deleted. */

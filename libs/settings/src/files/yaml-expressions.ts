@@ -160,9 +160,12 @@ function inField(node: unknown): unknown[] {
   const references = members.get('references');
   return [
     members.get('from'),
-    ...['checks', 'whenSet'].flatMap(valuesOf).map((check) => membersOf(check).get('rule')),
+    ...['checks', 'whenSet', 'whenChanged']
+      .flatMap(valuesOf)
+      .map((check) => membersOf(check).get('rule')),
     ...[
       members.get('of'),
+      members.get('parent'),
       ...valuesOf('fields'),
       ...(isSeq(references) ? references.items : []),
     ].flatMap(inField),

@@ -13,7 +13,7 @@ import type { EntryExecution } from '../state/entry-execution.js';
 import { targetName } from './reference-effects.js';
 
 /**
- * Checks the conditions on references against the targets in this partition.
+ * Checks the conditions on parents and references against the targets in this partition.
  *
  * A step may name a target that a later step creates. Such a condition is checked after the last step,
  * if the record still names that target. The reference itself rejects a target that stays missing.
@@ -30,10 +30,15 @@ export class ConditionChecker {
     after: StoredRecord,
     execution: EntryExecution,
   ): Rejection | null {
-    if (kind.references === undefined || conditionsOf(kind).length === 0) return null;
+    if ((kind.references ?? kind.parent) === undefined || conditionsOf(kind).length === 0)
+      return null;
     const { namespace, key } = after;
-    const dueAt = (record: StoredRecord | null): DueCondition[] =>
-      record === null ? [] : dueConditionsOf(kind, before?.value ?? null, record.value);
+    const dueAt = (record: StoredRecord | null): DueCondition[] => {
+      const due = record === null ? [] : dueConditionsOf(kind, before?.value ?? null, record.value);
+      return execution.keepsValues
+        ? due.filter(({ condition }) => condition.option !== 'whenChanged')
+        : due;
+    };
     const missing: DueCondition[] = [];
     const rejection = this.check(dueAt(after), namespace, execution, missing);
     if (missing.length === 0) return rejection;
@@ -61,7 +66,9 @@ export class ConditionChecker {
     for (const due of conditions) {
       const kind = this.registry.kind(due.kind)?.declaration;
       const target = this.store.get(due.kind, namespace, due.id);
-      if (kind === undefined || target === null || isBeingDeleted(kind, target.value)) {
+      // No reference may name a record that is being deleted, but such a parent still has children.
+      const isReference = due.condition.variable === 'target';
+      if (!kind || target === null || (isReference && isBeingDeleted(kind, target.value))) {
         missing.push(due);
         continue;
       }

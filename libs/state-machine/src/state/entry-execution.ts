@@ -23,8 +23,8 @@ export class EntryExecution {
   readonly prolonged: RecordChange[] = [];
   /** The checks that wait for the last step of a batch or transaction. */
   readonly deferredChecks: (() => Rejection | null)[] = [];
-  /** True for a rewrite or a resealing, which is no sign that a record's writer is alive. */
-  keepsExpiries = false;
+  /** True for a rewrite or a resealing, which is neither an edit nor a sign that a record's writer is alive. */
+  keepsValues = false;
   /** Total size, in bytes, of the records that the command's result refers to. */
   recordBytes = 0;
   /** The number of changes that have used up a version, but are merged or have no event. */

@@ -1,16 +1,22 @@
-import type { KindDeclaration } from '@metad/kinds';
+import { declaredConditionsOf, type KindDeclaration } from '@metad/kinds';
 
-/** Lists the conditions that a write must meet when it sets a reference of the kind. */
+const PARENT_SUBJECTS = {
+  whenSet: 'A new record, or a change of the fields in the rule,',
+  whenChanged: 'A new record, or any change of one,',
+} as const;
+
+/** Lists the conditions on the kind's parent and references that a write must meet. */
 export function ReferenceConditions({ kind }: { readonly kind: KindDeclaration }) {
   return (
     <>
-      {(kind.references ?? []).flatMap(({ by, whenSet = {} }, at) =>
-        Object.entries(whenSet).map(([name, { rule }]) => (
-          <p class="muted small" key={`${at} ${name}`}>
-            Setting {by.join(' and ')} requires <code>{rule}</code> ({name}).
-          </p>
-        )),
-      )}
+      {declaredConditionsOf(kind).map(({ name, check, path, reference, variable, option }) => (
+        <p class="muted small" key={path}>
+          {variable === 'parent'
+            ? PARENT_SUBJECTS[option]
+            : `Setting ${reference.by.join(' and ')}`}{' '}
+          requires <code>{check.rule}</code> ({name}).
+        </p>
+      ))}
     </>
   );
 }

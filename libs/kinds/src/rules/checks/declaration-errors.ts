@@ -1,10 +1,11 @@
 import type { FieldError } from '@metad/contract';
 import type { CheckDeclaration, FieldDeclaration, KindDeclaration } from '../../declaration.js';
+import { declaredConditionsOf } from '../../declared-conditions.js';
 import { DECLARATION_LIMITS } from '../declaration-parser/declaration-limits.js';
 import { walkFields } from '../declaration-parser/parse-fields.js';
 import { ExpressionError, UnknownInputError } from '../expressions/expression-error.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
-import { compileReferenceCondition, hasConditions } from '../references/conditions.js';
+import { compileDeclaredCondition, hasConditions } from '../references/conditions.js';
 import { checkCompilerOf, hasChecks, recordAsField } from './kind-checks.js';
 
 const { allChecksMax, allCharsMax } = CHECK_LIMITS;
@@ -13,7 +14,7 @@ const { allPatternsSizeMax } = DECLARATION_LIMITS;
 /** Matches the path of a declaration in a list or a map. A field may itself be named `of`. */
 const REPEATED = /^(fields\.[^.]+\.)+of\./;
 
-/** Validates the checks of a kind, its fields and its references. Yields an error for every check that fails. */
+/** Validates the checks of a kind and its fields, and its conditions. Yields an error for every check that fails. */
 export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
   if (!hasChecks(kind) && !hasConditions(kind)) return;
   let [count, length, patternSize] = [0, 0, 0];
@@ -67,13 +68,13 @@ export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
         };
     }
   }
-  for (const [at, { whenSet = {} }] of (kind.references ?? []).entries()) {
-    for (const [name, check] of Object.entries(whenSet)) {
-      const field = `references.${at}.whenSet.${name}.rule`;
-      const reason = compile(field, recordAsField(kind), check, (one) =>
-        compileReferenceCondition(kind, one),
-      );
-      if (reason !== null) yield { field, reason };
-    }
+  for (const condition of declaredConditionsOf(kind)) {
+    const { path, check, variable } = condition;
+    const reason = compile(path, recordAsField(kind), check, () =>
+      compileDeclaredCondition(kind, condition),
+    );
+    if (reason !== null) yield { field: `${path}.rule`, reason };
+    else if (variable === 'parent' && kind.parent?.required !== true)
+      yield { field: path, reason: 'needs a parent that exists; add required: true to parent' };
   }
 }

@@ -336,7 +336,13 @@ export const kindDeclarationSchema = z.strictObject({
   checks,
   commands: declaredCommands.optional(),
   parent: z
-    .strictObject({ kind: z.string(), by: fieldNames, required: z.boolean().default(false) })
+    .strictObject({
+      kind: z.string(),
+      by: fieldNames,
+      required: z.boolean().default(false),
+      whenSet: namedChecks(check),
+      whenChanged: namedChecks(check),
+    })
     .optional(),
 });
 

@@ -286,10 +286,18 @@ const withIndexes = (
     }),
   );
 
-const parentOf = ({ kind, by, required }: NonNullable<ParsedKindDeclaration['parent']>) => ({
+const parentOf = ({
+  kind,
+  by,
+  required,
+  whenSet,
+  whenChanged,
+}: NonNullable<ParsedKindDeclaration['parent']>) => ({
   kind,
   by: by as [string, ...string[]],
   ...(required && { required }),
+  ...(whenSet && { whenSet }),
+  ...(whenChanged && { whenChanged }),
 });
 
 function commandsOf(

@@ -1,4 +1,4 @@
-import { ExpressionChecker } from './expression-checker.js';
+import { ExpressionChecker, type TargetVariable } from './expression-checker.js';
 import { planMetered, type MeteredExpression } from './metering.js';
 import { parseExpression } from './parse-expression.js';
 import type { ValueType } from './value-types.js';
@@ -14,7 +14,11 @@ export interface Condition {
 }
 
 /** Compiles a Boolean CEL expression over `self`, `oldSelf` and any `target`. Throws `ExpressionError`. */
-export function compileCondition(source: string, self: ValueType, target?: ValueType): Condition {
+export function compileCondition(
+  source: string,
+  self: ValueType,
+  target?: TargetVariable,
+): Condition {
   const root = parseExpression(source);
   const checker = new ExpressionChecker(self, target);
   checker.checkCondition(root);

@@ -21,6 +21,12 @@ interface Scope {
   readonly isCheck: boolean;
 }
 
+/** The other record that a condition reads, and its name in the expression. */
+export interface TargetVariable {
+  readonly name: string;
+  readonly type: ValueType;
+}
+
 const TOP: Scope = { variables: new Map(), iterations: 1, isCheck: false };
 const BOOL: ValueType = { name: 'bool' };
 const { patternCharsMax, patternSizeMax } = DECLARATION_LIMITS;
@@ -40,12 +46,12 @@ export class ExpressionChecker {
   readsOldSelf = false;
 
   /**
-   * Only a condition on a reference has a `target`, and only a declared command has `variables`.
+   * Only a condition has a `target`, and only a declared command has `variables`.
    * Elsewhere, a loop may use their names.
    */
   constructor(
     private readonly self: ValueType,
-    private readonly target?: ValueType,
+    private readonly target?: TargetVariable,
     private readonly variables = TOP.variables,
   ) {}
 
@@ -104,7 +110,7 @@ export class ExpressionChecker {
   }
 
   private typeOfSelf(name: string, scope: Scope): ValueType {
-    if (this.isTarget(name)) fail('cannot use target as a whole; read a field as target.<field>');
+    if (this.isTarget(name)) fail(`cannot use ${name} as a whole; read a field as ${name}.<field>`);
     if (!scope.isCheck || !isSelf(name, scope)) throw new UnknownNameError(name);
     this.readsOldSelf ||= name === 'oldSelf';
     for (const member of this.self.members?.keys() ?? []) this.inputs.add(member);
@@ -113,7 +119,7 @@ export class ExpressionChecker {
 
   private typeOfMember({ operand, field }: NodeOf<'selectExpr'>, scope: Scope): ValueType {
     const name = operand?.exprKind.case === 'identExpr' ? operand.exprKind.value.name : '';
-    if (this.isTarget(name)) return this.typeOfTargetField(field);
+    if (this.isTarget(name)) return this.typeOfTargetField(name, field);
     if (this.variables.get(name)?.members?.has(field) === false)
       fail(`reads ${name}.${field}, which is not declared`);
     if (!isSelf(name, scope) || this.self.members === undefined)
@@ -125,12 +131,12 @@ export class ExpressionChecker {
   }
 
   private isTarget(name: string): boolean {
-    return name === 'target' && this.target !== undefined;
+    return name === this.target?.name;
   }
 
-  private typeOfTargetField(field: string): ValueType {
-    const members = this.target?.members;
-    if (members?.has(field) === false) throw new UnknownTargetInputError(field);
+  private typeOfTargetField(name: string, field: string): ValueType {
+    const members = this.target?.type.members;
+    if (members?.has(field) === false) throw new UnknownTargetInputError(name, field);
     this.targetInputs.add(field);
     return members?.get(field) ?? DYN;
   }

@@ -4,10 +4,13 @@ import type { Fields } from '../field-values.js';
 /** An expression is invalid. The message continues a sentence that begins with the option's path. */
 export class ExpressionError extends Error {}
 
-/** A condition on a reference reads a field that `target` lacks. */
+/** A condition reads a field that its `target` or `parent` lacks. */
 export class UnknownTargetInputError extends ExpressionError {
-  constructor(readonly input: string) {
-    super(`reads the unknown field target.${input}`);
+  constructor(
+    variable: string,
+    readonly input: string,
+  ) {
+    super(`reads the unknown field ${variable}.${input}`);
   }
 }
 

@@ -22,7 +22,8 @@ let running: { readonly budget: WorkBudget; readonly patterns: Patterns };
 let environment: CelEnv | undefined;
 
 export type Bindings = Readonly<
-  Record<'self' | 'oldSelf', CelValue> & Partial<Record<'target' | 'input' | 'now', CelValue>>
+  Record<'self' | 'oldSelf', CelValue> &
+    Partial<Record<'target' | 'parent' | 'input' | 'now', CelValue>>
 >;
 /** Throws if the expression fails or exhausts the budget. */
 export type MeteredExpression = (bindings: Bindings, budget: WorkBudget) => CelValue;

@@ -12,7 +12,7 @@ import { newMistakeErrors } from '../review/mistakes.js';
 import { lostEventErrors } from './lost-events.js';
 
 interface RefusalContext {
-  /** The kinds to which the declaration may refer. The conditions on other references are not examined. */
+  /** The kinds that the declaration's conditions may read. The conditions on other kinds are not examined. */
   readonly targets?: readonly KindDeclaration[];
   /** The events of declared commands that the user gives up. */
   readonly dropEvents?: readonly string[] | undefined;

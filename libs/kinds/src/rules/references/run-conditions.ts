@@ -1,32 +1,30 @@
-// Decides which conditions on references a write must meet, and evaluates them. The state machine and
+// Decides which conditions a write must meet, and evaluates them. The state machine and
 // metactl share these functions, and differ only in where they find the target.
-import { isJsonEqual, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
+import type { JsonRecordData, Rejection } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../declaration.js';
 import { isBeingDeleted } from '../../managed-fields.js';
 import { checkRejection } from '../checks/run-checks.js';
-import { ComputationRejected } from '../computed-fields/computed-field.js';
-import { convertRecord } from '../computed-fields/convert-record.js';
+import { changesDesiredState, changesFields } from '../edits.js';
 import { causeOf, causeOfResult } from '../expressions/evaluation-error.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { meteredInput } from '../expressions/metering.js';
 import { WorkBudget, type EntryContext } from '../expressions/work-budget.js';
-import { normalizeFieldValues, withDefaults } from '../field-values.js';
-import { withoutUndeclaredNestedFields } from '../removed-fields.js';
-import { conditionsOf, type ReferenceCondition } from './conditions.js';
+import { withDefaults } from '../field-values.js';
+import { conditionsOf, type CompiledCondition } from './conditions.js';
 import { PassedInputs } from './passed-inputs.js';
 import { targetIdOf } from './targets.js';
 
 /** A condition that a write must meet with the target that `kind` and `id` name. */
 export interface DueCondition {
-  readonly condition: ReferenceCondition;
+  readonly condition: CompiledCondition;
   readonly kind: string;
   readonly id: string;
   readonly self: JsonRecordData;
 }
 
 /**
- * A condition is due unless the record already held the target under the same rule, and keeps the
- * fields that the rule reads. What a rewrite would change does not count as a change.
+ * A condition is due unless the record already held the target under the same rule, and keeps the fields
+ * that the rule reads. Under `whenChanged`, the record must keep its whole desired state instead.
  */
 export function dueConditionsOf(
   kind: KindDeclaration,
@@ -35,31 +33,19 @@ export function dueConditionsOf(
 ): DueCondition[] {
   const due: DueCondition[] = [];
   if (before !== null && isBeingDeleted(kind, before)) return due;
-  let rewritten: JsonRecordData | undefined;
   for (const condition of conditionsOf(kind)) {
-    const { reference, sharedBy, inputs } = condition;
+    const { reference, sharedBy, inputs, option } = condition;
     const id = targetIdOf(reference, after);
     if (id === null) continue;
-    const isKept =
-      before !== null &&
-      sharedBy.some((one) => targetIdOf(one, before) === id) &&
-      inputs.every(
-        (name) =>
-          isJsonEqual(before[name], after[name]) ||
-          isJsonEqual((rewritten ??= asRewritten(kind, before))[name], after[name]),
-      );
-    if (!isKept) due.push({ condition, kind: reference.kind, id, self: after });
+    const isDue =
+      before === null ||
+      !sharedBy.some((one) => targetIdOf(one, before) === id) ||
+      (option === 'whenChanged'
+        ? changesDesiredState(kind, before, after)
+        : changesFields(kind, inputs, before, after));
+    if (isDue) due.push({ condition, kind: reference.kind, id, self: after });
   }
   return due;
-}
-
-function asRewritten(kind: KindDeclaration, stored: JsonRecordData): JsonRecordData {
-  const data = withoutUndeclaredNestedFields(stored, kind);
-  const converted = convertRecord(kind, data);
-  return normalizeFieldValues(
-    kind.fields,
-    converted instanceof ComputationRejected ? data : converted,
-  );
 }
 
 /** Returns the budget for the conditions of one write. `context` identifies its log entry. */
@@ -73,7 +59,7 @@ export function checkCondition(
   data: JsonRecordData,
   budget = conditionBudget(),
 ): Rejection | null {
-  const { name, reference, inputs, targetInputs } = condition;
+  const { name, reference, variable, inputs, targetInputs } = condition;
   const target = withDefaults(targetKind.fields, data);
   const failure = findFailure(condition, self, targetKind, target, budget);
   if (failure === null) return null;
@@ -81,7 +67,7 @@ export function checkCondition(
     ...inputs.filter((input) => self[input] === undefined),
     ...targetInputs
       .filter((input) => target[input] === undefined)
-      .map((input) => `target.${input}`),
+      .map((input) => `${variable}.${input}`),
   ];
   const details = {
     check: name,
@@ -99,7 +85,7 @@ const passedInputs = new PassedInputs();
 
 /** Returns null if the condition holds. A remembered result costs the same work, so all replicas decide alike. */
 function findFailure(
-  condition: ReferenceCondition,
+  condition: CompiledCondition,
   self: JsonRecordData,
   targetKind: KindDeclaration,
   target: JsonRecordData,
@@ -121,7 +107,7 @@ function findFailure(
     const bindings = {
       self: meteredInput(self, condition.selfType, budget),
       oldSelf: null,
-      target: meteredInput(target, targetType, budget),
+      [condition.variable]: meteredInput(target, targetType, budget),
     };
     const result = condition.run(bindings, budget);
     if (result !== true) return { cause: causeOfResult(result) };

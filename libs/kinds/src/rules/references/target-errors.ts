@@ -1,4 +1,4 @@
-// The rules of references that concern several kinds. The parser cannot check them, because it knows
+// The rules of references and conditions that concern several kinds. The parser cannot check them, because it knows
 // only the older kinds, and a target may be the younger one.
 import type { FieldError } from '@metad/contract';
 import {
@@ -6,6 +6,7 @@ import {
   type KindDeclaration,
   type ReferenceDeclaration,
 } from '../../declaration.js';
+import { declaredConditionsOf } from '../../declared-conditions.js';
 import { fieldAtPath } from '../../field-paths.js';
 import { pathOfUse, usesThroughReferences } from '../capacity-fields.js';
 import { whyNotRemainder } from '../declaration-parser/capacity-errors.js';
@@ -43,8 +44,8 @@ export function referenceTargetErrors(
 
 function conditionErrors(kind: KindDeclaration, others: readonly KindDeclaration[]): FieldError[] {
   const errors = others.flatMap((other) => [
-    ...invalidConditions(kind, other).map(({ at, name, reason }) => ({
-      field: `references.${at}.whenSet.${name}.rule`,
+    ...invalidConditions(kind, other).map(({ path, reason }) => ({
+      field: `${path}.rule`,
       reason,
     })),
     ...invalidConditions(other, kind).map(({ name, reason }) => ({
@@ -56,12 +57,11 @@ function conditionErrors(kind: KindDeclaration, others: readonly KindDeclaration
 }
 
 const invalidConditions = (referrer: KindDeclaration, target: KindDeclaration) =>
-  (referrer.references ?? []).flatMap(({ kind, whenSet = {} }, at) =>
-    Object.entries(kind === target.kind ? whenSet : {}).flatMap(([name, check]) => {
-      const reason = whyTargetDoesNotFit(referrer, check, target);
-      return reason === null ? [] : [{ at, name, reason }];
-    }),
-  );
+  declaredConditionsOf(referrer).flatMap((condition) => {
+    if (condition.reference.kind !== target.kind) return [];
+    const reason = whyTargetDoesNotFit(referrer, condition, target);
+    return reason === null ? [] : [{ ...condition, reason }];
+  });
 
 function errorOfReference(
   kind: KindDeclaration,

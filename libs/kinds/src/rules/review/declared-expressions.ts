@@ -5,6 +5,7 @@ import {
   type FieldDeclaration,
   type KindDeclaration,
 } from '../../declaration.js';
+import { declaredConditionsOf } from '../../declared-conditions.js';
 import { recordAsField } from '../checks/kind-checks.js';
 import {
   assignedFieldOf,
@@ -36,6 +37,8 @@ export interface DeclaredExpression {
   readonly self: FieldPlace;
   /** Only a condition on a reference has a target. */
   readonly target?: FieldPlace;
+  /** Only a condition on the parent has that record. */
+  readonly parent?: FieldPlace;
   /** Only the expressions of a declared command have inputs. */
   readonly input?: FieldPlace;
   /** The requirements that hold whenever a command's expression is evaluated. */
@@ -149,21 +152,20 @@ function* expressionsOfCommand(
   }
 }
 
-/** Lists the conditions on a kind's references to the given kind. */
+/** Lists the conditions of a kind that read the given kind. */
 export function* conditionsOn(
   kind: KindDeclaration,
   target: KindDeclaration,
 ): Generator<DeclaredExpression> {
-  for (const [at, { kind: name, whenSet = {} }] of (kind.references ?? []).entries()) {
-    for (const [condition, { rule }] of Object.entries(name === target.kind ? whenSet : {})) {
-      yield {
-        title: `the condition ${condition} of ${kind.kind}`,
-        path: `references.${at}.whenSet.${condition}.rule`,
-        ...parse(rule),
-        self: recordPlace(kind, recordAsField(kind)),
-        target: recordPlace(target, targetAsField(target)),
-      };
-    }
+  for (const { name, check, path, reference, variable } of declaredConditionsOf(kind)) {
+    if (reference.kind !== target.kind) continue;
+    yield {
+      title: `the condition ${name} of ${kind.kind}`,
+      path: `${path}.rule`,
+      ...parse(check.rule),
+      self: recordPlace(kind, recordAsField(kind)),
+      [variable]: recordPlace(target, targetAsField(target)),
+    };
   }
 }
 

@@ -38,10 +38,11 @@ export interface EnumUses {
 export const valuesOf = ({ field }: FieldPlace): readonly string[] =>
   field.type === 'enum' ? field.values : [];
 
-export function findEnumUses({ root, self, target, input, result }: DeclaredExpression): EnumUses {
+export function findEnumUses(expression: DeclaredExpression): EnumUses {
+  const { root, self, target, parent, input, result } = expression;
   const tracer = new OriginTracer();
   const variables = new Map(
-    Object.entries({ self, oldSelf: self, target, input }).map(([name, place]) => [
+    Object.entries({ self, oldSelf: self, target, parent, input }).map(([name, place]) => [
       name,
       originOf(place),
     ]),

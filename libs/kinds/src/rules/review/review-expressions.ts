@@ -37,7 +37,7 @@ export function reviewOwnExpressions(kind: KindVersions): ExpressionReview {
   return { ...found, warnings: [...found.warnings, ...reviewCommands(is)] };
 }
 
-/** Reviews the conditions on a kind's references to one target kind. */
+/** Reviews the conditions of a kind that read one other kind. */
 export const reviewConditions = (kind: KindVersions, target: KindVersions): ExpressionReview =>
   review(kind, [...conditionsOn(kind.was, target.was)], [...conditionsOn(kind.is, target.is)]);
 
@@ -108,10 +108,10 @@ function findNarrowedEnum(
 }
 
 function describeUnguardedReads(expression: DeclaredExpression): string[] {
-  const { target, input } = expression;
-  if (target === undefined && input === undefined) return [];
+  const { target, parent, input } = expression;
+  if ((target ?? parent ?? input) === undefined) return [];
   return findUnguardedReads(expression)
-    .filter((path) => input !== undefined || path.startsWith('target.'))
+    .filter((path) => input !== undefined || /^(target|parent)\./.test(path))
     .map(
       (path) =>
         `reads ${path}, which may be absent, and then rejects the write because it cannot be evaluated; ` +

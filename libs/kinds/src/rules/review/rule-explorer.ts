@@ -122,8 +122,8 @@ class Evaluation {
   ) {}
 
   /** Returns null if the choices contradict an assumption. */
-  run({ root, self, target, input, assumptions = [] }: DeclaredExpression): Value | null {
-    const places = Object.entries({ self, oldSelf: self, target, input });
+  run({ root, self, target, parent, input, assumptions = [] }: DeclaredExpression): Value | null {
+    const places = Object.entries({ self, oldSelf: self, target, parent, input });
     const variables = new Map<string, Value>(
       places.map(([name, place]) => [name, this.read(name, place)]),
     );

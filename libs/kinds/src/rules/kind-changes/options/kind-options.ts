@@ -23,6 +23,7 @@ import {
   rewritesFields,
 } from './fields-option.js';
 import { commonPaths, withCommonRules } from './moved-rules.js';
+import { PARENT_OPTION } from './parent-option.js';
 import { REFERENCES_OPTION } from './references-option.js';
 import { losesUse } from './lost-uses.js';
 
@@ -45,8 +46,6 @@ export const HISTORY_RESUMED_ERROR: FieldError = {
     'it was switched off; create a kind with another name',
 };
 
-const placeOf = ({ parent }: KindDeclaration) => parent && { kind: parent.kind, by: parent.by };
-
 function keyErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
   const errors = mustKeep('key', was.key, is.key);
   if (errors.length > 0 || isJsonEqual(was.numbered ?? {}, is.numbered ?? {})) return errors;
@@ -55,12 +54,9 @@ function keyErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
   return [{ field: 'key', reason }];
 }
 
-const parentErrors = (was: KindDeclaration, is: KindDeclaration): FieldError[] =>
-  mustKeep('parent', placeOf(was), placeOf(is));
-
 /** The key and the parent also determine the partition key, and report their own changes. */
 function togetherErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
-  const isReported = keyErrors(was, is).length + parentErrors(was, is).length > 0;
+  const isReported = keyErrors(was, is).length + PARENT_OPTION.permanent(was, is).length > 0;
   if (isReported || was.partitionKey === is.partitionKey) return [];
   const reason = 'cannot be changed, because it determines the partition of each record';
   return [{ field: 'together', reason }];
@@ -129,14 +125,12 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     permanentInTypeScript: none,
   },
   parent: {
-    level: 1,
-    isStricter: (was, is) => is.parent?.required === true && was.parent?.required !== true,
-    rewrites: never,
-    permanent: parentErrors,
-    loosens: loosensIf(
-      (was, is) => was.parent?.required === true && is.parent?.required !== true,
-      'a record may be created without its parent',
-    ),
+    ...PARENT_OPTION,
+    levelsIn: ({ parent }) =>
+      (['whenSet', 'whenChanged'] as const).map((option) => [
+        `parent.${option}`,
+        parent?.[option] ? LEVEL_OF.parentConditions : 1,
+      ]),
     permanentInTypeScript: none,
   },
   together: {

@@ -1,6 +1,6 @@
 import { LEVEL_OF } from '@metad/contract';
 import type { KindDeclaration, ReferenceDeclaration } from '../../../declaration.js';
-import { hasConditions, whyGathered } from '../../references/conditions.js';
+import { hasReferenceConditions, whyGathered } from '../../references/conditions.js';
 import {
   changesReferences,
   referenceName,
@@ -14,7 +14,7 @@ export const REFERENCES_OPTION: DeclarationOption<KindDeclaration> = {
   level: LEVEL_OF.references,
   // No record must meet a new condition, but every record must be in a gathered namespace.
   isStricter: (was, is) =>
-    changesReferences(was, is) || (hasConditions(is) && whyGathered(was) === null),
+    changesReferences(was, is) || (hasReferenceConditions(is) && whyGathered(was) === null),
   rewrites: never,
   // A record may show a default without storing it, and would then not be counted.
   permanent: (was, is) =>
