@@ -9,7 +9,7 @@ import "encoding/json"
 type Origin struct {
 	// Intent is nil unless a declared command made the change.
 	Intent *Intent `json:"intent,omitempty"`
-	// Cause is "" if a client's command made the change. Otherwise it is "remainder", "cascade",
+	// Cause is "" if a client's command made the change. Otherwise it is "remainder", "child", "cascade",
 	// "rewrite", "expiry" or "set". Later releases may add causes.
 	Cause string `json:"cause,omitempty"`
 	// CorrelationID and CausationID are those of the command, or "".

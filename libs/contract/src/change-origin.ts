@@ -15,12 +15,13 @@ export interface ChangeIntent<
  * The reason for a change that no client's command asked for:
  *
  * - `remainder`: another record consumed or released capacity of this record.
+ * - `child`: a child that the record's kind `includes` was edited.
  * - `cascade`: the deletion of an ancestor deletes the record, or the record's last child is gone.
  * - `rewrite`: the record's kind was changed or removed.
  * - `expiry`: the time to live of the record or of its ownership ran out.
  * - `set`: an undo or an import set the record.
  */
-export type ChangeCause = 'remainder' | 'cascade' | 'rewrite' | 'expiry' | 'set';
+export type ChangeCause = 'remainder' | 'child' | 'cascade' | 'rewrite' | 'expiry' | 'set';
 
 /** Says where a change came from. Changes that were made below feature level 10 have none of these fields. */
 export interface ChangeOrigin {

@@ -292,6 +292,8 @@ export interface KindDeclaration {
   };
   /** True if deleting a record deletes its children. */
   readonly cascade?: true;
+  /** The child kinds whose edits give their parent a new version and generation. Never empty. */
+  readonly includes?: readonly string[];
   /** The records that must exist while a record of this kind refers to them. Never empty. */
   readonly references?: readonly ReferenceDeclaration[];
   /** Conditions on the whole record, which their expressions call `self`. */

@@ -38,6 +38,7 @@ import { DeclaredStepWork } from './checks/declared-step-work.js';
 import { checkCommandPreconditions } from './checks/expectation.js';
 import { checkDeletionMayBegin } from './managed-fields/lifecycle.js';
 import { ManagedFieldRules, unmanagedBytesOf } from './managed-fields/managed-field-rules.js';
+import { updateIncludingParents } from './managed-fields/update-including-parents.js';
 import { recordAfterEvent, renewedLease, type RecordAddress } from './next-record.js';
 import type { AcceptedCommandOutcome, CommandOutcome, RejectedCommandOutcome } from './outcome.js';
 import type { StateMachineSettings } from './machine-settings.js';
@@ -88,11 +89,19 @@ export class CommandRunner {
     ) {
       return this.runAllSteps(command, execution);
     }
-    const registered = this.registered(command.command, command.data, execution.context.level);
-    if (registered === null) return refused(unknown(command, execution), null, execution);
-    return registered.definition.report === undefined
-      ? this.runOne(registered, command, execution)
-      : this.runMany(registered, command, execution);
+    const outcome = this.runStep(command, execution);
+    if (!outcome.accepted || !this.endEntry(execution)) return outcome;
+    return { ...outcome, events: eventsOf(execution) };
+  }
+
+  /**
+   * Ends an entry without steps by changing the parents that include its edited records. Returns true if
+   * there are any. Such a parent gets one change, even if its remainders have changed too.
+   */
+  endEntry(execution: EntryExecution): boolean {
+    if (!updateIncludingParents(this.registry, this.store, execution)) return false;
+    execution.join(this.isWhole);
+    return true;
   }
 
   /** Runs the steps of a transaction that belong to this partition. */
@@ -143,6 +152,14 @@ export class CommandRunner {
       ? this.registry.setRecordCommand(data)
       : this.registry.command(command);
     return level < LEVEL_OF.locks && isLockKind(registered?.kind.kind) ? null : registered;
+  }
+
+  private runStep(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
+    const registered = this.registered(command.command, command.data, execution.context.level);
+    if (registered === null) return refused(unknown(command, execution), null, execution);
+    return registered.definition.report === undefined
+      ? this.runOne(registered, command, execution)
+      : this.runMany(registered, command, execution);
   }
 
   private runOne(
@@ -263,7 +280,7 @@ export class CommandRunner {
       invariant(name !== BATCH_COMMAND_NAME, 'a validated batch must not contain another batch');
       const at = positions[step] as number;
       const command = { namespace, command: name, data, expect, knownFields, ifExists };
-      const outcome = this.run(command, execution);
+      const outcome = this.runStep(command, execution);
       if (!outcome.accepted) return this.rejectStep(outcome, at, name, execution);
       if (execution.changes[changePositions.length]?.origin?.intent !== undefined)
         declaredWork ??= new DeclaredStepWork(this.registry);
@@ -281,6 +298,10 @@ export class CommandRunner {
       if (cause !== null)
         return this.rejectStep(refused(cause, null, execution), at, name, execution);
     }
+    if (updateIncludingParents(this.registry, this.store, execution)) {
+      while (changePositions.length < execution.changes.length) changePositions.push(last.at);
+      last.outcome = this.withCurrentRecord(last.outcome, execution);
+    }
     if (execution.context.level >= LEVEL_OF.mergedBatchChanges) {
       execution.join(this.isWhole, changePositions);
     }
@@ -292,11 +313,22 @@ export class CommandRunner {
       fence,
       index,
       time,
-      events: execution.changes.map(({ type, data }) => ({ type, data })),
+      events: eventsOf(execution),
       record,
       reads,
       positions: { events: execution.positions, reads: readPositions, record: last.at },
     };
+  }
+
+  /** The record of the last step may be a parent that has changed again since that step. */
+  private withCurrentRecord(
+    outcome: AcceptedCommandOutcome,
+    execution: EntryExecution,
+  ): AcceptedCommandOutcome {
+    const { record } = outcome;
+    const current = record && this.store.get(record.kind, record.namespace, record.key);
+    if (current === null || current.version === record?.version) return outcome;
+    return { ...outcome, version: current.version, record: this.shown(current, execution) };
   }
 
   /** Rolls back all steps, and names the rejected one. */
@@ -509,6 +541,9 @@ export class CommandRunner {
     return refused(cause, this.shown(record, execution), execution);
   }
 }
+
+const eventsOf = ({ changes }: EntryExecution): DomainEvent[] =>
+  changes.map(({ type, data }) => ({ type, data }));
 
 const renewalOf = (
   { renews }: Decision & { accepted: true },

@@ -700,6 +700,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     const execution = this.execution();
     if (payload.term === this.state.term && !this.isPaused) {
       for (const expiring of payload.records) this.expireOne(expiring, execution);
+      this.rules.runner.endEntry(execution);
     }
     if (execution.changes.length > 0) countWrite(this.state.retention);
     this.state.version = execution.version;

@@ -142,7 +142,7 @@ export const SHARED_OPENAPI_SCHEMAS = {
       cause: {
         ...TEXT,
         description:
-          "Absent if a client's command made the change; otherwise remainder, cascade, rewrite, expiry or set",
+          "Absent if a client's command made the change; otherwise remainder, child, cascade, rewrite, expiry or set",
       },
       correlationId: { ...TEXT, description: 'From the meta of the command' },
       causationId: { ...TEXT, description: 'From the meta of the command' },

@@ -13,7 +13,7 @@ import type { RecordData } from './record-document.js';
 
 /** Returns true if metad itself gives the records of a kind new versions with the same desired state. */
 export const isRewrittenByServer = (kind: KindDeclaration): boolean =>
-  hasManagedFields(kind) || convertsRecords(kind);
+  hasManagedFields(kind) || convertsRecords(kind) || kind.includes !== undefined;
 
 /** Returns the part of `data` that may replace a stored record. A new record gets its status too. */
 export const writableData = (
@@ -47,7 +47,8 @@ export function requiredStatusOf(kind: KindDeclaration, stored: RecordBody | nul
 /**
  * Returns a precondition that holds until the desired state of a record changes. The version does
  * not serve for a kind with managed fields: a busy parent gets a new one faster than a retry can
- * read it.
+ * read it. With `includes`, the generation does not serve either, because the caller's own writes of
+ * children raise it.
  */
 export function expectSameDesiredState(
   kind: KindDeclaration,
@@ -55,12 +56,12 @@ export function expectSameDesiredState(
 ): CommandPrecondition {
   if (stored === null) return { absent: true };
   const { version, data } = stored;
-  if (!hasManagedFields(kind)) return { version };
-  if (kind.reconciled === true) {
+  if (!hasManagedFields(kind) && kind.includes === undefined) return { version };
+  if (kind.reconciled === true && kind.includes === undefined) {
     // A record lacks its generation until it is rewritten after a change of its kind.
     return data['generation'] === undefined ? { version } : { generation: data['generation'] };
   }
   const values = Object.keys(kind.fields).map((name) => [name, data[name] ?? null] as const);
-  const expected = withoutManagedFields(kind, Object.fromEntries(values));
+  const expected = desiredStateOf(kind, Object.fromEntries(values));
   return Object.keys(expected).length > 0 ? expected : { exists: true };
 }

@@ -1,4 +1,4 @@
-import { invalidArgumentError, type KindOutcome } from '@metad/contract';
+import { invalidArgumentError, type FieldError, type KindOutcome } from '@metad/contract';
 import { refusalsOf, type LoosenedRule } from '@metad/kinds/rules';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { findPrerequisites } from './declaration-order.js';
@@ -55,6 +55,7 @@ export async function planKinds(
       const one = await (parent === true && prerequisites.length === 0
         ? validateLocally(session, source, sources)
         : dryRun(session, source, prerequisites));
+      await checkIncludedKinds(session, source, sources);
       plans.push(one);
       if (one.planned.outcome !== 'unchanged') changing.push(one.source);
       if (one.planned.outcome === 'created') coming.set(source.kind, true);
@@ -68,6 +69,26 @@ export async function planKinds(
   }
   if (faults.length > 0) throw rejectionError(faults);
   return plans;
+}
+
+/** The server accepts any name in `includes`, because it receives a parent before its children. */
+async function checkIncludedKinds(
+  session: MetactlSession,
+  { kind, written }: KindSource,
+  sources: readonly KindSource[],
+): Promise<void> {
+  const { includes = [] } = written as { readonly includes?: readonly string[] };
+  const errors: FieldError[] = [];
+  for (const [at, name] of includes.entries()) {
+    const child = sources.find((one) => one.kind === name) ?? (await session.kinds.find(name));
+    if (child?.parent?.kind === kind) continue;
+    const reason =
+      child === null
+        ? `there is no kind ${name} in the cluster or in the input; apply it together with its parent`
+        : `${name} is no child of ${String(kind)}; only a kind with this parent can be included`;
+    errors.push({ field: `includes.${at}`, reason });
+  }
+  if (errors.length > 0) throw invalidArgumentError(errors);
 }
 
 async function dryRun(

@@ -62,9 +62,11 @@ export async function eventNamesOf(
     records.set(`${kind.kind} ${id}`, record);
   }
   for (const { kind, id, declaredEvents } of records.values()) {
-    // Another step may have changed the remainder, while this record's own step changed nothing.
-    const hasRemainder = Object.values(kind.fields).some((field) => 'remainderOf' in field);
-    if (declaredEvents.includes(undefined) || (hasRemainder && records.size > 1)) continue;
+    // The step of a consumer or a child may have changed the record, while its own step changed nothing.
+    const followsOthers =
+      kind.includes !== undefined ||
+      Object.values(kind.fields).some((field) => 'remainderOf' in field);
+    if (declaredEvents.includes(undefined) || (followsOthers && records.size > 1)) continue;
     const positions = events.flatMap(({ type, data }, at) =>
       Object.hasOwn(kind.events, type) && recordKeyOf(kind, data) === id ? [at] : [],
     );

@@ -114,6 +114,8 @@ function workOfBatch(
   level: number,
 ): number {
   const sizes = new Map<string, number>();
+  /** The including parents, each of which changes once after the last step. */
+  const parents = new Map<string, number>();
   let work = 0;
   for (const step of steps) {
     const { registered, data } = step;
@@ -131,7 +133,16 @@ function workOfBatch(
       level >= LEVEL_OF.mergedBatchChanges &&
       MERGEABLE_VERBS.includes(kind.declaration.commands[definition.name]);
     work += isJoined ? size * MERGED_CHANGE_COST : size;
-    if (isReadOnlyStep(definition.name) || !records.consumed.isConsumer(kind.kind)) continue;
+    if (isReadOnlyStep(definition.name)) continue;
+    if (records.includingParents.includes(kind.kind)) {
+      const keyFields = keyFieldsOf(kind.declaration, key) ?? {};
+      for (const parent of records.includingParents.chainOf(kind.kind, keyFields))
+        parents.set(
+          `${parent.kind.kind}/${parent.key}`,
+          records.sizeOf(parent.kind.kind, namespace, parent.key),
+        );
+    }
+    if (!records.consumed.isConsumer(kind.kind)) continue;
     const stored = records.get(kind.kind, namespace, key)?.value;
     const written = { ...stored, ...knownValuesOf(step), ...keyFieldsOf(kind.declaration, key) };
     for (const target of records.consumed.targetsOf(kind.kind, stored, written)) {
@@ -142,5 +153,6 @@ function workOfBatch(
       work += known === undefined ? targetSize : targetSize * MERGED_CHANGE_COST;
     }
   }
+  for (const [name, size] of parents) if (!sizes.has(name)) work += size;
   return work;
 }

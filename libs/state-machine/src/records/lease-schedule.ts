@@ -36,13 +36,14 @@ export class LeaseSchedule {
   /**
    * Each callback looks up a record by its row number in the record store. `read` returns the
    * record, `leasesOf` returns its leases (none if the record was removed), and `bytesOf` returns
-   * its size.
+   * the size of what its expiry changes. In `counted`, that function remembers the records that count
+   * only once in a batch of expiries.
    */
   constructor(
     private readonly rows: RecordRows,
     private readonly read: (row: number) => StoredRecord,
     private readonly leasesOf: (row: number) => readonly (Lease | null)[],
-    private readonly bytesOf: (row: number) => number,
+    private readonly bytesOf: (row: number, counted: Set<string>) => number,
   ) {}
 
   /**
@@ -130,6 +131,7 @@ export class LeaseSchedule {
   takeDue(now: CumulativeLeaderTimeMs, limit: number, retryMs: number): StoredRecord[] {
     invariant(retryMs > 0, 'the retry delay for lease expiries must be positive');
     const due: StoredRecord[] = [];
+    const counted = new Set<string>();
     let bytes = 0;
     while (due.length < limit && bytes < DUE_BYTES_MAX) {
       const first = this.heap[0];
@@ -143,7 +145,7 @@ export class LeaseSchedule {
       } else {
         if (end <= now) {
           due.push(this.read(row));
-          bytes += this.bytesOf(row);
+          bytes += this.bytesOf(row, counted);
         }
         first.at = (end <= now ? now + retryMs : end) as CumulativeLeaderTimeMs;
         this.rows.setScheduledAt(row, first.at);

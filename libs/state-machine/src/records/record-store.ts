@@ -17,6 +17,7 @@ import {
 import { NO_ROW, RowIndex } from '../off-heap/row-index.js';
 import { CascadeIndex } from './cascade-index.js';
 import { ConsumedTotals } from './consumed-totals.js';
+import { IncludingParents } from './including-parents.js';
 import { parentKeyOf } from './parent-key.js';
 import { LeaseSchedule } from './lease-schedule.js';
 import { RecentRecords } from './recent-records.js';
@@ -57,6 +58,8 @@ const DEFERRED_RECORD_BYTES = 400;
 export class RecordStore {
   readonly leases: LeaseSchedule;
   readonly consumed = new ConsumedTotals();
+  /** Assigned by `setKinds`. */
+  includingParents!: IncludingParents;
   private readonly rows = new RecordRows();
   private readonly heap = new RecordHeap(this.rows);
   private readonly index = new RowIndex();
@@ -102,7 +105,7 @@ export class RecordStore {
       this.rows,
       (row) => this.read(row),
       (row) => this.leasesOf(row),
-      (row) => this.bytesChangedByExpiry(row),
+      (row, counted) => this.bytesChangedByExpiry(row, counted),
     );
   }
 
@@ -176,6 +179,7 @@ export class RecordStore {
   /** Replaces the set of kinds. A kind that is removed must have no records left. */
   setKinds(registry: KindRegistry): void {
     this.cascades.setKinds(registry);
+    this.includingParents = new IncludingParents(registry);
     for (const { kind } of this.kinds.values()) {
       if (kind === CLAIM_KIND || registry.kind(kind.kind) !== null) continue;
       const { names } = this;
@@ -430,13 +434,22 @@ export class RecordStore {
     return recordEndOffset(this.heap.chunk(this.rows.chunkOf(row)).view, at) - at;
   }
 
-  /** Returns the size of a record, plus those of the records whose remainders it consumes. */
-  private bytesChangedByExpiry(row: number): number {
+  /**
+   * Returns the size of a record, plus those of the records whose remainders it consumes, and of the
+   * including parents that are not in `counted` yet.
+   */
+  private bytesChangedByExpiry(row: number, counted: Set<string>): number {
     const { kind, namespace } = this.names.nameOf(this.rows.nameOf(row));
     let bytes = this.bytesOfRow(row);
-    if (!this.consumed.isConsumer(kind)) return bytes;
-    for (const target of this.consumed.targetsOf(kind, this.read(row).value))
+    if (!this.consumed.isConsumer(kind) && !this.includingParents.includes(kind)) return bytes;
+    const { value } = this.read(row);
+    for (const target of this.consumed.targetsOf(kind, value))
       bytes += this.sizeOf(target.kind, namespace, target.key);
+    for (const parent of this.includingParents.chainOf(kind, value)) {
+      const name = `${parent.kind.kind}/${namespace}/${parent.key}`;
+      if (!counted.has(name)) bytes += this.sizeOf(parent.kind.kind, namespace, parent.key);
+      counted.add(name);
+    }
     return bytes;
   }
 

@@ -99,9 +99,9 @@ export class EntryExecution {
    * Merges repeated overwrites of the same record within a batch into one change, from the record's
    * original value to its final value. The merged change takes the list position of the first
    * overwrite, so that a parent record still appears before its children. `positions` has the step
-   * of each change before merging.
+   * of each change before merging, and is omitted for an entry without steps.
    */
-  join(isWhole: (change: RecordChange) => boolean, positions: readonly number[]): void {
+  join(isWhole: (change: RecordChange) => boolean, positions = NO_POSITIONS): void {
     this.positions = positions;
     if (!this.mayRepeatRecord) return;
     const { changes, sizes } = this;
@@ -128,15 +128,19 @@ export class EntryExecution {
       }
       if (keptPositions.length < kept.length) keptPositions.push(positions[at] as number);
     }
-    this.positions = keptPositions;
+    if (positions !== NO_POSITIONS) this.positions = keptPositions;
     this.unlisted = changes.length - kept.length;
     changes.splice(0, changes.length, ...kept);
   }
 }
 
-/** An edit outranks a remainder, because readers that skip remainders must not miss the edit. */
+/** A reader that skips the changes of a weak cause must not miss a change of a stronger one. */
+const strengthOf = ({ origin }: RecordChange): number =>
+  origin?.cause === 'remainder' ? 0 : origin?.cause === 'child' ? 1 : 2;
+
+/** The merged change keeps the origin with the stronger cause. */
 function merge(earlier: RecordChange, later: RecordChange): RecordChange {
-  if (later.origin?.cause !== 'remainder') return { ...later, before: earlier.before };
+  if (strengthOf(later) >= strengthOf(earlier)) return { ...later, before: earlier.before };
   const { type, version, data, after } = later;
   return { ...earlier, type, version, data, after };
 }

@@ -21,6 +21,7 @@ export const internalMeta = (cause: InternalCause, reason: string): LoggedMeta =
 export const isRewriteMeta = (meta: LoggedMeta | undefined): boolean => meta?.cause === 'rewrite';
 
 export const REMAINDER_ORIGIN: ChangeOrigin = { cause: 'remainder' };
+export const CHILD_ORIGIN: ChangeOrigin = { cause: 'child' };
 export const EXPIRY_ORIGIN: ChangeOrigin = { cause: 'expiry' };
 export const SET_ORIGIN: ChangeOrigin = { cause: 'set' };
 

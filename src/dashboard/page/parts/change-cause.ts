@@ -2,6 +2,7 @@ import type { ChangeCause } from '@metad/contract';
 
 const EXPLANATIONS: Readonly<Record<ChangeCause, string>> = {
   remainder: 'another record consumed or released capacity',
+  child: 'an included child was edited',
   cascade: 'an ancestor is being deleted',
   rewrite: 'the kind was changed or removed',
   expiry: 'a time to live ran out',

@@ -54,7 +54,8 @@ export const changedParamsSchema = (kinds: readonly KindDeclaration[]): z.ZodTyp
  * Builds the `ChangedSince` query, which finds the records that changed after a given time. For
  * each record, the query returns its state before the first of those changes and its current state.
  * The query omits locks, because `metactl undo` reverts the records that it returns. It
- * also omits the kinds without history, whose old rows are outdated.
+ * also omits the kinds without history, whose old rows are outdated. A change with the cause `child` does not
+ * count as a change of its record.
  *
  * The `actor` parameter restricts the query to changes made by one user or service. The result
  * field `other` then reports the latest change that someone else made to the record afterwards.
@@ -163,6 +164,9 @@ export function hasHistorySql(kinds: readonly KindDeclaration[], bind: BindSqlPa
   return `c.kind <> ALL (${bind(omitted.map(({ kind }) => kind))}::text[])`;
 }
 
+/** A condition that is false if the row `c` of `CHANGES_WITH_ORIGINS` only reports the edit of a child. */
+export const IS_OWN_CHANGE_SQL = `c.cause IS DISTINCT FROM 'child'`;
+
 export const actorColumnOf = (actor: string): string =>
   hasReservedIdentityPrefix(actor) ? 'c.proved_by' : 'c.actor';
 
@@ -182,7 +186,7 @@ function changedRecords(
   const byActor = by
     ? ` AND ${name} = ${by} AND NOT ${IS_RESEALING_SQL} AND ${desiredChangeSql(kinds, bind)}`
     : '';
-  const isMeant = `c.changed_at > ${bind(new Date(since))}${byActor}`;
+  const isMeant = `c.changed_at > ${bind(new Date(since))} AND ${IS_OWN_CHANGE_SQL}${byActor}`;
   const newest = 'ORDER BY c.index DESC, c.step DESC LIMIT 1';
   const differsFromBefore = (of: typeof stateOf): string =>
     `${of('c')} IS DISTINCT FROM ${of('before')}`;
@@ -205,9 +209,9 @@ function changedRecords(
       AND (${changesState} OR ${revivesOrDeletes} AND ${changesAnyField}) ${newest}`;
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,
       row_to_json(before) AS before, row_to_json(now) AS now, row_to_json(other) AS other
-    FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c
+    FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM ${CHANGES_WITH_ORIGINS} c
       WHERE ${isMeant} AND ${hasHistorySql(kinds, bind)}) r
-    CROSS JOIN LATERAL (SELECT ${CHANGE} FROM change c WHERE ${SAME} AND ${isMeant}
+    CROSS JOIN LATERAL (SELECT ${CHANGE} FROM ${CHANGES_WITH_ORIGINS} c WHERE ${SAME} AND ${isMeant}
       ORDER BY c.index, c.step LIMIT 1) first
     LEFT JOIN LATERAL (SELECT ${CHANGE} FROM change c
       WHERE ${SAME} AND (c.index, c.step) < ${FIRST} ${newest}) before ON true

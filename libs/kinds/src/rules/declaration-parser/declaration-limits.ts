@@ -6,6 +6,8 @@ export const DECLARATION_LIMITS = {
   /** Constraints in `uniqueInNamespace`. */
   namespaceConstraintsMax: 4,
   referencesMax: 8,
+  /** Child kinds in `includes`. */
+  includedKindsMax: 32,
   /** Maximum number of names in one `consumes`. */
   consumedNamesMax: 8,
   /** Checks of a kind, or of one field. */

@@ -8,7 +8,7 @@ import { DECLARATION_LIMITS } from './declaration-limits.js';
 
 const { fieldsMax, objectFieldsMax, indexesMax, valuesMax } = DECLARATION_LIMITS;
 const { aboutCharsMax, listMax, textLengthMax, patternCharsMax } = DECLARATION_LIMITS;
-const { consumedNamesMax } = DECLARATION_LIMITS;
+const { consumedNamesMax, includedKindsMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
 const { namespaceConstraintsMax, expressionCharsMax, referencesMax, checksMax } =
   DECLARATION_LIMITS;
@@ -321,6 +321,10 @@ export const kindDeclarationSchema = z.strictObject({
     .optional(),
   history: z.boolean().optional(),
   cascade: z.boolean().optional(),
+  includes: z
+    .array(kindName)
+    .max(includedKindsMax, `must have at most ${includedKindsMax} entries`)
+    .optional(),
   references: z
     .array(
       z.strictObject({

@@ -118,6 +118,7 @@ export function parseKindDeclaration(
     ...fieldErrors(form),
     ...indexErrors(form),
     ...uniqueInNamespaceErrors(form),
+    ...includesErrors(form),
   ];
   const parent = others.find(({ kind }) => kind === form.parent?.kind);
   faults.push(...ofKey.flatMap(keyFieldErrors), ...partitioningErrors(form, parent));
@@ -236,7 +237,7 @@ function completed(
   parent: KindDeclaration | undefined,
 ): KindDeclaration {
   const { kind, about, key, unique, uniqueInNamespace, owner, ttl, indexes, dropped = [] } = form;
-  const { references = [], checks } = form;
+  const { references = [], includes = [], checks } = form;
   const alone = new Set(indexes.filter((index) => typeof index === 'string'));
   const together = indexes.filter((index) => typeof index !== 'string');
   return {
@@ -265,6 +266,7 @@ function completed(
     ...(dropped.length > 0 && { dropped }),
     ...(form.lastError && { lastError: true }),
     ...(form.cascade && { cascade: true }),
+    ...(includes.length > 0 && { includes }),
     ...(references.length > 0 && { references: references as ReferenceDeclaration[] }),
     ...(checks && { checks }),
   };
@@ -441,6 +443,19 @@ function uniqueInNamespaceErrors(form: ParsedKindDeclaration): FieldError[] {
   return form.uniqueInNamespace.flatMap((names, at, all) => {
     const reason = reasonOf(names, all.slice(0, at));
     return reason === null ? [] : [{ field: `uniqueInNamespace.${at}`, reason }];
+  });
+}
+
+/** The named kinds need not exist, because a parent is applied before its children. */
+function includesErrors({ kind, ttl, includes = [] }: ParsedKindDeclaration): FieldError[] {
+  const reasonOf = (name: string, at: number): string | null => {
+    if (ttl !== undefined) return 'is not possible in a kind with ttl, which cannot be a parent';
+    if (name === kind) return 'must name a child kind, not the kind itself';
+    return includes.indexOf(name) < at ? 'is listed twice' : null;
+  };
+  return includes.flatMap((name, at) => {
+    const reason = reasonOf(name, at);
+    return reason === null ? [] : [{ field: `includes.${at}`, reason }];
   });
 }
 

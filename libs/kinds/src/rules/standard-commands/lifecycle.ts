@@ -1,11 +1,18 @@
 // The rules of `reconciled`, `finalizers` and `cascade` that depend on one record alone.
-import { formatIsoTime, reject, type Decision, type JsonRecordData } from '@metad/eventsourcing';
+import {
+  formatIsoTime,
+  reject,
+  type Decision,
+  type DomainEvent,
+  type JsonRecordData,
+} from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
 import { finalizersOf, isBeingDeleted, recordKeyOf, type KindDeclaration } from '../../index.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 import {
   hasSameDesiredState,
   nextVersionOf,
+  putEventOf,
   withManagedValues,
   type ManagedRecordState,
 } from './managed-values.js';
@@ -50,13 +57,20 @@ export function rejectAsBeingDeleted(
 /** Gives a reconciled record a new generation, which wakes its reconcilers. */
 export function withNewGeneration(
   kind: KindDeclaration,
-  state: ManagedRecordState,
+  state: Pick<ManagedRecordState, 'version' | 'nextVersion'>,
   data: JsonRecordData,
 ): JsonRecordData {
   if (kind.reconciled !== true) return data;
   const { lastError: _lastError, ...others } = data;
   return { ...(kind.lastError === true ? others : data), generation: nextVersionOf(state) };
 }
+
+/** Returns the event with which a record shows that a child which it includes has been edited. */
+export const childEditEventOf = (
+  kind: KindDeclaration,
+  { value, version }: { readonly value: JsonRecordData; readonly version: number },
+  nextVersion: number,
+): DomainEvent => putEventOf(kind, withNewGeneration(kind, { version, nextVersion }, value));
 
 /** Returns the data of an existing record once its deletion has begun. */
 export const withDeletionBegun = (

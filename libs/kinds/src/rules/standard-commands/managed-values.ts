@@ -47,8 +47,10 @@ export const hasManagedFields = (kind: KindDeclaration): boolean => namesOf(kind
 export const usesManagedFields = (kind: KindDeclaration): boolean =>
   hasManagedFields(kind) || capacityUsesOf(kind).length > 0;
 
-export const nextVersionOf = ({ nextVersion, version }: Inputs): number =>
-  nextVersion ?? version + 1;
+export const nextVersionOf = ({
+  nextVersion,
+  version,
+}: Pick<Inputs, 'version' | 'nextVersion'>): number => nextVersion ?? version + 1;
 
 /**
  * Returns `data` with the managed fields that it must have when it replaces the stored record. The
@@ -104,8 +106,13 @@ export function managedFieldsUpdate(
   state: Inputs & { readonly value: JsonRecordData },
 ): DomainEvent | null {
   const data = withManagedValues(kind, state, state.value);
-  return isJsonEqual(data, state.value) ? null : { type: namesOf(kind).putEvent, data };
+  return isJsonEqual(data, state.value) ? null : putEventOf(kind, data);
 }
+
+export const putEventOf = (kind: KindDeclaration, data: JsonRecordData): DomainEvent => ({
+  type: namesOf(kind).putEvent,
+  data,
+});
 
 /**
  * Returns true if two versions of a reconciled record differ at most in `status` and managed fields.

@@ -240,6 +240,18 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     ),
     permanentInTypeScript: none,
   },
+  includes: {
+    level: LEVEL_OF.includedChildren,
+    ...CHANGES_FREELY,
+    loosens: ({ includes = [] }, is) =>
+      includes
+        .filter((name) => !is.includes?.includes(name))
+        .map((name) => ({
+          field: '',
+          effect: `an edit of a ${name} no longer changes its parent's version or generation`,
+        })),
+    permanentInTypeScript: none,
+  },
   lastError: {
     level: LEVEL_OF.reconcilerErrors,
     isStricter: removesLastError,
