@@ -85,6 +85,18 @@ export interface ReferenceDeclaration {
   readonly whenSet?: Conditions;
 }
 
+/** A value that `where` compares a field with. Null stands for an absent field. */
+export type WhereValue = string | number | boolean | null;
+
+/** A unique constraint that binds only the records which match `where`. */
+export interface ConditionalUnique {
+  readonly fields: readonly string[];
+  /** Maps each field path to the value, or the values, that a matching record has. */
+  readonly where: Readonly<Record<string, WhereValue | readonly WhereValue[]>>;
+  /** True if a matching record also conflicts with the records that do not match. */
+  readonly alone?: true;
+}
+
 /** Declares that each record of a kind lowers a remainder of the record that `kind` and `by` name. */
 export interface CapacityUse {
   /** The field that holds the amount. Without it, each record uses 1. */
@@ -315,6 +327,11 @@ export interface KindDeclaration {
    * same partition key, and ignores records that lack one of its fields.
    */
   readonly unique?: readonly (readonly string[])[];
+  /**
+   * The submitted `unique` constraints that have `where`. They are kept apart, because released programs
+   * expect only lists in `unique`. Never empty.
+   */
+  readonly uniqueWhere?: readonly ConditionalUnique[];
   /** Unique constraints that apply among all records of the kind in a namespace. Never empty. */
   readonly uniqueInNamespace?: readonly (readonly string[])[];
   /** False if changes to records of this kind are left out of the SQL history. */

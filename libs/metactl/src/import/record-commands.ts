@@ -8,7 +8,12 @@ import {
   withoutManagedFields,
   type KindDeclaration,
 } from '@metad/kinds';
-import { computedFieldsOf, isCheckedField } from '@metad/kinds/rules';
+import {
+  computedFieldsOf,
+  isCheckedField,
+  pathsOfConstraint,
+  siblingConstraintsOf,
+} from '@metad/kinds/rules';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -96,7 +101,11 @@ function transitionCommands(kind: KindDeclaration, data: Data): readonly RecordC
       return Object.hasOwn(field.moves, from) ? (field.moves[from] ?? []) : [];
     });
     // An intermediate value of a field in a unique constraint could collide with another record.
-    if (path === null || [kind.unique, kind.uniqueInNamespace].flat(2).includes(name)) return null;
+    const unique = [
+      ...siblingConstraintsOf(kind).map(pathsOfConstraint),
+      ...(kind.uniqueInNamespace ?? []),
+    ];
+    if (path === null || unique.flat().includes(name)) return null;
     if (isClosedToPuts(kind, name) || isInputOfComputedField(kind, name)) return null;
     // A check may forbid an intermediate value together with the final values of the other fields.
     if (isCheckedField(kind, name)) return null;

@@ -1,4 +1,5 @@
 // Derives the first step of a rename or type change: a declaration with both fields as a pair.
+import { isObject } from '@metad/foundation';
 import {
   isOptionalField,
   itemDeclaration,
@@ -118,8 +119,19 @@ export function expandDeclaration(
       written['commands'] as WrittenCommands,
       replacements,
     );
+  const olderConstraint = (one: unknown): unknown => {
+    if (!isObject(one)) return olderPath(one);
+    const where = Object.entries(one['where'] as object).map(
+      ([path, wanted]: [string, unknown]) => [olderPath(path), wanted],
+    );
+    return {
+      ...one,
+      fields: olderPath(one['fields']),
+      where: Object.fromEntries(where) as unknown,
+    };
+  };
   for (const option of ['unique', 'uniqueInNamespace']) {
-    if (option in written) written[option] = olderPath(written[option]);
+    if (option in written) written[option] = (written[option] as unknown[]).map(olderConstraint);
   }
   const { references } = after.declaration;
   if (references)

@@ -280,7 +280,7 @@ function* findUnclaimableRecords(
   records: RecordStore,
   { before, after }: KindChange,
 ): Generator<RecordBlockingKindChange> {
-  const kind = { ...after.declaration, unique: [] };
+  const kind = { ...after.declaration, unique: [], uniqueWhere: [] };
   const mustBeEmpty =
     !canSyncClaims(before.declaration, kind) && changesUniqueInNamespace(before.declaration, kind);
   if (!mustBeEmpty && kind.uniqueInNamespace === undefined) return;

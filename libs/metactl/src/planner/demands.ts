@@ -5,8 +5,15 @@
 // streams its input, so it only keeps related lines in order.
 import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
-import { partitionKeyOf, valueAtPath, type KindDeclaration } from '@metad/kinds';
-import { capacityUsesOf, remainderFields, targetIdOf, targetsOf } from '@metad/kinds/rules';
+import { valueAtPath, type KindDeclaration } from '@metad/kinds';
+import {
+  capacityUsesOf,
+  remainderFields,
+  targetIdOf,
+  targetsOf,
+  uniqueValuesOf,
+  type SiblingConstraint,
+} from '@metad/kinds/rules';
 import type { RecordData } from '../declarative/record-document.js';
 
 /** A change of one record. Null stands for an absent record. */
@@ -46,9 +53,9 @@ export interface CapacityDemand extends Amount {
   readonly movedBy?: readonly string[];
 }
 
-interface ValueDemand extends Amount {
+/** A value with `alone` offers `allSlots`. A record that matches `where` takes all, and any other takes one. */
+interface ValueDemand extends Amount, SiblingConstraint {
   readonly type: 'unique' | 'uniqueInNamespace';
-  readonly fields: readonly string[];
 }
 
 /**
@@ -200,27 +207,46 @@ function capacityDemands({ kind, namespace, id, before, after }: Write): Capacit
 }
 
 export function valueDemands({ kind, namespace, before, after }: Omit<Write, 'id'>): ValueDemand[] {
-  const demands: ValueDemand[] = [];
-  for (const type of ['unique', 'uniqueInNamespace'] as const) {
-    for (const fields of kind[type] ?? []) {
-      const resourceOf = (data: RecordData | null): string | null => {
-        if (data === null) return null;
-        const values = fields.map((path) => valueAtPath(data, path) ?? null);
-        const scope = type === 'unique' ? partitionKeyOf(kind, namespace, data) : null;
-        return values.includes(null)
-          ? null
-          : JSON.stringify([namespace, kind.kind, scope, fields, values]);
-      };
-      const [lost, gained] = [resourceOf(before), resourceOf(after)];
-      if (lost === gained) continue;
-      if (lost !== null)
-        demands.push({ type, kind: kind.kind, fields, resource: lost, amount: -1 });
-      if (gained !== null)
-        demands.push({ type, kind: kind.kind, fields, resource: gained, amount: 1 });
-    }
-  }
-  return demands;
+  const heldIn = (data: RecordData | null): ValueDemand[] =>
+    data === null
+      ? []
+      : [...siblingValuesIn(kind, namespace, data), ...namespaceValuesIn(kind, namespace, data)];
+  const onlyIn = (one: ValueDemand[], other: ValueDemand[]): ValueDemand[] =>
+    one.filter(
+      ({ resource, amount }) =>
+        !other.some((kept) => kept.resource === resource && kept.amount === amount),
+    );
+  const [was, is] = [heldIn(before), heldIn(after)];
+  return [
+    ...onlyIn(was, is).map((lost) => ({ ...lost, amount: -lost.amount })),
+    ...onlyIn(is, was),
+  ];
 }
+
+const siblingValuesIn = (
+  kind: KindDeclaration,
+  namespace: string,
+  data: RecordData,
+): ValueDemand[] =>
+  uniqueValuesOf(kind, namespace, data).map(({ encoded, constraint, isShared }) => ({
+    type: 'unique',
+    kind: kind.kind,
+    ...constraint,
+    resource: kind.kind + encoded,
+    amount: constraint.alone && !isShared ? allSlots : 1,
+  }));
+
+const namespaceValuesIn = (
+  kind: KindDeclaration,
+  namespace: string,
+  data: RecordData,
+): ValueDemand[] =>
+  (kind.uniqueInNamespace ?? []).flatMap((fields): ValueDemand[] => {
+    const values = fields.map((path) => valueAtPath(data, path) ?? null);
+    if (values.includes(null)) return [];
+    const resource = JSON.stringify([namespace, kind.kind, null, fields, values]);
+    return [{ type: 'uniqueInNamespace', kind: kind.kind, fields, resource, amount: 1 }];
+  });
 
 /**
  * Returns the free amount of a resource before a plan that releases `released` of it. Records outside
@@ -232,7 +258,7 @@ export async function freeAmountOf(
   readRemainder: RemainderReader,
 ): Promise<number> {
   if (demand.type === 'capacity') return readRemainder(demand);
-  return Math.max(0, (demand.type === 'slot' ? allSlots : 1) - released);
+  return Math.max(0, (demand.type === 'slot' || demand.alone ? allSlots : 1) - released);
 }
 
 function ruleOf(demand: Demand): string {
@@ -274,7 +300,14 @@ export function releaseResolves(
       details['field'] === demand.remainder && isJsonEqual(details['target'] ?? target, target)
     );
   }
-  if (demand.type !== 'slot') return isJsonEqual(details['fields'], demand.fields);
+  if (demand.type !== 'slot') {
+    const { fields, where, count = 1 } = details;
+    return (
+      isJsonEqual(fields, demand.fields) &&
+      isJsonEqual(where, demand.where) &&
+      released >= Number(count)
+    );
+  }
   if (demand.relation === 'conditions')
     return isJsonEqual(details['target'], { kind: demand.kind, id: demand.id });
   if (demand.amount !== allSlots) return released >= allSlots;

@@ -2,7 +2,12 @@
 // pass the checks of its kind like any other. Only a dry run can tell whether a record outside the plan
 // has its spare value, or has filled its spare target.
 import { fieldPaths, isOptionalField, valueAtPath, type FieldDeclaration } from '@metad/kinds';
-import { checkInvariants, checkTransitions, fieldSchema } from '@metad/kinds/rules';
+import {
+  checkInvariants,
+  checkTransitions,
+  fieldSchema,
+  pathsOfConstraint,
+} from '@metad/kinds/rules';
 import { parseJson } from '@metad/foundation';
 import { convertedData, withoutStaleFields } from '../declarative/computed-data.js';
 import type { RecordData } from '../declarative/record-document.js';
@@ -78,7 +83,7 @@ export function* interimStatesOf(
 /** Returns the fields that need a temporary value for a record to release a unique value or its room. */
 function fieldsToSpare(release: Demand): readonly string[] {
   if (release.type === 'capacity') return release.movedBy ?? [];
-  return release.type === 'unique' ? release.fields : [];
+  return release.type === 'unique' ? pathsOfConstraint(release) : [];
 }
 
 /** Yields valid values for the field at `path`, beginning with those that are most likely to be free. */

@@ -63,7 +63,7 @@ export function pathsOf(content: LineContent, layout: PathLayout | null): Paths 
     if (typeof part !== 'string') break;
     path.push(part);
   }
-  if (kind.unique === undefined && kind.uniqueInNamespace === undefined) return [path];
+  if ((kind.unique ?? kind.uniqueWhere ?? kind.uniqueInNamespace) === undefined) return [path];
   // The line of a declared command does not show which unique values it takes, so it runs alone.
   if ('command' in content && findDeclaredCommand(kind, content.command)) return [[namespace]];
   const values = valueDemands({ kind, namespace, before: null, after: data });

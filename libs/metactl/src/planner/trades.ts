@@ -3,7 +3,7 @@
 // need what the trading line releases, and neither would ever fit.
 import { memoizeByObject } from '@metad/foundation';
 import { findDeclaredCommand, recordKeyOf, type KindDeclaration } from '@metad/kinds';
-import { capacityUsesOf, withOmittedCommandsOnly } from '@metad/kinds/rules';
+import { capacityUsesOf, siblingConstraintsOf, withOmittedCommandsOnly } from '@metad/kinds/rules';
 import type { RecordData } from '../declarative/record-document.js';
 import { demandsOf, type Write } from './demands.js';
 import type { LineContent } from './line-paths.js';
@@ -14,8 +14,13 @@ export type RecordReader = (
 ) => Promise<RecordData | null>;
 
 const constraintsOf = memoizeByObject((kind: KindDeclaration) => {
-  const { unique = [], uniqueInNamespace = [], references = [] } = kind;
-  return [...capacityUsesOf(kind), ...unique, ...uniqueInNamespace, ...references];
+  const { uniqueInNamespace = [], references = [] } = kind;
+  return [
+    ...capacityUsesOf(kind),
+    ...siblingConstraintsOf(kind),
+    ...uniqueInNamespace,
+    ...references,
+  ];
 });
 
 export const canTrade = (kind: KindDeclaration): boolean =>

@@ -10,6 +10,7 @@ import {
 } from '@metad/eventsourcing';
 import {
   CLAIM_KIND,
+  siblingConstraintsOf,
   UniqueIndex,
   type KindDefinition,
   type KindRegistry,
@@ -215,7 +216,9 @@ export class RecordStore {
     const misfit = kind.misfitOf?.(record, isNew, context) ?? null;
     if (misfit !== null) return misfit;
     for (const values of unique) {
-      const refusal = values.checkUnique(record);
+      const refusal = values.checkUnique(record, () =>
+        this.get(record.kind, record.namespace, record.key),
+      );
       if (refusal !== null) return refusal;
     }
     return kind.next ? this.checkRequiredParent(kind.next, record) : null;
@@ -571,7 +574,9 @@ interface RecordsOfKind {
 
 const uniqueOf = (kind: KindDefinition): readonly UniqueIndex[] =>
   [kind, kind.next].flatMap((one) =>
-    one?.declaration.unique === undefined ? [] : [new UniqueIndex(one.declaration)],
+    one && siblingConstraintsOf(one.declaration).length > 0
+      ? [new UniqueIndex(one.declaration)]
+      : [],
   );
 
 function* releasing(image: RecordStoreSnapshot): Generator<StoredRecord> {

@@ -15,6 +15,7 @@ const DERIVED_OPTIONS = [
   'keyPatterns',
   'ancestors',
   'uses',
+  'uniqueWhere',
 ];
 
 const omit = (value: object, names: readonly string[]): Record<string, unknown> =>
@@ -40,6 +41,7 @@ export function toWrittenKind(
     ...(Object.keys(commands).length > 0 && { commands }),
     fields: { ...kind.numbered, ...kind.keyPatterns, ...writtenFields(Object.fromEntries(fields)) },
     indexes: [...indexedPaths(kind.fields), ...(kind.indexes ?? [])],
+    unique: [...(kind.unique ?? []), ...(kind.uniqueWhere ?? [])],
     ...(kind.ttl === true && { ttl: 'required' }),
   };
   const together = kind.partitionKey.split(/[{}]/).filter((name) => kind.key.includes(name));

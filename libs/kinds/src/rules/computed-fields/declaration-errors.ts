@@ -3,6 +3,7 @@ import type { KindDeclaration } from '../../declaration.js';
 import { capacityUsesOf, remainderFields } from '../capacity-fields.js';
 import { ExpressionError, UnknownInputError } from '../expressions/expression-error.js';
 import { EXPRESSION_LIMITS } from '../expressions/expression-limits.js';
+import { pathsOfConstraint, siblingConstraintsOf } from '../standard-commands/unique-values.js';
 import { ComputedField, computedFieldsOf } from './computed-field.js';
 
 const errorOf = (name: string, reason: string): FieldError => ({
@@ -60,7 +61,7 @@ function dependencyError(
 /** Returns the paths of the fields whose values other records can make invalid. */
 export const constrainedPaths = (kind: KindDeclaration): string[] => [
   ...[
-    ...(kind.unique ?? []),
+    ...siblingConstraintsOf(kind).map(pathsOfConstraint),
     ...(kind.uniqueInNamespace ?? []),
     ...(kind.references ?? []).map(({ by }) => by),
   ].flat(),

@@ -289,6 +289,35 @@ const declaredCommands = z
     `must have at most ${commandsMax} entries`,
   );
 
+const whereValue = z.union([z.string(), z.number(), z.boolean(), z.null()]);
+
+/** Schema of the long form of a constraint in `unique`. */
+export const conditionalUniqueSchema = z.strictObject({
+  fields: fieldPaths,
+  where: namedFields(
+    fieldPathSchema,
+    pathRule,
+    z.union(
+      [
+        whereValue,
+        z
+          .array(whereValue)
+          .min(1, 'must name a value')
+          .max(valuesMax, `must have at most ${valuesMax} values`),
+      ],
+      'must be a text, a number, true, false, null or a list of such values; where takes no expression',
+    ),
+    8,
+  ).refine((where) => Object.keys(where).length > 0, 'must name a field'),
+  alone: z.boolean().optional(),
+});
+
+/** `parseUnique` checks the long form, because a union cannot report the path of an error within it. */
+const uniqueConstraint = z.union(
+  [fieldPaths, z.custom<z.input<typeof conditionalUniqueSchema>>(isObject)],
+  'must be a list of fields, or an object with fields and where',
+);
+
 export const kindDeclarationSchema = z.strictObject({
   kind: kindName,
   plural: kindName.optional(),
@@ -299,7 +328,7 @@ export const kindDeclarationSchema = z.strictObject({
   fields: topLevelFieldsSchema.default({}),
   indexes: kindIndexListSchema.default([]),
   unique: z
-    .array(fieldPaths)
+    .array(uniqueConstraint)
     .max(indexesMax, `must have at most ${indexesMax} entries`)
     .default([]),
   uniqueInNamespace: z

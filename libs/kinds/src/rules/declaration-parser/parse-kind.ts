@@ -3,6 +3,7 @@ import {
   isScalarField,
   itemDeclaration,
   type CommandVerb,
+  type ConditionalUnique,
   type EventEffectOnRecord,
   type FieldDeclaration,
   type KindDeclaration,
@@ -30,6 +31,7 @@ import { managedFieldErrors } from './managed-field-errors.js';
 import { adviceOnTakenName, type KindNames } from './name-advice.js';
 import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './parse-fields.js';
+import { parseUnique, whereErrors, type ParsedUnique } from './parse-unique.js';
 import { withCapacityUses } from './parse-capacity-uses.js';
 import {
   describeTakenNames,
@@ -42,9 +44,10 @@ import { isSecretField } from '../../secret-fields.js';
 /** A submitted kind declaration whose properties and fields are each well-formed. */
 type ParsedKindDeclaration = Omit<
   ValidatedKindProperties,
-  'fields' | 'uniqueInNamespace' | 'commands'
+  'fields' | 'unique' | 'uniqueInNamespace' | 'commands'
 > & {
   readonly commands: ParsedCommands;
+  readonly unique: readonly ParsedUnique[];
   readonly uniqueInNamespace: readonly string[][];
   readonly fields: DeclaredFields;
 };
@@ -108,15 +111,21 @@ export function parseKindDeclaration(
   if (misused.length > 0) throw invalidArgumentError(misused);
   const form = {
     ...whole,
+    unique: parseUnique(whole.unique),
     uniqueInNamespace: (whole.uniqueInNamespace ?? []).map((names) => [names].flat()),
     fields: { ...submitted, ...lifecycleFieldsOf(whole) },
     commands: parseDeclaredCommands(whole.commands),
   };
   const ofKey = fields.filter(isOfKey);
+  const keyFields = whole.key.map((name) => [name, { type: 'id' }] as const);
   const faults = [
     ...nameErrors(form, taken),
     ...fieldErrors(form),
     ...indexErrors(form),
+    ...whereErrors(form.unique, {
+      ...Object.fromEntries([...keyFields, ...ofKey]),
+      ...form.fields,
+    }),
     ...uniqueInNamespaceErrors(form),
     ...includesErrors(form),
   ];
@@ -171,7 +180,7 @@ export function parseNewKindDeclaration(
   }
   faults.push(...unknownRemainderErrors(kind, others));
   const liesAlone = kind.key.every((name) => kind.partitionKey.includes(`{${name}}`));
-  if (kind.unique !== undefined && liesAlone) {
+  if ((kind.unique ?? kind.uniqueWhere) !== undefined && liesAlone) {
     const reason =
       'has no effect, because it applies only among records with the same partition key; ' +
       'use uniqueInNamespace, or add a key field that is not listed in "together"';
@@ -236,8 +245,10 @@ function completed(
   form: ParsedKindDeclaration,
   parent: KindDeclaration | undefined,
 ): KindDeclaration {
-  const { kind, about, key, unique, uniqueInNamespace, owner, ttl, indexes, dropped = [] } = form;
+  const { kind, about, key, uniqueInNamespace, owner, ttl, indexes, dropped = [] } = form;
   const { references = [], includes = [], checks } = form;
+  const unique = form.unique.filter((one) => Array.isArray(one));
+  const uniqueWhere = form.unique.filter((one): one is ConditionalUnique => !Array.isArray(one));
   const alone = new Set(indexes.filter((index) => typeof index === 'string'));
   const together = indexes.filter((index) => typeof index !== 'string');
   return {
@@ -259,6 +270,7 @@ function completed(
     ...(form.parent && { parent: parentOf(form.parent) }),
     ...(together.length > 0 && { indexes: together }),
     ...(unique.length > 0 && { unique }),
+    ...(uniqueWhere.length > 0 && { uniqueWhere }),
     ...(uniqueInNamespace.length > 0 && { uniqueInNamespace }),
     ...(form.history === false && { history: false }),
     ...(form.reconciled && { reconciled: true }),
@@ -423,8 +435,10 @@ function indexErrors(form: ParsedKindDeclaration): FieldError[] {
         : index.flatMap((name) => check(`indexes.${at}`, name, false)),
     ),
     ...Object.entries({ unique, uniqueInNamespace }).flatMap(([option, constraints]) =>
-      constraints.flatMap((names, at) =>
-        names.flatMap((name) => checkUnique(`${option}.${at}`, name)),
+      constraints.flatMap((one: ParsedUnique, at) =>
+        Array.isArray(one)
+          ? one.flatMap((name) => checkUnique(`${option}.${at}`, name))
+          : one.fields.flatMap((name) => checkUnique(`${option}.${at}.fields`, name)),
       ),
     ),
   ];

@@ -1,6 +1,11 @@
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
-import { partitionKeyOf, valueAtPath, type KindDeclaration } from '../../index.js';
-import { withDefaults } from '../field-values.js';
+import type { KindDeclaration } from '../../index.js';
+import {
+  describeWhere,
+  uniqueValuesOf,
+  type SiblingConstraint,
+  type UniqueValue,
+} from './unique-values.js';
 
 /** Index that enforces a kind's unique constraints among records with the same partition key. */
 export class UniqueIndex {
@@ -11,26 +16,49 @@ export class UniqueIndex {
    * Such records can exist only if they were written before the constraint was added.
    */
   private readonly others = new Map<string, string[]>();
+  /**
+   * Counts the records that share each value of a constraint with `alone`. A rejection names none of
+   * them, because their order differs between a replica that has loaded a snapshot and one that has not.
+   */
+  private readonly sharers = new Map<string, number>();
 
   constructor(private readonly kind: KindDeclaration) {}
 
   replace(before: StoredRecord | null, after: StoredRecord | null): void {
-    for (const [encoded] of this.uniqueValuesOf(before))
-      this.drop(encoded, (before as StoredRecord).key);
-    for (const [encoded] of this.uniqueValuesOf(after))
-      this.hold(encoded, (after as StoredRecord).key);
+    for (const { encoded, isShared } of this.valuesOf(before)) {
+      if (isShared) this.countSharer(encoded, -1);
+      else this.drop(encoded, (before as StoredRecord).key);
+    }
+    for (const { encoded, isShared } of this.valuesOf(after)) {
+      if (isShared) this.countSharer(encoded, 1);
+      else this.hold(encoded, (after as StoredRecord).key);
+    }
   }
 
-  /** Returns a rejection if another record has the same unique values, and null otherwise. */
-  checkUnique(record: StoredRecord): Rejection | null {
-    for (const [encoded, fields] of this.uniqueValuesOf(record)) {
+  /**
+   * Returns a rejection if the record conflicts with another one, and null otherwise. `readStored` returns
+   * the version of the record that the index has.
+   */
+  checkUnique(record: StoredRecord, readStored: () => StoredRecord | null): Rejection | null {
+    for (const { encoded, constraint, isShared } of this.valuesOf(record)) {
       const holder = this.holders.get(encoded);
       const id = holder === record.key ? this.others.get(encoded)?.[0] : holder;
-      if (id === undefined) continue;
-      const message = `${record.kind} ${id} has the same ${fields.join(' and ')}`;
-      return rejection('RULE_VIOLATED', 'unique', message, { fields, id });
+      if (id !== undefined) return takenRejection(record.kind, constraint, id);
+      const all = isShared ? undefined : this.sharers.get(encoded);
+      if (all === undefined) continue;
+      const isOwn = this.valuesOf(readStored()).some(
+        (one) => one.isShared && one.encoded === encoded,
+      );
+      const count = all - Number(isOwn);
+      if (count > 0) return sharedRejection(record.kind, constraint, count);
     }
     return null;
+  }
+
+  private countSharer(encoded: string, step: number): void {
+    const count = (this.sharers.get(encoded) ?? 0) + step;
+    if (count === 0) this.sharers.delete(encoded);
+    else this.sharers.set(encoded, count);
   }
 
   private hold(encoded: string, key: string): void {
@@ -52,15 +80,31 @@ export class UniqueIndex {
     else if (others.length > 0) this.others.delete(encoded);
   }
 
-  private uniqueValuesOf(record: StoredRecord | null): (readonly [string, readonly string[]])[] {
-    const { unique = [] } = this.kind;
-    if (record === null) return [];
-    const scope = partitionKeyOf(this.kind, record.namespace, record.value);
-    const data = withDefaults(this.kind.fields, record.value);
-    return unique.flatMap((fields, at) => {
-      const values = fields.map((path) => valueAtPath(data, path));
-      if (values.some((value) => value === undefined)) return [];
-      return [[JSON.stringify([scope, record.namespace, at, ...values]), fields] as const];
-    });
+  private valuesOf(record: StoredRecord | null): UniqueValue[] {
+    return record === null ? [] : uniqueValuesOf(this.kind, record.namespace, record.value);
   }
 }
+
+function takenRejection(kind: string, constraint: SiblingConstraint, id: string): Rejection {
+  const { fields, where } = constraint;
+  const message = `${kind} ${id} has the same ${fields.join(' and ')}`;
+  return where === undefined
+    ? rejection('RULE_VIOLATED', 'unique', message, { fields, id })
+    : rejection('RULE_VIOLATED', 'unique', `${message}; ${describeRule(kind, constraint)}`, {
+        fields,
+        where,
+        id,
+      });
+}
+
+function sharedRejection(kind: string, constraint: SiblingConstraint, count: number): Rejection {
+  const { fields, where } = constraint;
+  const others = count === 1 ? `another ${kind} has` : `${count} other records have`;
+  const message = `${others} the same ${fields.join(' and ')}; ${describeRule(kind, constraint)}`;
+  return rejection('RULE_VIOLATED', 'unique', message, { fields, where, count });
+}
+
+const describeRule = (kind: string, { where = {}, alone }: SiblingConstraint): string =>
+  alone
+    ? `a ${kind} ${describeWhere(where)} must be alone`
+    : `only one ${kind} ${describeWhere(where)} may have it`;

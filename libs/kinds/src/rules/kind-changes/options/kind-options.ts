@@ -22,9 +22,10 @@ import {
   permanentFieldErrors,
   rewritesFields,
 } from './fields-option.js';
-import { commonPaths, withCommonRules } from './moved-rules.js';
+import { withCommonRules } from './moved-rules.js';
 import { PARENT_OPTION } from './parent-option.js';
 import { REFERENCES_OPTION } from './references-option.js';
+import { loosenedNamespaceConstraints, UNIQUE_OPTION } from './unique-option.js';
 import { losesUse } from './lost-uses.js';
 
 interface KindOption extends DeclarationOption<KindDeclaration> {
@@ -70,19 +71,6 @@ const removesLastError = (was: KindDeclaration, is: KindDeclaration): boolean =>
 
 const dropsField = (was: KindDeclaration, { dropped = [] }: KindDeclaration): boolean =>
   dropped.some((name) => name in was.fields);
-
-/** A constraint still holds if another one has only some of its fields, in the same or a wider scope. */
-const loosenedConstraints =
-  (option: 'unique' | 'uniqueInNamespace'): KindOption['loosens'] =>
-  (was, is) => {
-    const common = commonPaths(was, is);
-    const kept = [...(is[option] ?? []), ...(is.uniqueInNamespace ?? [])];
-    const implies = (other: readonly string[], names: readonly string[]): boolean =>
-      other.every((name) => names.map(common).includes(common(name)));
-    return (was[option] ?? [])
-      .filter((names) => !kept.some((other) => implies(other, names)))
-      .map((names) => ({ field: '', effect: `records may have the same ${names.join(' and ')}` }));
-  };
 
 const loosenedChecks: KindOption['loosens'] = (was, is) =>
   CHECKS_OPTION.loosens(withCommonRules(was, is, was.checks), withCommonRules(was, is, is.checks));
@@ -156,12 +144,12 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     ],
   },
   unique: {
-    level: 1,
-    isStricter: (was, { unique = [] }) =>
-      unique.some((names) => !was.unique?.some((known) => isJsonEqual(known, names))),
-    rewrites: never,
-    permanent: none,
-    loosens: loosenedConstraints('unique'),
+    ...UNIQUE_OPTION,
+    levelsIn: ({ unique }) =>
+      unique.map((one, at) => [
+        `unique.${at}.where`,
+        Array.isArray(one) ? 1 : LEVEL_OF.conditionalUnique,
+      ]),
     permanentInTypeScript: none,
   },
   owner: {
@@ -295,7 +283,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: changesUniqueInNamespace,
     rewrites: never,
     permanent: none,
-    loosens: loosenedConstraints('uniqueInNamespace'),
+    loosens: loosenedNamespaceConstraints,
     permanentInTypeScript: (kind) =>
       namespaceConstraintNames(kind).map((name) => `uniqueInNamespace ${name}`),
   },
