@@ -1,6 +1,7 @@
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
+import { withDeclaredError } from '@metad/kinds/rules';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
@@ -48,7 +49,13 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       this.reporter.reportSuccess(submission);
       return reply;
     } catch (exception) {
-      const error = asMetadError(exception);
+      const { command, body } = submission;
+      const error = withDeclaredError(
+        this.router.registry,
+        command,
+        body?.value['data'],
+        asMetadError(exception),
+      );
       ticket?.recordFailure(error);
       this.reporter.reportFailure(submission, error);
       throw error;

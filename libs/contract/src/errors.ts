@@ -47,6 +47,12 @@ export interface ErrorBody {
   };
 }
 
+/** What the option `errors` of a kind declares for a rule. A public API may show it. */
+export interface DeclaredError<Code extends string = string> {
+  readonly code: Code;
+  readonly message?: string | undefined;
+}
+
 let omitsRetryableStacks = false;
 
 /**
@@ -79,6 +85,11 @@ export class MetadError extends Error {
 
   get definite(): boolean {
     return this.code !== 'OUTCOME_UNKNOWN';
+  }
+
+  /** The entry for the broken rule in the `errors` of the rejected kind, if there is one. */
+  get declared(): DeclaredError | undefined {
+    return this.details['declared'] as DeclaredError | undefined;
   }
 
   toBody(): ErrorBody {

@@ -334,6 +334,13 @@ export interface KindDeclaration {
   readonly uniqueWhere?: readonly ConditionalUnique[];
   /** Unique constraints that apply among all records of the kind in a namespace. Never empty. */
   readonly uniqueInNamespace?: readonly (readonly string[])[];
+  /**
+   * The code and message that a rejection gets in `details.declared`. A key is a rule, such as `in-use`,
+   * optionally with a dot and the rule's check, field or fields. Never empty.
+   */
+  readonly errors?: Readonly<
+    Record<string, { readonly code: string; readonly message?: string | undefined }>
+  >;
   /** False if changes to records of this kind are left out of the SQL history. */
   readonly history?: false;
   /** True if records have the managed fields `generation` and `observedGeneration`. */

@@ -33,14 +33,15 @@ interface RuleNames {
 
 interface ErrorReply extends RuleNames {
   readonly statusCode: number;
-  readonly code?: ErrorCode;
+  /** The code that the kind's `errors` declare, or else metad's own. */
+  readonly code?: string;
   readonly message?: string;
 }
 
 export interface MetadExceptionFilterOptions {
   /**
-   * With `declared`, a reply has a message only if the application has declared it, as the `message` of a
-   * check, a requirement or a condition. `all` also sends metad's own messages, which can describe other
+   * With `declared`, a reply has a message only if the application has declared it, in `errors` or as the
+   * `message` of a check, a requirement or a condition. `all` also sends metad's own messages, which can describe other
    * records, and is meant for internal APIs. Default: `declared`.
    */
   readonly messages?: 'all' | 'declared' | undefined;
@@ -48,7 +49,8 @@ export interface MetadExceptionFilterOptions {
 
 /**
  * Answers an HTTP request or a microservice's message that failed with a `MetadError` with the
- * error's code, status and rule. The reply omits the error's other details, which can contain records,
+ * error's code, status and rule. An entry in the kind's `errors` replaces the code and the message.
+ * The reply omits the error's other details, which can contain records,
  * and the message of a server error, which can name brokers and nodes.
  */
 export class MetadExceptionFilter implements ExceptionFilter<MetadError> {
@@ -75,7 +77,7 @@ export class MetadExceptionFilter implements ExceptionFilter<MetadError> {
     else if (type === 'rpc') this.logger.warn(line);
     else if (body.message === undefined) this.logger.debug(line);
     // GraphQL sends the message of a thrown error to the caller.
-    if (!canReply) throw toError(body);
+    if (!canReply) throw toError(error, body);
     if (type === 'rpc') return throwError(() => ({ status: 'error', ...body }));
     const response = host.switchToHttp().getResponse<HttpResponse>();
     if (response.headersSent === true) response.end?.();
@@ -88,10 +90,12 @@ export class MetadExceptionFilter implements ExceptionFilter<MetadError> {
 Catch(MetadError)(MetadExceptionFilter);
 
 function replyTo(error: MetadError, sendsOnlyDeclaredMessages: boolean): ErrorReply {
-  const { code, status: statusCode } = error;
-  if (INTERNAL_ERRORS.has(code)) return { statusCode: 500, message: 'Internal server error' };
+  const { declared, status: statusCode } = error;
+  if (INTERNAL_ERRORS.has(error.code)) return { statusCode: 500, message: 'Internal server error' };
   const ownMessage = statusCode < 500 ? error.message : 'Service unavailable';
-  const message = sendsOnlyDeclaredMessages ? declaredMessageOf(error) : ownMessage;
+  const message =
+    declared?.message ?? (sendsOnlyDeclaredMessages ? declaredMessageOf(error) : ownMessage);
+  const code = declared?.code ?? error.code;
   return { statusCode, code, ...ruleNamesOf(error.details), ...(message !== null && { message }) };
 }
 
@@ -100,7 +104,13 @@ const ruleNamesOf = ({ rule, check }: RuleNames | MetadError['details']): RuleNa
   ...(typeof check === 'string' && { check }),
 });
 
-const toError = ({ code, message, ...reply }: ErrorReply): Error =>
+const toError = (
+  { code: ownCode, declared }: MetadError,
+  { code, message, ...reply }: ErrorReply,
+): Error =>
   code === undefined
     ? new Error(message)
-    : new MetadError(code, message ?? code, { ...ruleNamesOf(reply) });
+    : new MetadError(ownCode, message ?? code, {
+        ...ruleNamesOf(reply),
+        ...(declared && { declared }),
+      });

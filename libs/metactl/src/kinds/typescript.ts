@@ -16,6 +16,8 @@ const HEAD = `// Declarations of custom kinds. Pass one to \`metad.kind()\` for 
 
 const HELPERS = ['CommandsOf', 'Get', 'List', 'RecordDataOf', 'RecordOf'];
 
+const ERROR_CODE_TYPE = 'DeclaredErrorCode';
+
 export interface TypeOptions {
   /** Makes an unknown command name a compiler error. A program may send commands without types, so this is opt-in. */
   readonly checkNames?: boolean | undefined;
@@ -44,7 +46,7 @@ export function generateTypeScript(
 import type { ${imports.join(', ')} } from '@metad/client/kinds';
 ${joined((kind, of) => declared(kind, `${local('RecordDataOf')}<${of}>`))}
 export const kinds = [${kinds.map(constantOf).join(', ')}] as const;
-
+${errorCodesOf(kinds, local(ERROR_CODE_TYPE))}
 declare module '@metad/client/kinds' {
   interface KindRecords {
 ${joined(({ kind }, of) => `    ${property(kind)}: ${local('RecordOf')}<${of}>;\n`)}  }
@@ -55,6 +57,17 @@ ${joined((kind, of) => {
   return `    ${property(get)}: ${local('Get')}<${of}>;\n    ${property(list)}: ${local('List')}<${of}>;\n`;
 })}  }
 ${options.checkNames === true ? checkedCommands(kinds) : ''}}
+`;
+}
+
+function errorCodesOf(kinds: readonly KindDeclaration[], name: string): string {
+  const codes = kinds.flatMap(({ errors = {} }) =>
+    Object.values(errors).map(({ code }) => `'${code}'`),
+  );
+  if (codes.length === 0) return '';
+  return `
+/** The codes in the \`errors\` of these kinds. A rejection has its code in \`error.declared\`. */
+export type ${name} = ${[...new Set(codes)].sort().join(' | ')};
 `;
 }
 
@@ -97,7 +110,14 @@ ${Object.entries(withClientOptions(kind))
  * The properties of a kind declaration whose entries each get their own line in the generated
  * TypeScript.
  */
-const LISTED = new Set(['fields', 'commands', 'declaredCommands', 'retiredCommands', 'events']);
+const LISTED = new Set([
+  'fields',
+  'commands',
+  'declaredCommands',
+  'retiredCommands',
+  'events',
+  'errors',
+]);
 const SECRET_COMMENT =
   '/** Secret: write the clear value. Reads give a sealed text, and only `reveal` gives the value. */';
 const asValue = (value: unknown): string => JSON.stringify(value);

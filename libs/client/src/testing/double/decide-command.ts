@@ -1,4 +1,10 @@
-import { DEFAULT_API_LIMITS, MetadError, type CommandReply, type KeysReply } from '@metad/contract';
+import {
+  DEFAULT_API_LIMITS,
+  MetadError,
+  type CommandReply,
+  type CommandRequest,
+  type KeysReply,
+} from '@metad/contract';
 import {
   requireSingleNamespaceForCommand,
   resolveRequestName,
@@ -8,6 +14,7 @@ import {
   readRequestBody,
   omitCommandZeroValues,
   withRequestValue,
+  type RequestBody,
 } from '@metad/contract/requests';
 import {
   answerInvalidCommand,
@@ -26,6 +33,7 @@ import {
   sealRequest,
   secretsRemovedIn,
   validateCommand,
+  withDeclaredError,
   type ValidatedCommand,
 } from '@metad/kinds/rules';
 import { asPartitionId } from '@metad/foundation';
@@ -66,6 +74,31 @@ export async function decideCommand(
   const command = resolveRequestName('command', named, value['command']);
   const envelope = parseCommandEnvelope(value, command);
   requireSingleNamespaceForCommand(namespace);
+  try {
+    const parsed = { namespace, command, envelope, received };
+    return await executeCommand(partitions, parsed, provedBy, strictBatches);
+  } catch (error) {
+    throw error instanceof MetadError
+      ? withDeclaredError(registry, command, envelope.data, error)
+      : error;
+  }
+}
+
+interface ParsedCommand {
+  readonly namespace: string;
+  readonly command: string;
+  readonly envelope: CommandRequest;
+  readonly received: RequestBody;
+}
+
+async function executeCommand(
+  partitions: MemoryPartitions,
+  { namespace, command, envelope, received }: ParsedCommand,
+  provedBy: string | null,
+  strictBatches: boolean,
+): Promise<CommandReply> {
+  const { registry } = partitions.now;
+  const { requestBytesMax } = DEFAULT_API_LIMITS;
   let request = envelope;
   let checked: ValidatedCommand;
   try {

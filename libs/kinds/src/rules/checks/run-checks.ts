@@ -163,6 +163,9 @@ interface FailureReport extends Pick<Failure, 'cause'> {
   readonly absent: readonly string[];
 }
 
+/** Occurs in the message of a rejection whose check gave neither true nor false. */
+export const NOT_EVALUATED = '(the check cannot be evaluated';
+
 export function checkRejection(
   check: Check,
   { subject, details, cause, absent }: FailureReport,
@@ -176,7 +179,7 @@ export function checkRejection(
     rejection('RULE_VIOLATED', 'check', prefix + text, details);
   if (cause === null) return reject(check.message ?? demand);
   // The declared message says that the rule is false, which a failed evaluation has not shown.
-  if (budget.reportsCauses) return reject(`${demand} (the check cannot be evaluated; ${cause})`);
+  if (budget.reportsCauses) return reject(`${demand} ${NOT_EVALUATED}; ${cause})`);
   const hint = absent.length === 0 ? '' : `; there is no ${absent.join(' and no ')}`;
-  return reject(`${check.message ?? demand} (the check cannot be evaluated${hint})`);
+  return reject(`${check.message ?? demand} ${NOT_EVALUATED}${hint})`);
 }

@@ -12,6 +12,8 @@ export const DECLARATION_LIMITS = {
   consumedNamesMax: 8,
   /** Checks of a kind, or of one field. */
   checksMax: 64,
+  /** Entries of `errors`. */
+  errorsMax: 128,
   /** Fields of one nested object. */
   objectFieldsMax: 256,
   /** Field declarations of a kind at all depths, including those of items and map values. */

@@ -8,7 +8,7 @@ import { DECLARATION_LIMITS } from './declaration-limits.js';
 
 const { fieldsMax, objectFieldsMax, indexesMax, valuesMax } = DECLARATION_LIMITS;
 const { aboutCharsMax, listMax, textLengthMax, patternCharsMax } = DECLARATION_LIMITS;
-const { consumedNamesMax, includedKindsMax } = DECLARATION_LIMITS;
+const { consumedNamesMax, includedKindsMax, errorsMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
 const { namespaceConstraintsMax, expressionCharsMax, referencesMax, checksMax } =
   DECLARATION_LIMITS;
@@ -289,6 +289,19 @@ const declaredCommands = z
     `must have at most ${commandsMax} entries`,
   );
 
+const errorCodeRule =
+  'must be 1 to 64 letters, digits, dots, dashes and underscores that begin with a letter, such as PRIMARY_EXISTS';
+
+const declaredErrors = z
+  .record(
+    z.string(),
+    z.strictObject({
+      code: z.string(errorCodeRule).regex(/^[a-zA-Z][\w.-]{0,63}$/, errorCodeRule),
+      message: descriptionSchema.min(1).optional(),
+    }),
+  )
+  .refine((all) => Object.keys(all).length <= errorsMax, `must have at most ${errorsMax} entries`);
+
 const whereValue = z.union([z.string(), z.number(), z.boolean(), z.null()]);
 
 /** Schema of the long form of a constraint in `unique`. */
@@ -368,6 +381,7 @@ export const kindDeclarationSchema = z.strictObject({
   consumes,
   checks,
   commands: declaredCommands.optional(),
+  errors: declaredErrors.optional(),
   parent: z
     .strictObject({
       kind: z.string(),

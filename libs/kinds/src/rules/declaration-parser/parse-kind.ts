@@ -21,6 +21,7 @@ import {
   parseDeclaredCommands,
   type ParsedCommands,
 } from '../declared-commands/parse-commands.js';
+import { errorKeyErrors } from '../declared-errors/error-keys.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
 import { referenceErrors } from '../references/declaration-errors.js';
 import { hasDefaultAtPath } from '../unique-in-namespace.js';
@@ -164,6 +165,7 @@ export function parseNewKindDeclaration(
     ...computedFieldErrors(kind),
     ...checkErrors(kind),
     ...referenceErrors(kind),
+    ...errorKeyErrors(kind),
   ];
   // The validation of commands uses the fields' patterns and expressions, so those must be valid.
   if (faults.length === 0) faults.push(...declaredCommandErrors(kind));
@@ -246,7 +248,7 @@ function completed(
   parent: KindDeclaration | undefined,
 ): KindDeclaration {
   const { kind, about, key, uniqueInNamespace, owner, ttl, indexes, dropped = [] } = form;
-  const { references = [], includes = [], checks } = form;
+  const { references = [], includes = [], checks, errors = {} } = form;
   const unique = form.unique.filter((one) => Array.isArray(one));
   const uniqueWhere = form.unique.filter((one): one is ConditionalUnique => !Array.isArray(one));
   const alone = new Set(indexes.filter((index) => typeof index === 'string'));
@@ -281,6 +283,7 @@ function completed(
     ...(includes.length > 0 && { includes }),
     ...(references.length > 0 && { references: references as ReferenceDeclaration[] }),
     ...(checks && { checks }),
+    ...(Object.keys(errors).length > 0 && { errors }),
   };
 }
 

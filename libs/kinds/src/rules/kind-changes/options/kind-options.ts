@@ -278,6 +278,12 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     permanentInTypeScript: none,
   },
   commands: { ...COMMANDS_OPTION, permanentInTypeScript: none },
+  errors: {
+    level: LEVEL_OF.declaredErrors,
+    ...CHANGES_FREELY,
+    loosens: none,
+    permanentInTypeScript: none,
+  },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,
     isStricter: changesUniqueInNamespace,
