@@ -13,11 +13,12 @@ import type { PartReply } from '../consensus/transactions/remote-part-leaders.js
 import { PeerOperation } from './admin-operation.js';
 import { partitionNumberSchema } from './schemas.js';
 
-const { batchCommandsMax } = DEFAULT_API_LIMITS;
+const { batchCommandsMax, shortBatchCommandsMax } = DEFAULT_API_LIMITS;
 const { commandId, deadline, meta } = commandEnvelopeSchema.shape;
 const partition = partitionNumberSchema.transform(asPartitionId);
 const index = z.int().min(0).transform(asLogIndex);
 const entry = z.strictObject({ partition, index, term: z.int().min(0).transform(asRaftTerm) });
+/** A transaction whose steps are in one partition may still have claims in others. */
 const position = z.int().min(0).lt(batchCommandsMax);
 const name = z.string().max(255);
 
@@ -31,7 +32,7 @@ const steps = z
     deadline,
     meta,
     provedBy: z.string().optional(),
-    commands: z.array(z.unknown()).max(batchCommandsMax),
+    commands: z.array(z.unknown()).max(shortBatchCommandsMax),
     positions: z.array(position),
   })
   .refine(

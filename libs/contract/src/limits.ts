@@ -10,7 +10,10 @@ export const DEFAULT_API_LIMITS = {
   labelBytesMax: 256,
   inFlightPerPartitionMax: 8_192,
   inFlightPerNodeMax: 16_384,
-  batchCommandsMax: 128,
+  /** Steps of a batch or transaction in one partition, from feature level 11. */
+  batchCommandsMax: 1_000,
+  /** Steps of any other batch or transaction. Its error also names the limit `batchCommandsMax`. */
+  shortBatchCommandsMax: 128,
   /** Maximum number of requests that a client may batch into one message to a partition leader. */
   listRequestsMax: 128,
   listReplyBytesMax: 512 * 1024,

@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { DEFAULT_API_LIMITS } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '@metad/settings/configuration.js';
@@ -25,6 +26,8 @@ const standingWaitMs = 500;
 const peakDecay = 0.9;
 /** The log entries of a transaction over two partitions. One over more partitions counts the same. */
 const entriesPerTransaction = 4;
+/** A long batch counts as one command for each this many steps, because it delays the others as much. */
+const stepsPerCommand = DEFAULT_API_LIMITS.shortBatchCommandsMax;
 
 interface NamespaceCommands {
   /** The number of commands in the namespace's window. */
@@ -45,6 +48,8 @@ export interface FairQueuePlace {
   /** Null if the command may be proposed at once. It can reject with a retryable error. */
   turn: Promise<void> | null;
   readonly commands: NamespaceCommands;
+  /** The number of commands as which this one counts in its namespace's window. */
+  readonly weight: number;
   readonly entries: number;
   isInWindow: boolean;
   /** Set while the command counts towards the `ProgressLimit`. */
@@ -99,12 +104,15 @@ export class FairQueue {
   enter(routed: RoutedCommand, mayPass = false, isUrgent = (): boolean => false): FairQueuePlace {
     const commands = this.active.get(routed.namespace) ?? this.activate(routed.namespace);
     const { running, waiting } = commands;
-    commands.peak = Math.max(commands.peak, running + waiting.size + 1);
+    const { steps, parts } = routed.checked;
+    const weight = Math.max(1, Math.ceil(steps.length / stepsPerCommand));
+    commands.peak = Math.max(commands.peak, running + waiting.size + weight);
     commands.idleReviews = 0;
     const place: FairQueuePlace = {
       turn: null,
       commands,
-      entries: routed.checked.parts === undefined ? 1 : entriesPerTransaction,
+      weight,
+      entries: parts === undefined ? weight : entriesPerTransaction,
       isInWindow: false,
       period: null,
       hasStarted: false,
@@ -122,7 +130,7 @@ export class FairQueue {
    */
   standAside(place: FairQueuePlace, awaited?: 'parts'): void {
     const { commands, entries, period } = place;
-    if (place.isInWindow) commands.running -= 1;
+    if (place.isInWindow) commands.running -= place.weight;
     place.isInWindow = false;
     if (period !== null && awaited !== 'parts') {
       this.progressLimit.remove(entries, period);
@@ -144,7 +152,7 @@ export class FairQueue {
   }
 
   private start(place: FairQueuePlace): void {
-    place.commands.running += 1;
+    place.commands.running += place.weight;
     place.commands.inProgress += 1;
     place.isInWindow = true;
     place.hasStarted = true;

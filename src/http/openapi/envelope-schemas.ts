@@ -2,6 +2,7 @@
  * JSON schemas for the API messages, mostly replies, that have no Zod schema from which the OpenAPI
  * document could be generated.
  */
+import { DEFAULT_API_LIMITS } from '@metad/contract';
 import { ifExistsSchema, knownFieldsSchema } from '@metad/contract/requests';
 import { ANY_OBJECT } from './openapi-schema-registry.js';
 
@@ -168,7 +169,12 @@ export const SHARED_OPENAPI_SCHEMAS = {
     additionalProperties: false,
     required: ['commands'],
     properties: {
-      commands: { type: 'array', minItems: 1, maxItems: 128, items: reference('BatchedCommand') },
+      commands: {
+        type: 'array',
+        minItems: 1,
+        maxItems: DEFAULT_API_LIMITS.batchCommandsMax,
+        items: reference('BatchedCommand'),
+      },
     },
   },
   BatchedCommand: {

@@ -51,7 +51,7 @@ export class LeaseRenewer {
       this.schedule(ttlMs, 0);
       const live = [...this.leases].filter(({ renewalSignal }) => !renewalSignal.aborted);
       while (live.length > 0) {
-        void this.renew(live.splice(0, DEFAULT_API_LIMITS.batchCommandsMax), ttlMs);
+        void this.renew(live.splice(0, DEFAULT_API_LIMITS.shortBatchCommandsMax), ttlMs);
       }
     });
   }

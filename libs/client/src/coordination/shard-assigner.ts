@@ -70,7 +70,7 @@ function batchOf(map: ShardMapRecord, moves: readonly ShardMove[], lease: Lease)
   const mapBytes = Buffer.byteLength(JSON.stringify(data));
   const countMax = Math.min(
     Math.floor(batchWorkBytesMax / mapBytes),
-    DEFAULT_API_LIMITS.batchCommandsMax - 1,
+    DEFAULT_API_LIMITS.shortBatchCommandsMax - 1,
   );
   const replicasById = new Map(data.shards.map(({ shardId, replicas }) => [shardId, replicas]));
   return [

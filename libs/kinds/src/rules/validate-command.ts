@@ -2,6 +2,7 @@ import {
   collectFieldErrors,
   invalidArgumentError,
   DEFAULT_API_LIMITS,
+  LEVEL_OF,
   MAX_FIELD_ERRORS,
   MetadError,
   unknownFieldError,
@@ -230,6 +231,7 @@ function splitIntoParts(
   const first = Math.min(...partitions);
   const whole = { partition: first, grows: mayAnyGrow(all.steps, all.commands), steps: all.steps };
   if (partitions.every((partition) => partition === first)) return whole;
+  requireShortBatch(all.steps, 'across partitions');
   const parts = [...new Set(partitions)]
     .sort((a, b) => a - b)
     .map((partition): ValidatedPart => {
@@ -239,6 +241,22 @@ function splitIntoParts(
       return { partition, grows: mayAnyGrow(steps, commands), steps, commands, positions };
     });
   return Object.assign(whole, { parts });
+}
+
+/** Throws TOO_LARGE if a command has more steps than the nodes of this feature level accept. */
+export function requireStepsAtLevel({ steps }: ValidatedCommand, featureLevel: () => number): void {
+  if (isLongBatch(steps) && featureLevel() < LEVEL_OF.longBatches)
+    requireShortBatch(steps, `below feature level ${LEVEL_OF.longBatches}`);
+}
+
+export const isLongBatch = (steps: readonly unknown[]): boolean =>
+  steps.length > DEFAULT_API_LIMITS.shortBatchCommandsMax;
+
+function requireShortBatch(steps: readonly unknown[], circumstance: string): void {
+  if (!isLongBatch(steps)) return;
+  const max = DEFAULT_API_LIMITS.shortBatchCommandsMax;
+  const message = `the request has ${steps.length} commands; ${circumstance}, batchCommandsMax is ${max}`;
+  throw new MetadError('TOO_LARGE', message, { limit: 'batchCommandsMax', max });
 }
 
 /** The type of a request with steps, as error messages name it. */

@@ -5,6 +5,7 @@ import { describeMissingTarget, capacityKindNames } from '@metad/kinds/rules';
 import { CliRejectedError } from '@metad/terminal/errors.js';
 import { rejectingTargetOf, reviewConditions } from '../planner/conditions.js';
 import { isShortage, parentIdOf, targetsOnlyIn, type CapacityDemand } from '../planner/demands.js';
+import { fetchStepLimit } from '../planner/step-limit.js';
 import { isResolvedEarlier, planWrites, writesOf } from '../planner/write-planner.js';
 import { fetchClusterRules, KindReviewer, type ReviewOptions } from '../kinds/kind-reviewer.js';
 import { parseKindSource, type KindSource } from '../kinds/kind-source.js';
@@ -14,6 +15,7 @@ import { dependenciesOf, sortKindsParentsFirst } from '../kinds/parents-first.js
 import type { MetactlSession } from '../session/metactl-session.js';
 import {
   checkFitsTransaction,
+  countSteps,
   writeAtomically,
   type ApplyRequest,
   type DocumentWrite,
@@ -129,11 +131,16 @@ export class ApplyPlanner {
 
   private async planRequests(changes: readonly PlannedChange[]): Promise<ApplyRequest[]> {
     const { atomic, dryRun } = this.options;
-    if (atomic) checkFitsTransaction(changes);
+    const writes = changes.map(toWrite);
+    const stepLimit = await fetchStepLimit(
+      this.session,
+      atomic ? countSteps(changes) : changes.length,
+    );
+    if (atomic) checkFitsTransaction(changes, stepLimit(writes));
     const { rounds, rejected } = await planWrites(
-      await this.checkConditions(changes.map(toWrite)),
+      await this.checkConditions(writes),
       (demand) => this.readRemainder(demand),
-      (write) => atomic ?? write,
+      { groupOf: (write) => atomic ?? write, stepLimit },
     );
     const reject = ({ change: { desired } }: DocumentWrite, error: MetadError): void =>
       this.addProblems(error, desired.document, desired);

@@ -1,5 +1,5 @@
 // Writes the records of a cycle, or all records of `metactl apply --atomic`, as one transaction.
-import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
+import { DEFAULT_API_LIMITS, LEVEL_OF, MetadError } from '@metad/contract';
 import { CliRejectedError } from '@metad/terminal/errors.js';
 import type { Write } from '../planner/demands.js';
 import type { Step } from '../planner/transaction-steps.js';
@@ -48,16 +48,25 @@ function commandsOf(
   return [unguarded];
 }
 
-/** Throws a `CliRejectedError` unless the changes fit into one transaction. */
-export function checkFitsTransaction(changes: readonly RecordChange[]): void {
+export const countSteps = (changes: readonly RecordChange[]): number =>
+  changes.flatMap(stepsOf).length;
+
+/** Throws a `CliRejectedError` unless the changes fit into one transaction of `max` steps. */
+export function checkFitsTransaction(changes: readonly RecordChange[], max: number): void {
   const reject = (reason: string): never => {
     throw new CliRejectedError(`--atomic ${reason}; nothing was changed`);
   };
   const [one, other] = new Set(changes.map(({ desired }) => desired.namespace));
   if (other !== undefined)
     reject(`needs one namespace, but the input has records in ${one} and ${other}`);
-  const [steps, max] = [changes.flatMap(stepsOf).length, DEFAULT_API_LIMITS.batchCommandsMax];
-  if (steps > max) reject(`allows ${max} steps, but the input needs ${steps}`);
+  const steps = countSteps(changes);
+  if (steps <= max) return;
+  const { batchCommandsMax } = DEFAULT_API_LIMITS;
+  const hint =
+    max < batchCommandsMax
+      ? ` (${batchCommandsMax} need one partition and feature level ${LEVEL_OF.longBatches})`
+      : '';
+  reject(`allows ${max} steps${hint}, but the input needs ${steps}`);
 }
 
 /** Makes all changes or none. Compares the records again if one has changed since the plan. */

@@ -47,15 +47,26 @@ interface Group<W> {
   readonly sums: ReadonlyMap<string, number>;
 }
 
+/** Returns the number of steps that a transaction of these writes may have. */
+export type StepLimit = (writes: readonly Write[]) => number;
+
+/** The limit that holds in every cluster and layout. */
+export const SHORT_STEP_LIMIT: StepLimit = () => DEFAULT_API_LIMITS.shortBatchCommandsMax;
+
+interface PlanOptions<W> {
+  /** Writes for which this returns the same value share a transaction. */
+  readonly groupOf?: (write: W) => unknown;
+  readonly hints?: InterimHints<W>;
+  readonly stepLimit?: StepLimit | undefined;
+}
+
 /**
- * Plans at most one write per record. Writes for which `groupOf` returns the same value share a
- * transaction. Independent writes of one kind keep their order, unless they take capacity.
+ * Plans at most one write per record. Independent writes of one kind keep their order, unless they take capacity.
  */
 export async function planWrites<W extends Write>(
   writes: readonly W[],
   readRemainder: RemainderReader,
-  groupOf: (write: W) => unknown = (write) => write,
-  hints?: InterimHints<W>,
+  { groupOf = (write) => write, hints, stepLimit = SHORT_STEP_LIMIT }: PlanOptions<W> = {},
 ): Promise<WritePlan<W>> {
   const members = new Map<unknown, W[]>();
   for (const write of sortByKind(writes)) append(members, groupOf(write), write);
@@ -71,7 +82,7 @@ export async function planWrites<W extends Write>(
     if (amount < 0 || free.has(resource)) continue;
     free.set(resource, await freeAmountOf(demand, -(releases.get(resource) ?? 0), readRemainder));
   }
-  return new Simulation(groups, free, hints).run();
+  return new Simulation(groups, free, hints, stepLimit).run();
 }
 
 export const writesOf = <W extends Write>({ steps }: Pick<PlannedRequest<W>, 'steps'>): W[] =>
@@ -146,6 +157,7 @@ class Simulation<W extends Write> {
     groups: readonly Group<W>[],
     private readonly free: Map<string, number>,
     private readonly hints: InterimHints<W> | undefined,
+    private readonly stepLimit: StepLimit,
   ) {
     const rankOf = (group: Group<W>): number =>
       this.phaseOf(group) === 1 ? (group.writes[0]?.rank ?? 0) : 0;
@@ -279,7 +291,7 @@ class Simulation<W extends Write> {
   }
 
   private stepsOf(writes: readonly W[]): Step<W>[] | MetadError {
-    const max = DEFAULT_API_LIMITS.batchCommandsMax;
+    const max = this.stepLimit(writes);
     const subject = `${writes.length} records must change together`;
     if (writes.length <= max) {
       const steps = orderSteps(writes, this.freeOf, this.hints);

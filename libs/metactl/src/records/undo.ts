@@ -13,6 +13,7 @@ import {
   type PastBatch,
   type PartialBatch,
 } from '../undo/partial-batches.js';
+import { fetchStepLimit } from '../planner/step-limit.js';
 import { planUndo, type UndoPlan } from '../undo/plan.js';
 import { recordsMax, wasDeleted, type ChangedRecord } from '../undo/changed-record.js';
 import { createLaterChangeReader } from '../undo/later-changes.js';
@@ -100,7 +101,8 @@ export const undoChanges = subcommandWithRequestTimeout(
     const meta = { actor, reason: reason ?? `undo of changes${by} since ${since}` };
     const checks = createUndoChecks(session, meta, !apply, readLaterChanges);
     const readTarget = bypass ? undefined : checks.readTarget;
-    const plan = await planUndo(selection, batches, { ...checks, readTarget });
+    const stepLimit = await fetchStepLimit(session, selection.writes.length);
+    const plan = await planUndo(selection, batches, { ...checks, readTarget, stepLimit });
     const planned = plan.reverts.length;
     const isTable = printer.format === 'table';
     if (isTable) show(session, buildUndoReport(plan));

@@ -10,6 +10,7 @@ import {
   planWrites,
   writesOf,
   type RejectedWrites,
+  type StepLimit,
 } from '../planner/write-planner.js';
 import { findConditionConflicts } from './bypassed-conditions.js';
 import {
@@ -43,6 +44,7 @@ export interface UndoChecks {
   /** Reads the targets of the conditions. Without it, the plan bypasses the conditions. */
   readonly readTarget?: TargetReader | undefined;
   readonly readDetours: DetourReader;
+  readonly stepLimit?: StepLimit;
   /** Returns the names of a record's children, except those that are being deleted. */
   readonly listChildren: (parent: RevertWrite) => Promise<readonly string[]>;
 }
@@ -56,7 +58,7 @@ export interface UndoChecks {
 export async function planUndo(
   { writes, ...selection }: UndoSelection,
   batches: readonly PastBatch[],
-  { readRemainder, dryRun, listChildren, readDetours, readTarget }: UndoChecks,
+  { readRemainder, dryRun, listChildren, readDetours, readTarget, stepLimit }: UndoChecks,
 ): Promise<UndoPlan> {
   const groups = groupByBatch(
     [...writes, ...selection.conflicts].map(({ record }) => record),
@@ -93,7 +95,11 @@ export async function planUndo(
       exclude(blocked);
       continue;
     }
-    const { rounds, rejected } = await planWrites(left, readOnce, groupOf, interims);
+    const { rounds, rejected } = await planWrites(left, readOnce, {
+      groupOf,
+      hints: interims,
+      stepLimit,
+    });
     if (await interims.review({ rounds, rejected })) continue;
     // The cluster's rejections come first: without those writes, the ones that the planner rejected may fit.
     const refused = await findRejections(rounds.flat(), tryOnce);

@@ -3,7 +3,9 @@ import { hashContent, type JsonRecordData } from '@metad/eventsourcing';
 import { findDeclaredCommand, keyFieldsOf } from '@metad/kinds';
 import {
   checkBatchPatternWork,
+  createFieldDefaultsApplier,
   hasPatterns,
+  isLongBatch,
   isReadOnlyStep,
   patternWork,
   predictAssignedValues,
@@ -117,15 +119,22 @@ function workOfBatch(
   /** The including parents, each of which changes once after the last step. */
   const parents = new Map<string, number>();
   let work = 0;
+  // Defaults can make a record far larger than its request. In a short batch, the number of steps bounds them.
+  const countsDefaults = isLongBatch(steps);
   for (const step of steps) {
+    if (countsDefaults && work > maxRecordBytesPerCommand) break;
     const { registered, data } = step;
     const { definition, kind } = registered;
     const key = definition.recordKeys(data)[0] as string;
     const name = `${kind.kind}/${key}`;
     const before = sizes.get(name);
+    const given =
+      countsDefaults && definition.grows
+        ? createFieldDefaultsApplier(kind.declaration)(data)
+        : data;
     const size = Math.max(
       before ?? records.sizeOf(kind.kind, namespace, key),
-      hashContent(data).bytes,
+      hashContent(given).bytes,
     );
     sizes.set(name, size);
     const isJoined =

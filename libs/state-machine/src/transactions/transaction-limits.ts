@@ -9,9 +9,9 @@ export const TRANSACTION_LIMITS = {
   runningPerKeyMax: 8,
   /** Maximum number of unique values that one request may change. */
   uniqueValuesMax: 256,
-  /** Bounds the changes of claims in a part: 128 steps swap four current and four pending values. */
+  /** Maximum number of a request's changes of claims. 128 steps can swap four current and four pending values. */
   claimChangesMax: 2_048,
-  /** Bounds each list in a probe: 128 steps with eight current and eight pending references. */
+  /** Maximum length of each list in a request's probes. 128 steps can have eight current and eight pending references. */
   probedTargetsMax: 2_048,
   /** No record has a longer id. A key of many short fields can exceed `keyBytesMax`. */
   targetIdCharsMax: 2_048,

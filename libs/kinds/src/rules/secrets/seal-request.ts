@@ -217,6 +217,6 @@ function withValueAt(parent: unknown, [name, ...rest]: SecretWrite['path'], text
   if (name === undefined) return text;
   const child = withValueAt((parent as Data)[name], rest, text);
   return Array.isArray(parent)
-    ? parent.map((item: unknown, at) => (at === name ? child : item))
+    ? parent.with(name as number, child)
     : { ...(parent as Data), [name]: child };
 }

@@ -1,3 +1,4 @@
+import { MetadError } from '@metad/contract';
 import type { Rejection } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { Probe, ProbeAnswer } from '../../references/probe.js';
@@ -40,7 +41,7 @@ export class ReferenceProber {
 
   /**
    * Checks the references of a request, all of whose parts must be prepared unless it is a dry run.
-   * Throws OVERLOADED if the result depends on another request.
+   * Throws OVERLOADED if the result depends on another request, and TOO_LARGE for too many targets.
    */
   async check(
     origin: ProbeOrigin,
@@ -59,6 +60,7 @@ export class ReferenceProber {
     if (impossible !== undefined) return { rejection: missingTargetRejection(impossible) };
 
     const probes = this.plan(origin, parts, isDryRun);
+    checkTargetCount(probes.map(([, probe]) => probe));
     const replies = await Promise.all(
       probes.map(([partition, probe]) =>
         isDryRun
@@ -157,6 +159,17 @@ export class ReferenceProber {
     const key = lockKeyOfRecord(this.ports.machine(partition).kinds.registry, kind, namespace, id);
     return key === null ? null : this.ports.partitionOf({ key, prefix: true }, namespace);
   }
+}
+
+/** Counts the targets of all partitions, so that the result does not depend on where they are. */
+function checkTargetCount(probes: readonly Probe[]): void {
+  const total = (list: 'required' | 'released'): number =>
+    probes.reduce((sum, probe) => sum + probe[list].length, 0);
+  const count = Math.max(total('required'), total('released'));
+  const max = TRANSACTION_LIMITS.probedTargetsMax;
+  if (count <= max) return;
+  const message = `the command would check ${count} targets of references; probedTargetsMax is ${max}; split it into smaller commands`;
+  throw new MetadError('TOO_LARGE', message, { limit: 'probedTargetsMax', max });
 }
 
 function assertNotBusy(answers: readonly ProbeAnswer[]): void {
