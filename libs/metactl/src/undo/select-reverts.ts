@@ -2,6 +2,7 @@ import { isJsonEqual } from '@metad/eventsourcing';
 import {
   isBeingDeleted,
   isSecretField,
+  lifecycleFieldsOf,
   secretFieldNames,
   type KindDeclaration,
 } from '@metad/kinds';
@@ -16,6 +17,7 @@ import {
   requiredStatusOf,
   writableData,
 } from '../declarative/desired-state.js';
+import type { RecordData } from '../declarative/record-document.js';
 import { withSecretsOf } from '../declarative/secret-values.js';
 import type { ChangedRecord, Revert, RevertWrite } from './changed-record.js';
 import { findGuessedValue } from './uncertain-defaults.js';
@@ -107,7 +109,7 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
     state !== null && isBeingDeleted(kind, state.data) ? null : state,
   );
   const status = requiredStatusOf(kind, now);
-  const past = convertPastRecord(kind, before?.data ?? {});
+  const past = convertPastRecord(kind, withoutFormerManagedFields(kind, before?.data ?? {}));
   const earlier = writableData(kind, convertedData(withFirstDefaults(kind), past.data), now);
   return {
     ...record,
@@ -124,6 +126,22 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
     ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
   };
 }
+
+const RECONCILED_FIELDS = lifecycleFieldsOf({ reconciled: true, lastError: true });
+
+/** An earlier state has these fields if the kind has lost `reconciled` or `lastError` since then. */
+const withoutFormerManagedFields = (
+  { fields, key, dropped = [] }: KindDeclaration,
+  data: RecordData,
+): RecordData =>
+  Object.fromEntries(
+    Object.entries(data).filter(
+      ([name]) =>
+        !Object.hasOwn(RECONCILED_FIELDS, name) ||
+        name in fields ||
+        [...key, ...dropped].includes(name),
+    ),
+  );
 
 /** A revert must neither give an unknown field its default, nor remove that field's value. */
 function findLostValue(

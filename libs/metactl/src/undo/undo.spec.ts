@@ -54,6 +54,12 @@ const planFor = (records, kinds, batches: any[] = [], children = {}) =>
   });
 
 describe('an undo plan', () => {
+  it('omits the generation of a kind that is no longer reconciled', async () => {
+    const record = changed(['tenant', 'a'], { cell: 'x', generation: 3 }, { cell: 'y' });
+    const { reverts } = await planFor([record], kinds);
+    expect(reverts[0].before.data).toEqual({ cell: 'x' });
+  });
+
   it('deletes children first and restores parents first', async () => {
     const came = ['tenant', 'resource', 'pool'].map((kind) => changed([kind, 'new'], null, {}));
     const left = ['pool', 'resource', 'tenant'].map((kind) => changed([kind, 'old'], {}, null));
