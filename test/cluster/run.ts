@@ -150,6 +150,7 @@ async function exercise(
           }),
       'transfers by declared commands': { count: bank.transfers.declaredTransfers, min: 1 },
       'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
+      'races for the one primary': { count: bank.primaries.decidedRaces, min: racesMin },
       ...(raise && { 'transfers after the raise': { count: raise.writesSince, min: 1 } }),
       ...(movesReplicas && { 'replica moves': { count: moves.completed, min: 1 } }),
     },
@@ -186,7 +187,7 @@ async function exercise(
   say(`leases granted or renewed ${leases.grants.length}`);
   const { internalFaults } = workload.history;
   if (internalFaults > 0) violations.push(`${internalFaults} replies reported an internal error`);
-  const histories = checkHistory(workload.history, bank.logins);
+  const histories = checkHistory(workload.history, [bank.logins, bank.primaries]);
   const folded = checkLogs(workload.history, logs, partitions);
   if (violations.length === 0) {
     violations.push(

@@ -33,7 +33,10 @@ async function checkTransactions(client: pg.Client, { transfers }: Bank): Promis
   return checkStrictlySerializable(transfers.transactions, new Map(rows));
 }
 
-async function checkRows(client: pg.Client, { finalAccounts, logins }: Bank): Promise<string[]> {
+async function checkRows(
+  client: pg.Client,
+  { finalAccounts, logins, primaries }: Bank,
+): Promise<string[]> {
   const expectations = {
     'select sum(balance) from account': [bankTotal],
     'select name, version, balance from account': finalAccounts.map(({ id, version, data }) => [
@@ -41,7 +44,10 @@ async function checkRows(client: pg.Client, { finalAccounts, logins }: Bank): Pr
       version,
       data['balance'],
     ]),
-    'select login from customer': [...logins.byLogin.keys()],
+    'select login from customer': [...logins.byValue.keys()],
+    ...(primaries.byValue.size > 0 && {
+      "select vault from server where role = 'primary'": [...primaries.byValue.keys()],
+    }),
     "select command_id from history where kind = 'account' and command_id::text <> record ->> 'writer'":
       [],
   };

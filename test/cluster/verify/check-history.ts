@@ -15,7 +15,7 @@ type RecordOperation = Operation<RecordInput, RecordOutput>;
 /** Checks the history of every record and every unique value for linearizability. */
 export function checkHistory(
   history: History,
-  { byLogin }: UniqueWorkload,
+  races: readonly UniqueWorkload[],
 ): { violations: string[]; doubts: string[] } {
   const violations: string[] = [];
   const doubts: string[] = [];
@@ -24,8 +24,8 @@ export function checkHistory(
     const name = `${idOf(subject)} (partition ${subject.partition})`;
     verdicts.set(name, checkLinearizable(recordModel, relevant(performed)));
   }
-  for (const [login, performed] of byLogin)
-    verdicts.set(login, checkLinearizable(uniqueModel, performed));
+  for (const [value, performed] of races.flatMap(({ byValue }) => [...byValue]))
+    verdicts.set(value, checkLinearizable(uniqueModel, performed));
   for (const [name, verdict] of verdicts) {
     if (verdict.kind === 'undecided')
       doubts.push(`${name}: the linearizability check reached its step limit`);

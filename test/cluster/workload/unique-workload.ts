@@ -5,30 +5,23 @@ import type { UniqueInput } from '../check/unique-model.js';
 import { shuffled } from '../nemesis/plan.js';
 import { eventually } from '../process/child.js';
 import type { BankClient, Step } from './bank-client.js';
-
-export const customerKind = {
-  kind: 'customer',
-  about: 'The holder of a unique login',
-  key: ['name'],
-  fields: { login: { type: 'text' } },
-  uniqueInNamespace: ['login'],
-};
+import type { Contest } from './contests.js';
 
 const workers = 2;
 const pauseMsMax = 300;
 const patienceMs = 120_000;
-/** Limits at which a login is replaced by a new one, to keep its linearizability check feasible. */
-const operationsPerLoginMax = 60;
-const unknownsPerLoginMax = 4;
+/** Limits at which a value is replaced by a new one, to keep its linearizability check feasible. */
+const operationsPerValueMax = 60;
+const unknownsPerValueMax = 4;
 
 type UniqueOperation = Operation<UniqueInput, string>;
 
-const contendersFor = (login: string): string[] => [...'abc'].map((one) => `${login}-${one}`);
+const contendersFor = (value: string): string[] => [...'abc'].map((one) => `${value}-${one}`);
 
-/** Customers with different partition keys that race for a login, hand it over and release it. */
+/** Records that race for a unique value, hand it over and release it. */
 export class UniqueWorkload {
-  readonly byLogin = new Map<string, UniqueOperation[]>();
-  /** The number of races in which one customer was accepted and another was rejected. */
+  readonly byValue = new Map<string, UniqueOperation[]>();
+  /** The number of races in which one record was accepted and another was rejected. */
   decidedRaces = 0;
   private isRunning = true;
   private workers: Promise<void>[] = [];
@@ -36,6 +29,7 @@ export class UniqueWorkload {
   constructor(
     private readonly client: BankClient,
     private readonly random: Random,
+    private readonly contest: Contest,
   ) {}
 
   start(): void {
@@ -48,36 +42,36 @@ export class UniqueWorkload {
   }
 
   /**
-   * Lets a new customer try to take each login, which reveals a claim without a record and a record
-   * without a claim. Afterwards, every login has one holder. Throws if a key stays locked.
+   * Lets a new record try to take each value, which reveals a claim without a record and a record
+   * without a claim. Afterwards, every value has one holder. Throws if a key stays locked.
    */
   async takeAll(): Promise<void> {
-    const take = async (login: string): Promise<void> => {
-      for (const input of [{ kind: 'read' }, { kind: 'take', name: `${login}-last` }] as const) {
-        const isAnswered = async () => (await this.perform(login, input)) !== undefined;
-        await eventually(`the final ${input.kind} of ${login}`, isAnswered, patienceMs);
+    const take = async (value: string): Promise<void> => {
+      for (const input of [{ kind: 'read' }, { kind: 'take', name: `${value}-last` }] as const) {
+        const isAnswered = async () => (await this.perform(value, input)) !== undefined;
+        await eventually(`the final ${input.kind} of ${value}`, isAnswered, patienceMs);
       }
     };
-    const logins = [...this.byLogin.keys()];
-    while (logins.length > 0) await Promise.all(logins.splice(0, 16).map(take));
+    const values = [...this.byValue.keys()];
+    while (values.length > 0) await Promise.all(values.splice(0, 16).map(take));
   }
 
   private async work(): Promise<void> {
     while (this.isRunning) {
-      const login = `login${this.byLogin.size}`;
+      const value = `${this.contest.name}${this.byValue.size}`;
       const operations: UniqueOperation[] = [];
-      this.byLogin.set(login, operations);
+      this.byValue.set(value, operations);
       while (this.isRunning && !isFull(operations)) {
-        await this.race(login);
+        await this.race(value);
         await sleep(this.random.below(pauseMsMax));
       }
     }
   }
 
-  private async race(login: string): Promise<void> {
-    const names = shuffled(this.random, contendersFor(login));
+  private async race(value: string): Promise<void> {
+    const names = shuffled(this.random, contendersFor(value));
     const answers = await Promise.all(
-      names.map((name) => this.perform(login, { kind: 'take', name })),
+      names.map((name) => this.perform(value, { kind: 'take', name })),
     );
     const name = names[answers.indexOf('accepted')];
     if (name === undefined) return;
@@ -85,22 +79,25 @@ export class UniqueWorkload {
     const [to = '', rival = ''] = names.filter((other) => other !== name);
     await Promise.all([
       this.perform(
-        login,
+        value,
         this.random.below(3) === 0 ? { kind: 'hand over', name, to } : { kind: 'release', name },
       ),
       this.perform(
-        login,
+        value,
         this.random.below(2) === 0 ? { kind: 'take', name: rival } : { kind: 'read' },
       ),
     ]);
   }
 
   /** Returns the output in the form of `uniqueModel`, or undefined if there is none. */
-  private async perform(login: string, input: UniqueInput): Promise<string | undefined> {
-    const result = await this.client.send(`${input.kind} login`, stepsOf(login, input));
+  private async perform(value: string, input: UniqueInput): Promise<string | undefined> {
+    const result = await this.client.send(
+      `${input.kind} ${this.contest.name}`,
+      stepsOf(this.contest, value, input),
+    );
     const { status, answer, records, calledAt, returnedAt } = result;
-    const output = input.kind === 'read' ? records?.map(({ id }) => id).join() : answer;
-    const operations = this.byLogin.get(login);
+    const output = input.kind === 'read' ? records?.map(({ data }) => data['name']).join() : answer;
+    const operations = this.byValue.get(value);
     if (output !== undefined) operations?.push({ input, output, calledAt, returnedAt });
     else if (status === 'unknown' && input.kind !== 'read')
       operations?.push({ input, calledAt, returnedAt: Infinity });
@@ -109,20 +106,18 @@ export class UniqueWorkload {
 }
 
 const isFull = (operations: readonly UniqueOperation[]): boolean =>
-  operations.length >= operationsPerLoginMax ||
-  operations.filter(({ output }) => output === undefined).length >= unknownsPerLoginMax;
+  operations.length >= operationsPerValueMax ||
+  operations.filter(({ output }) => output === undefined).length >= unknownsPerValueMax;
 
-function stepsOf(login: string, input: UniqueInput): Step[] {
-  const put = (name: string): Step => ({ command: 'PutCustomer', data: { name, login } });
-  const remove = (name: string): Step => ({ command: 'DeleteCustomer', data: { name } });
+function stepsOf({ put, remove, get }: Contest, value: string, input: UniqueInput): Step[] {
   switch (input.kind) {
     case 'take':
-      return [put(input.name)];
+      return put(value, input.name);
     case 'release':
-      return [remove(input.name)];
+      return [remove(value, input.name)];
     case 'hand over':
-      return [remove(input.name), put(input.to)];
+      return [remove(value, input.name), ...put(value, input.to)];
     case 'read':
-      return contendersFor(login).map((id) => ({ command: 'get', data: { kind: 'customer', id } }));
+      return contendersFor(value).map((name) => get(value, name));
   }
 }
