@@ -2,6 +2,7 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { aggregates } from './control-plane/aggregates.js';
 import { constraints } from './control-plane/constraints.js';
 import { declaredCommands } from './control-plane/declared-commands.js';
 import { example } from './control-plane/example.js';
@@ -86,6 +87,8 @@ const usage = `usage: npm run bench -- <what> [options]
   secrets                 secret fields compared with plain texts, and the time of a rotation
   moves                   moves and placements through a reference, beside PostgreSQL with a trigger
   declared-commands       a declared move beside the equal patch; a counter beside update, etcd and PostgreSQL
+  aggregates              a child's write under includes beside one without; a quiet namespace's p99
+                          beside transactions of 1,000 and of 128 steps
   constraints             references and checks compared with plain puts, cascades, a new reference
   kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes;
                           without sizes, also idle-jobs
@@ -177,6 +180,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   secrets,
   moves,
   'declared-commands': declaredCommands,
+  aggregates,
   constraints,
   'kind-change': kindChange,
   'idle-jobs': (options, jobs) => nothing(idleJobs(options, jobs).then(printFigures)),
