@@ -225,6 +225,29 @@ function testRules(connect: (namespace: string) => Promise<MetadClient>) {
     await http('DELETE', 'shop/databases/users');
   });
 
+  it('provisions the one primary of a database, whoever changes its nodes', async () => {
+    const untilPrimary = (name) =>
+      eventually(
+        `the primary is ${name}`,
+        () => app.get(Cloud).servers.get('acme/shop/orders').primary === `${name}.orders.example`,
+      );
+    const putNode = (name, role) =>
+      http('PUT', `shop/databases/orders/nodes/${name}`, { host: `${name}.orders.example`, role });
+    await putNode('a', 'primary');
+    await untilPrimary('a');
+    await expect(putNode('b', 'primary')).rejects.toThrow('PRIMARY_EXISTS');
+    await putNode('b', 'standby');
+    await http('POST', 'shop/databases/orders/failover', { from: 'a', to: 'b' });
+    await untilPrimary('b');
+  });
+
+  it('tells the customer that the quota is reached', async () => {
+    await http('PUT', 'shop/databases/users', database('users'));
+    await expect(http('PUT', 'shop/databases/new', database('new'))).rejects.toThrow(
+      'QUOTA_REACHED',
+    );
+  });
+
   it('shows the customer why a request or the provisioning failed', async () => {
     await expect(http('PATCH', 'shop/databases/orders', { sizeGb: 1 })).rejects.toThrow(
       'storage cannot shrink',
@@ -272,14 +295,27 @@ describe('on real nodes', () => {
   // These tests run in order, while the application keeps its first declarations.
   describe('the manual', () => {
     const GUIDE = 'docs/guides/changing-kinds.md';
+    const PARENTS_GUIDE = 'docs/guides/parents-and-children.md';
     beforeAll(async () => {
       cpSync(join(example, 'kinds'), join(cluster.folder, 'kinds'), { recursive: true });
       await startApplication(await connect('prod'));
     });
     afterAll(() => app?.close());
 
+    it(`has the declarations that ${PARENTS_GUIDE} quotes`, () => {
+      const blocks = read(repository, PARENTS_GUIDE).match(/(?<=^```yaml\n).*?(?=\n```)/gms);
+      const declared = ['customers', 'nodes'].map((name) => read(example, `kinds/${name}.yaml`));
+      expect(declared.join('').split('\n')).toEqual(
+        expect.arrayContaining(blocks.join('\n').split('\n')),
+      );
+    });
+
     it.each([
       ['examples/managed-databases/README.md', 'Try it'],
+      [PARENTS_GUIDE, 'Read the parent in a rule'],
+      [PARENTS_GUIDE, 'Allow one primary'],
+      [PARENTS_GUIDE, 'Change the parent with its children'],
+      [PARENTS_GUIDE, 'Name the errors'],
       [GUIDE, 'Add a check'],
       [GUIDE, 'Add a reference'],
       [GUIDE, 'Expand'],

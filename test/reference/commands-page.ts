@@ -152,7 +152,7 @@ The row without a field holds the total. \`orMore\` is set if the query stopped 
 
 \`ChangedSince\` returns the records that changed after \`since\`, with their earlier and current
 states; \`uncertainDefaults\` lists the fields of the earlier state whose [default](history.md#defaults-of-past-versions) is not known. \`BatchesSince\` returns the batches and transactions that changed one of them together with
-other records. [\`metactl undo\`](../operations/undo.md) uses both.
+other records. Both ignore changes with the cause \`child\`. [\`metactl undo\`](../operations/undo.md) uses both.
 
 \`awaits\` selects the records that wait for reconciliation or for cleanup. It scans the records that
 the other filters select. \`Browse\` then adds \`waiting: { since, orEarlier? }\` to each record, and

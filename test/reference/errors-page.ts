@@ -1,4 +1,5 @@
 import { ERROR_CODES, type ErrorCode } from '@metad/contract';
+import { RULES_WITH_ERRORS } from '@metad/kinds/rules';
 import { code, table } from './markdown.js';
 
 /** The meaning and the `details` of each error. A new code does not compile without a row. */
@@ -57,7 +58,7 @@ const MANAGED_FIELD_RULES: readonly Rule[] = [
   [
     'namespace-gathered',
     'RULE_VIOLATED',
-    'The kind consumes capacity through a reference or has `whenSet`, and the namespace is spread.',
+    'The kind consumes capacity through a reference or has a condition on one, and the namespace is spread.',
   ],
   [
     'being-deleted',
@@ -125,7 +126,7 @@ const CONSTRAINT_RULES: readonly Rule[] = [
   [
     'check',
     'RULE_VIOLATED',
-    'The check named `check` is false or cannot be evaluated. `field` is the path of its value; for a check of the kind, `fields` lists the fields that it reads. For a condition on a reference, `target` has the `kind` and `id` of the target.',
+    'The check named `check` is false or cannot be evaluated. `field` is the path of its value; for a check of the kind, `fields` lists the fields that it reads. For a condition on a reference or on the parent, `target` has the `kind` and `id` of the target.',
   ],
 ];
 
@@ -219,6 +220,11 @@ A condition of \`require\` fails with the rule \`check\`, and an expression that
 Commands on kinds with [computed or dropped fields](kind-declaration.md#computed-fields) can be rejected with these values of \`details.rule\`.
 
 ${ruleTable(COMPUTED_FIELD_RULES)}
+
+## Declared errors
+
+A kind's [\`errors\`](kind-declaration.md#declared-errors) add \`details.declared\`, with a \`code\` and optionally a \`message\`, to rejections with these rules:
+${RULES_WITH_ERRORS.map(code).join(', ')}.
 
 ## Secret fields
 

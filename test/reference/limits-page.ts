@@ -394,7 +394,7 @@ function requestRows(): Row[] {
     ['`deadline`', `${hours(DEFAULT_API_LIMITS.deduplicationWindowMs)} ahead`, INVALID],
     [
       'Steps in a `Batch` or `Transaction`',
-      count(DEFAULT_API_LIMITS.batchCommandsMax),
+      `${count(DEFAULT_API_LIMITS.batchCommandsMax)}; ${count(DEFAULT_API_LIMITS.shortBatchCommandsMax)} if their keys are in several partitions`,
       error('TOO_LARGE', 'batchCommandsMax'),
     ],
     ['Partitions in a `Batch`', '1', error('CROSS_PARTITION')],
@@ -437,6 +437,16 @@ function requestRows(): Row[] {
       'Unique values that a command takes or releases',
       count(TRANSACTION_LIMITS.uniqueValuesMax),
       error('TOO_LARGE', 'uniqueValuesMax'),
+    ],
+    [
+      'Times that the records of a command take or release a unique value, in a spread namespace',
+      count(TRANSACTION_LIMITS.claimChangesMax),
+      error('TOO_LARGE', 'claimChangesMax'),
+    ],
+    [
+      'Targets of references that a command looks up, in a spread namespace',
+      count(TRANSACTION_LIMITS.probedTargetsMax),
+      error('TOO_LARGE', 'probedTargetsMax'),
     ],
     [
       'Work of a `Transaction` in one partition; records that all its `get` steps return',
@@ -519,10 +529,12 @@ function kindRows(): Row[] {
     ['Nesting of fields', `${form('fieldDepthMax')} levels`, INVALID],
     ['Nesting of a request with a declaration', `${requestDepth} levels`, INVALID],
     ['SQL columns of a kind', form('columnsMax'), INVALID],
-    ['Fields in a key, index or unique constraint', '8', INVALID],
+    ['Fields in a key, index, unique constraint or `where`', '8', INVALID],
     ['Indexes of a kind; unique constraints of a kind', `${form('indexesMax')} each`, INVALID],
     ['Constraints in `uniqueInNamespace`', form('namespaceConstraintsMax'), INVALID],
     ['References of a kind', form('referencesMax'), INVALID],
+    ['Kinds in `includes`', form('includedKindsMax'), INVALID],
+    ['Entries of `errors`', form('errorsMax'), INVALID],
     ['Names in one `consumes`', form('consumedNamesMax'), INVALID],
     [
       'Finalizers of a kind',

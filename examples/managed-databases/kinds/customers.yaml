@@ -22,6 +22,8 @@ consumes: org.databasesLeft
 reconciled: true
 lastError: true
 finalizers: [servers]
+cascade: true
+includes: [node]
 fields:
   plan: { type: id }
   region: { type: id, immutable: true }
@@ -29,9 +31,15 @@ fields:
   sizeGb: { type: integer, min: 1 }
   minReplicas: { type: integer, min: 1, default: 1 }
   maxReplicas: { type: integer, min: 1, default: 1 }
+  state: { type: enum, values: [active, suspended], default: active, commandsOnly: true }
 uniqueInNamespace: [host]
 checks:
   replica-range:
     rule: self.minReplicas <= self.maxReplicas
     message: minReplicas must not exceed maxReplicas
   only-grows: { rule: self.sizeGb >= oldSelf.sizeGb, message: storage cannot shrink }
+commands:
+  SuspendDatabase: { set: { state: suspended }, event: DatabaseSuspended }
+  ResumeDatabase: { set: { state: active }, event: DatabaseResumed }
+errors:
+  capacity.databasesLeft: { code: QUOTA_REACHED, message: the organization has no databases left }

@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 
-type Server = { region: string; sizeGb: number; replicas: number };
+type Server = { region: string; sizeGb: number; replicas: number; primary: string | undefined };
 
 /** Stands in for a cloud provider. Both operations can be repeated safely. */
 @Injectable()

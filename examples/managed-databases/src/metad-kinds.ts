@@ -111,6 +111,7 @@ export const DatabaseKind = {
     "sizeGb": {"type":"integer","min":1},
     "minReplicas": {"type":"integer","min":1,"default":1},
     "maxReplicas": {"type":"integer","min":1,"default":1},
+    "state": {"type":"enum","values":["active","suspended"],"default":"active","commandsOnly":true},
     "generation": {"type":"integer","managed":true},
     "observedGeneration": {"type":"integer","optional":true,"managed":true},
     "deletingAt": {"type":"time","optional":true,"managed":true},
@@ -127,6 +128,12 @@ export const DatabaseKind = {
     "PatchDatabase": "patch",
     "DeleteDatabase": "delete",
     "FinalizeDatabase": "finalize",
+    "SuspendDatabase": "rule",
+    "ResumeDatabase": "rule",
+  },
+  declaredCommands: {
+    "SuspendDatabase": {"effect":"update","input":{},"set":{"state":"suspended"},"event":"DatabaseSuspended"},
+    "ResumeDatabase": {"effect":"update","input":{},"set":{"state":"active"},"event":"DatabaseResumed"},
   },
   events: {
     "DatabaseChanged": "put",
@@ -137,14 +144,55 @@ export const DatabaseKind = {
   reconciled: true,
   finalizers: ["servers"],
   lastError: true,
+  cascade: true,
+  includes: ["node"],
   references: [{"kind":"plan","by":["plan"]},{"kind":"region","by":["region"]}],
   checks: {"replica-range":{"rule":"self.minReplicas <= self.maxReplicas","message":"minReplicas must not exceed maxReplicas"},"only-grows":{"rule":"self.sizeGb >= oldSelf.sizeGb","message":"storage cannot shrink"}},
+  errors: {
+    "capacity.databasesLeft": {"code":"QUOTA_REACHED","message":"the organization has no databases left"},
+  },
   uses: [{"kind":"org","by":["org"],"remainder":"databasesLeft"}],
   ancestors: [{"kind":"org","by":["org"]}],
   keepUnknownFields: true,
 } as const;
 
-export const kinds = [PlanKind, RegionKind, OrgKind, ProjectKind, DatabaseKind] as const;
+/** A server of a database */
+export type Node = RecordDataOf<typeof NodeKind>;
+export const NodeKind = {
+  kind: "node",
+  about: "A server of a database",
+  key: ["org","project","database","name"],
+  partitionKey: "kinds/org/{namespace}/{org}",
+  fields: {
+    "host": {"type":"text","pattern":"^[a-z0-9.-]+$"},
+    "role": {"type":"enum","values":["primary","standby"],"default":"standby"},
+    "disk": {"type":"id","optional":true},
+    "mode": {"type":"enum","values":["read","write"],"default":"read"},
+  },
+  commands: {
+    "PutNode": "put",
+    "PatchNode": "patch",
+    "DeleteNode": "delete",
+  },
+  events: {
+    "NodeChanged": "put",
+    "NodeDeleted": "delete",
+  },
+  parent: {"kind":"database","by":["org","project","database"],"required":true,"whenSet":{"inside":{"rule":"self.host.endsWith('.' + parent.host)"}},"whenChanged":{"open":{"rule":"parent.state != 'suspended'"}}},
+  uniqueWhere: [{"fields":["project","database","role"],"where":{"role":"primary"}},{"fields":["disk"],"where":{"mode":"write"},"alone":true}],
+  errors: {
+    "check.inside": {"code":"FOREIGN_HOST","message":"the host must be below that of the database"},
+    "check.open": {"code":"DATABASE_SUSPENDED","message":"the database is suspended"},
+    "unique.project,database,role": {"code":"PRIMARY_EXISTS"},
+    "unique.disk": {"code":"DISK_IN_USE"},
+  },
+  keepUnknownFields: true,
+} as const;
+
+export const kinds = [PlanKind, RegionKind, OrgKind, ProjectKind, DatabaseKind, NodeKind] as const;
+
+/** The codes in the `errors` of these kinds. A rejection has its code in `error.declared`. */
+export type DeclaredErrorCode = 'DATABASE_SUSPENDED' | 'DISK_IN_USE' | 'FOREIGN_HOST' | 'PRIMARY_EXISTS' | 'QUOTA_REACHED';
 
 declare module '@metad/client/kinds' {
   interface KindRecords {
@@ -153,8 +201,9 @@ declare module '@metad/client/kinds' {
     org: RecordOf<typeof OrgKind>;
     project: RecordOf<typeof ProjectKind>;
     database: RecordOf<typeof DatabaseKind>;
+    node: RecordOf<typeof NodeKind>;
   }
-  interface Commands extends CommandsOf<typeof PlanKind>, CommandsOf<typeof RegionKind>, CommandsOf<typeof OrgKind>, CommandsOf<typeof ProjectKind>, CommandsOf<typeof DatabaseKind> {}
+  interface Commands extends CommandsOf<typeof PlanKind>, CommandsOf<typeof RegionKind>, CommandsOf<typeof OrgKind>, CommandsOf<typeof ProjectKind>, CommandsOf<typeof DatabaseKind>, CommandsOf<typeof NodeKind> {}
   interface Queries {
     GetPlan: Get<typeof PlanKind>;
     ListPlans: List<typeof PlanKind>;
@@ -166,5 +215,7 @@ declare module '@metad/client/kinds' {
     ListProjects: List<typeof ProjectKind>;
     GetDatabase: Get<typeof DatabaseKind>;
     ListDatabases: List<typeof DatabaseKind>;
+    GetNode: Get<typeof NodeKind>;
+    ListNodes: List<typeof NodeKind>;
   }
 }

@@ -1,7 +1,7 @@
-import type { KindRecord } from '@metad/client';
+import type { KindRecord, ReconcileContext } from '@metad/client';
 import { Reconciler } from '@metad/client/nest/coordination';
 import { Cloud } from './cloud.js';
-import { DatabaseKind } from './metad-kinds.js';
+import { DatabaseKind, NodeKind } from './metad-kinds.js';
 
 type Database = KindRecord<typeof DatabaseKind>;
 
@@ -9,8 +9,14 @@ type Database = KindRecord<typeof DatabaseKind>;
 export class Provisioner {
   constructor(private readonly cloud: Cloud) {}
 
-  reconcile({ id, data: { region, sizeGb, minReplicas } }: Database): Promise<void> {
-    return this.cloud.provision(id, { region, sizeGb, replicas: minReplicas });
+  // A database includes its nodes, so this also runs after each edit of a node.
+  async reconcile({ id, data }: Database, { client }: ReconcileContext): Promise<void> {
+    const { org, project, name: database, region, sizeGb, minReplicas: replicas } = data;
+    const nodes = await client
+      .kind(NodeKind)
+      .list({ org, project, database }, { consistency: 'linearizable' });
+    const primary = nodes.find((node) => node.data.role === 'primary')?.data.host;
+    await this.cloud.provision(id, { region, sizeGb, replicas, primary });
   }
 
   finalize({ id }: Database): Promise<void> {
