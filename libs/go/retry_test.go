@@ -112,6 +112,13 @@ func TestErrorMatchesOnlyItsOwnCode(t *testing.T) {
 	equal(t, errors.Is(&Error{Code: "UNKNOWN_QUERY", Status: 404}, ErrNotFound), false)
 }
 
+func TestErrorHasItsDeclaredCode(t *testing.T) {
+	reply := &Error{Details: json.RawMessage(`{"rule":"unique","declared":{"code":"TAKEN","message":"taken"}}`)}
+	equal(t, reply.DeclaredCode(), "TAKEN")
+	equal(t, reply.DeclaredMessage(), "taken")
+	equal(t, (&Error{Details: json.RawMessage(`{"rule":"unique"}`)}).DeclaredCode(), "")
+}
+
 func TestCommandIDIsAUUIDOfVersion7(t *testing.T) {
 	id := NewCommandID()
 	if !regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(id) {

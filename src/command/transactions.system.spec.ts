@@ -583,6 +583,17 @@ describe('a change of a unique value', () => {
     ]);
   });
 
+  it('may be in step 1,000 of one partition, from feature level 11', async () => {
+    const { send, shared } = createTransactingNodes();
+    const long = transaction(...times(999, (at) => put(`m${at}-2`)), putUser('ann-2', 'a'));
+    expect(await send(long)).toMatchObject({ details: { limit: 'batchCommandsMax', max: 128 } });
+    shared.featureLevel = 11;
+    await send(putUser('bob-3', 'a'));
+    expect(await send(long)).toMatchObject({ details: { rule: 'unique', at: 999 } });
+    await send({ command: 'DeleteUser', data: { name: 'bob-3' } });
+    expect(await send(long)).toMatchObject(applied);
+  });
+
   it('is limited in the number of values, and by the quota and disk of its claims', async () => {
     const { send, node, openParts } = createTransactingNodes();
     const users = times(86, (at) =>

@@ -67,6 +67,11 @@ const GOLDEN_FILE_OF = {
   keptExpiries: 'write-rules',
   enforcedComputations: 'enforced-computations',
   wholeCascades: 'whole-cascades',
+  parentConditions: 'aggregates',
+  includedChildren: 'aggregates',
+  conditionalUnique: 'aggregates',
+  declaredErrors: 'aggregates',
+  longBatches: 'aggregates',
 };
 
 const featuresUpTo = (last: number) =>

@@ -103,8 +103,59 @@ async function wholeCascades(cluster: RecordingCluster) {
   expect(cluster.find('plan', 'free')).toBeUndefined();
 }
 
+async function aggregates(cluster: RecordingCluster) {
+  const about = 'A kind';
+  const entry = {
+    kind: 'entry',
+    about,
+    key: ['zone', 'name', 'type'],
+    ttl: 'optional',
+    parent: {
+      kind: 'zone',
+      by: ['zone'],
+      required: true,
+      whenSet: { inside: { rule: 'self.name.endsWith(parent.zone)' } },
+      whenChanged: { open: { rule: '!parent.suspended' } },
+    },
+    fields: { value: optional('text') },
+    unique: [{ fields: ['name'], where: { type: 'CNAME' }, alone: true }],
+    errors: { 'unique.name': { code: 'NAME_TAKEN' } },
+  };
+  const fields = { suspended: { type: 'boolean', default: false } };
+  await cluster.declare(
+    {
+      kind: 'zone',
+      about,
+      key: ['zone'],
+      reconciled: true,
+      cascade: true,
+      includes: ['entry'],
+      fields,
+    },
+    entry,
+  );
+  const put = (zone, name, type, more = {}) => ['PutEntry', { zone, name, type, ...more }];
+  for (const zone of names) await cluster.send('PutZone', { zone });
+  await cluster.send(...put('a', 'www.b', 'A'), 'check');
+  await cluster.send(...put('a', 'www.a', 'A'));
+  await cluster.send(...put('a', 'ftp.a', 'CNAME', { ttlMs: 5_000 }));
+  cluster.afterNextEntry(() => cluster.capture());
+  await cluster.send('Transaction', steps(...names.map((zone) => put(zone, `www.${zone}`, 'TXT'))));
+  await cluster.send(...put('a', 'www.a', 'CNAME'), 'unique');
+  await cluster.send(...put('a', 'ftp.a', 'A'), 'unique');
+  const values = Array.from({ length: 129 }, (_, at) => put('b', 'b', 'A', { value: `${at}` }));
+  await cluster.send('Batch', steps(...values));
+  await cluster.send('PatchZone', { zone: 'a', suspended: true });
+  await cluster.send(...put('a', 'www.a', 'A', { value: '1' }), 'check');
+  cluster.expireAfter(10_000);
+  await cluster.send('DeleteZone', { zone: 'c' });
+  await cluster.backUp();
+  await cluster.sweep();
+}
+
 export const LEVEL_11_SCENARIOS = {
   'write-rules': writeRules,
   'enforced-computations': enforcedComputations,
   'whole-cascades': wholeCascades,
+  aggregates,
 };

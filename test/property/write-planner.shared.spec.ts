@@ -187,6 +187,7 @@ function createCluster() {
     };
   return {
     state,
+    shared: nodes.shared,
     command,
     apply: withFile(applyDocuments),
     diff: withFile(diffDocuments),
@@ -337,14 +338,17 @@ describe('a cycle', () => {
 
   it('beyond the limit of a transaction is refused before anything is written', async () => {
     const count = 129;
-    const { apply, contents, command } = createCluster();
+    const { apply, contents, command, shared } = createCluster();
     await apply([host('h-2'), ...ring(count, 0).slice(0, 1)]);
     await command('Batch', { commands: ring(count, 0).slice(1).map(put) });
     const before = contents();
     await expect(apply([host('h-3'), ...ring(count, 1)])).rejects.toThrow(
-      /129 records must change together/,
+      'below feature level 11, batchCommandsMax is 128',
     );
     expect(contents()).toEqual(before);
+    shared.featureLevel = 11;
+    await apply(ring(count, 1));
+    expect(contents()).toEqual({ ...before, ...byId(ring(count, 1)) });
   });
 
   it('is refused before anything is written if another record has one of its values', async () => {

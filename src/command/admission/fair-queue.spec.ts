@@ -16,8 +16,17 @@ function fairQueue(fairWindow = 4) {
   const listOf = (lists, namespace) =>
     lists.get(namespace) ?? lists.set(namespace, []).get(namespace);
   let sent = 0;
-  const sendOne = (namespace: string, id: number, { parts, mayPass, isUrgent } = {} as never) => {
-    const routed = { namespace, partition: 1, request: { commandId: `${id}` }, checked: { parts } };
+  const sendOne = (
+    namespace: string,
+    id: number,
+    { parts, steps = [], mayPass, isUrgent } = {} as never,
+  ) => {
+    const routed = {
+      namespace,
+      partition: 1,
+      request: { commandId: `${id}` },
+      checked: { parts, steps },
+    };
     const place = queue.enter(routed as never, mayPass, isUrgent);
     const start = () => {
       listOf(started, namespace).push(id);
@@ -75,6 +84,16 @@ describe('the fair queue', () => {
     expect(started('small')).toEqual([1, 102]);
     await end('flood', 2);
     expect(started('flood')).toEqual([2, 3, 4, 5, 6, 7]);
+  });
+
+  it('counts a command for each 128 steps of a batch', async () => {
+    const { send, end, started } = fairQueue();
+    send('small', 1);
+    send('long', 3, { steps: Array(1_000) });
+    send('short', 5, { steps: Array(128) });
+    expect([started('long').length, started('short').length]).toEqual([1, 4]);
+    await end('long', 1);
+    expect(started('long')).toHaveLength(2);
   });
 
   it('does not limit namespaces that are equally busy, even if they send in bursts', async () => {

@@ -29,6 +29,27 @@ it.each([
 const rpcReplyOf = (filter: MetadExceptionFilter, error: MetadError) =>
   lastValueFrom(filter.catch(error, { getType: () => 'rpc' } as never)).catch((reply) => reply);
 
+it.each([
+  ['declared', { code: 'TAKEN', message: 'taken' }, { message: 'taken' }],
+  ['declared', { code: 'TAKEN' }, {}],
+  ['all', { code: 'TAKEN' }, { message: 'the cause' }],
+] as const)(
+  "with messages: '%s', sends the declared error %j",
+  async (messages, declared, text) => {
+    const filter = new MetadExceptionFilter({ messages });
+    const error = new MetadError('RULE_VIOLATED', 'the cause', {
+      rule: 'unique',
+      id: 'a',
+      declared,
+    });
+    const body = { status: 'error', statusCode: 422, code: 'TAKEN', rule: 'unique', ...text };
+    expect(await rpcReplyOf(filter, error)).toStrictEqual(body);
+    expect(() => filter.catch(error, { getType: () => 'graphql' } as never)).toThrow(
+      expect.objectContaining({ code: 'RULE_VIOLATED', status: 422, declared }),
+    );
+  },
+);
+
 it('needs no options when Nest creates it or a subclass', async () => {
   @Injectable()
   class Inheriting extends MetadExceptionFilter {}

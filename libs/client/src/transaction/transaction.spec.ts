@@ -78,7 +78,7 @@ describe('transaction', () => {
     ],
     ['commandId is not possible', () => [[add('m1', 1)], { commandId: uuidV7(0) }]],
     ['namespace test, but would run in prod', () => [[machines.in('test').steps.delete('m1')]]],
-    ['batchCommandsMax', () => [Array(129).fill(add('m1', 1))]],
+    ['batchCommandsMax', () => [Array(1_001).fill(add('m1', 1))]],
   ])('sends nothing after the error "%s"', async (message, argumentsOf) => {
     const { calls } = metad.statistics();
     const error = await metad.transaction(...argumentsOf()).catch((thrown) => thrown);

@@ -143,11 +143,11 @@ describe('batch validation', () => {
     ]);
   });
 
-  it('allows at most 128 commands, and states the limit in the error', () => {
-    const commands = Array.from({ length: 129 }, () => release);
+  it('allows at most 1,000 commands, and states the limit in the error', () => {
+    const commands = Array.from({ length: 1_001 }, () => release);
     expect(refusal('Batch', { commands })).toMatchObject({
       code: 'TOO_LARGE',
-      details: { limit: 'batchCommandsMax', max: 128 },
+      details: { limit: 'batchCommandsMax', max: 1_000 },
     });
   });
 

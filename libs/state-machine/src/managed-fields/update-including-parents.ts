@@ -21,7 +21,8 @@ export function updateIncludingParents(
   execution: EntryExecution,
 ): boolean {
   const { includingParents } = store;
-  if (includingParents.isEmpty) return false;
+  const { changes } = execution;
+  if (!includingParents.includesAny(changes)) return false;
   const due = new Map<string, RecordAddress>();
   const addParentOf = (
     kind: string,
@@ -35,7 +36,6 @@ export function updateIncludingParents(
     if (due.has(name) || (change && !isEditIn(registry, change, execution))) return;
     due.set(name, { kind: parent.kind, namespace, key: parent.key });
   };
-  const { changes } = execution;
   const count = changes.length;
   for (const change of changes)
     addParentOf(

@@ -25,8 +25,12 @@ export class IncludingParents {
     }
   }
 
-  get isEmpty(): boolean {
-    return this.byChildKind.size === 0;
+  includes(kind: string): boolean {
+    return this.byChildKind.has(kind);
+  }
+
+  includesAny(records: readonly { readonly kind: string }[]): boolean {
+    return this.byChildKind.size > 0 && records.some(({ kind }) => this.includes(kind));
   }
 
   /** Returns null unless the parent includes the kind. `data` needs only the child's key fields. */
@@ -41,9 +45,5 @@ export class IncludingParents {
     if (parent === null) return [];
     const keyFields = keyFieldsOf(parent.kind.declaration, parent.key) ?? {};
     return [parent, ...this.chainOf(parent.kind.kind, keyFields)];
-  }
-
-  includes(kind: string): boolean {
-    return this.byChildKind.has(kind);
   }
 }

@@ -204,8 +204,11 @@ export class StateMachineHarness {
   }
 
   /** Returns a new state machine restored from a snapshot of `source`. */
-  async restored(source: PartitionStateMachine = this.machine): Promise<PartitionStateMachine> {
-    const machine = this.newMachine(() => undefined);
+  async restored(
+    source: PartitionStateMachine = this.machine,
+    sink: (entry: AppliedEntry) => void = () => undefined,
+  ): Promise<PartitionStateMachine> {
+    const machine = this.newMachine(sink);
     const image = source.capture();
     const meta = { index: image.index, term: source.appliedTerm(), conf: EMPTY_RAFT_CONFIG };
     await machine.restore(meta, image.chunks());

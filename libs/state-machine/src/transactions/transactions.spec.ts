@@ -478,7 +478,7 @@ describe('the validation of steps', () => {
     ['Transaction', [step('RenewInstances', {})], 'not a command that is allowed in a transaction'],
     ['Transaction', [step('get', {})], 'the kind and id of the record to get'],
     ['Transaction', [get('reservation', 'm')], 'must have the form <machine>/<name>'],
-    ['Transaction', Array(129).fill(get('machine', 'm')), 'the transaction has 129 commands'],
+    ['Transaction', Array(1_001).fill(get('machine', 'm')), 'the transaction has 1001 commands'],
     ['Batch', [get('machine', 'm')], 'send the steps as a Transaction'],
   ])('rejects an invalid %s (%#)', (command, commands, message) => {
     const { registry } = setUp().harness.machine.kinds;

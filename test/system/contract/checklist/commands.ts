@@ -160,7 +160,7 @@ export function commandsChapter(bench: () => Bench): void {
         'orders',
       );
       expect(looked.error?.code).toBe('NOT_FOUND');
-      const many = Array.from({ length: 129 }, (_, at) => step(`m${at}`));
+      const many = Array.from({ length: 1_001 }, (_, at) => step(`m${at}`));
       expect(await refused('Batch', { commands: many })).toMatchObject({ code: 'TOO_LARGE' });
       expect(await done('Batch', { commands: many.slice(1) })).toMatchObject({
         outcome: 'applied',

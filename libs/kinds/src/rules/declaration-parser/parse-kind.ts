@@ -118,15 +118,13 @@ export function parseKindDeclaration(
     commands: parseDeclaredCommands(whole.commands),
   };
   const ofKey = fields.filter(isOfKey);
-  const keyFields = whole.key.map((name) => [name, { type: 'id' }] as const);
+  const idsOfKey = whole.key.map((name): [string, FieldDeclaration] => [name, { type: 'id' }]);
+  const allFields = { ...Object.fromEntries([...idsOfKey, ...ofKey]), ...form.fields };
   const faults = [
     ...nameErrors(form, taken),
     ...fieldErrors(form),
     ...indexErrors(form),
-    ...whereErrors(form.unique, {
-      ...Object.fromEntries([...keyFields, ...ofKey]),
-      ...form.fields,
-    }),
+    ...whereErrors(form.unique, allFields),
     ...uniqueInNamespaceErrors(form),
     ...includesErrors(form),
   ];
