@@ -45,6 +45,9 @@ export interface CheckDeclaration {
   readonly bindsSecrets?: boolean | undefined;
 }
 
+/** Conditions over a record and the record that it names, by their names. */
+export type Conditions = Readonly<Record<string, Omit<CheckDeclaration, 'bindsSecrets'>>>;
+
 /** An expression, a bare value of the field's enum, or a literal. Null removes the field. */
 export type AssignedValue = string | number | boolean | null;
 
@@ -79,7 +82,19 @@ export interface ReferenceDeclaration {
   /** The name by which `consumes` refers to the target. Defaults to `kind`. */
   readonly as?: string;
   /** Conditions over `self` and `target` that a write must meet when it sets the reference. */
-  readonly whenSet?: Readonly<Record<string, Omit<CheckDeclaration, 'bindsSecrets'>>>;
+  readonly whenSet?: Conditions;
+}
+
+/** A value that `where` compares a field with. Null stands for an absent field. */
+export type WhereValue = string | number | boolean | null;
+
+/** A unique constraint that binds only the records which match `where`. */
+export interface ConditionalUnique {
+  readonly fields: readonly string[];
+  /** Maps each field path to the value, or the values, that a matching record has. */
+  readonly where: Readonly<Record<string, WhereValue | readonly WhereValue[]>>;
+  /** True if a matching record also conflicts with the records that do not match. */
+  readonly alone?: true;
 }
 
 /** Declares that each record of a kind lowers a remainder of the record that `kind` and `by` name. */
@@ -282,9 +297,15 @@ export interface KindDeclaration {
     readonly kind: string;
     readonly by: readonly [string, ...string[]];
     readonly required?: true;
+    /** Conditions over `self` and `parent` for a creation, and for a change of a field that they read. */
+    readonly whenSet?: Conditions;
+    /** Conditions over `self` and `parent` for every edit except a deletion. */
+    readonly whenChanged?: Conditions;
   };
   /** True if deleting a record deletes its children. */
   readonly cascade?: true;
+  /** The child kinds whose edits give their parent a new version and generation. Never empty. */
+  readonly includes?: readonly string[];
   /** The records that must exist while a record of this kind refers to them. Never empty. */
   readonly references?: readonly ReferenceDeclaration[];
   /** Conditions on the whole record, which their expressions call `self`. */
@@ -306,8 +327,20 @@ export interface KindDeclaration {
    * same partition key, and ignores records that lack one of its fields.
    */
   readonly unique?: readonly (readonly string[])[];
+  /**
+   * The submitted `unique` constraints that have `where`. They are kept apart, because released programs
+   * expect only lists in `unique`. Never empty.
+   */
+  readonly uniqueWhere?: readonly ConditionalUnique[];
   /** Unique constraints that apply among all records of the kind in a namespace. Never empty. */
   readonly uniqueInNamespace?: readonly (readonly string[])[];
+  /**
+   * The code and message that a rejection gets in `details.declared`. A key is a rule, such as `in-use`,
+   * optionally with a dot and the rule's check, field or fields. Never empty.
+   */
+  readonly errors?: Readonly<
+    Record<string, { readonly code: string; readonly message?: string | undefined }>
+  >;
   /** False if changes to records of this kind are left out of the SQL history. */
   readonly history?: false;
   /** True if records have the managed fields `generation` and `observedGeneration`. */

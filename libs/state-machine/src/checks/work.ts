@@ -3,7 +3,9 @@ import { hashContent, type JsonRecordData } from '@metad/eventsourcing';
 import { findDeclaredCommand, keyFieldsOf } from '@metad/kinds';
 import {
   checkBatchPatternWork,
+  createFieldDefaultsApplier,
   hasPatterns,
+  isLongBatch,
   isReadOnlyStep,
   patternWork,
   predictAssignedValues,
@@ -114,16 +116,25 @@ function workOfBatch(
   level: number,
 ): number {
   const sizes = new Map<string, number>();
+  /** The including parents, each of which changes once after the last step. */
+  const parents = new Map<string, number>();
   let work = 0;
+  // Defaults can make a record far larger than its request. In a short batch, the number of steps bounds them.
+  const countsDefaults = isLongBatch(steps);
   for (const step of steps) {
+    if (countsDefaults && work > maxRecordBytesPerCommand) break;
     const { registered, data } = step;
     const { definition, kind } = registered;
     const key = definition.recordKeys(data)[0] as string;
     const name = `${kind.kind}/${key}`;
     const before = sizes.get(name);
+    const given =
+      countsDefaults && definition.grows
+        ? createFieldDefaultsApplier(kind.declaration)(data)
+        : data;
     const size = Math.max(
       before ?? records.sizeOf(kind.kind, namespace, key),
-      hashContent(data).bytes,
+      hashContent(given).bytes,
     );
     sizes.set(name, size);
     const isJoined =
@@ -131,7 +142,16 @@ function workOfBatch(
       level >= LEVEL_OF.mergedBatchChanges &&
       MERGEABLE_VERBS.includes(kind.declaration.commands[definition.name]);
     work += isJoined ? size * MERGED_CHANGE_COST : size;
-    if (isReadOnlyStep(definition.name) || !records.consumed.isConsumer(kind.kind)) continue;
+    if (isReadOnlyStep(definition.name)) continue;
+    if (records.includingParents.includes(kind.kind)) {
+      const keyFields = keyFieldsOf(kind.declaration, key) ?? {};
+      for (const parent of records.includingParents.chainOf(kind.kind, keyFields))
+        parents.set(
+          `${parent.kind.kind}/${parent.key}`,
+          records.sizeOf(parent.kind.kind, namespace, parent.key),
+        );
+    }
+    if (!records.consumed.isConsumer(kind.kind)) continue;
     const stored = records.get(kind.kind, namespace, key)?.value;
     const written = { ...stored, ...knownValuesOf(step), ...keyFieldsOf(kind.declaration, key) };
     for (const target of records.consumed.targetsOf(kind.kind, stored, written)) {
@@ -142,5 +162,6 @@ function workOfBatch(
       work += known === undefined ? targetSize : targetSize * MERGED_CHANGE_COST;
     }
   }
+  for (const [name, size] of parents) if (!sizes.has(name)) work += size;
   return work;
 }

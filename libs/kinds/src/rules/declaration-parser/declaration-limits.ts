@@ -6,10 +6,14 @@ export const DECLARATION_LIMITS = {
   /** Constraints in `uniqueInNamespace`. */
   namespaceConstraintsMax: 4,
   referencesMax: 8,
+  /** Child kinds in `includes`. */
+  includedKindsMax: 32,
   /** Maximum number of names in one `consumes`. */
   consumedNamesMax: 8,
   /** Checks of a kind, or of one field. */
   checksMax: 64,
+  /** Entries of `errors`. */
+  errorsMax: 128,
   /** Fields of one nested object. */
   objectFieldsMax: 256,
   /** Field declarations of a kind at all depths, including those of items and map values. */

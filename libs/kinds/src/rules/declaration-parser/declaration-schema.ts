@@ -8,7 +8,7 @@ import { DECLARATION_LIMITS } from './declaration-limits.js';
 
 const { fieldsMax, objectFieldsMax, indexesMax, valuesMax } = DECLARATION_LIMITS;
 const { aboutCharsMax, listMax, textLengthMax, patternCharsMax } = DECLARATION_LIMITS;
-const { consumedNamesMax } = DECLARATION_LIMITS;
+const { consumedNamesMax, includedKindsMax, errorsMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
 const { namespaceConstraintsMax, expressionCharsMax, referencesMax, checksMax } =
   DECLARATION_LIMITS;
@@ -289,6 +289,48 @@ const declaredCommands = z
     `must have at most ${commandsMax} entries`,
   );
 
+const errorCodeRule =
+  'must be 1 to 64 letters, digits, dots, dashes and underscores that begin with a letter, such as PRIMARY_EXISTS';
+
+const declaredErrors = z
+  .record(
+    z.string(),
+    z.strictObject({
+      code: z.string(errorCodeRule).regex(/^[a-zA-Z][\w.-]{0,63}$/, errorCodeRule),
+      message: descriptionSchema.min(1).optional(),
+    }),
+  )
+  .refine((all) => Object.keys(all).length <= errorsMax, `must have at most ${errorsMax} entries`);
+
+const whereValue = z.union([z.string(), z.number(), z.boolean(), z.null()]);
+
+/** Schema of the long form of a constraint in `unique`. */
+export const conditionalUniqueSchema = z.strictObject({
+  fields: fieldPaths,
+  where: namedFields(
+    fieldPathSchema,
+    pathRule,
+    z.union(
+      [
+        whereValue,
+        z
+          .array(whereValue)
+          .min(1, 'must name a value')
+          .max(valuesMax, `must have at most ${valuesMax} values`),
+      ],
+      'must be a text, a number, true, false, null or a list of such values; where takes no expression',
+    ),
+    8,
+  ).refine((where) => Object.keys(where).length > 0, 'must name a field'),
+  alone: z.boolean().optional(),
+});
+
+/** `parseUnique` checks the long form, because a union cannot report the path of an error within it. */
+const uniqueConstraint = z.union(
+  [fieldPaths, z.custom<z.input<typeof conditionalUniqueSchema>>(isObject)],
+  'must be a list of fields, or an object with fields and where',
+);
+
 export const kindDeclarationSchema = z.strictObject({
   kind: kindName,
   plural: kindName.optional(),
@@ -299,7 +341,7 @@ export const kindDeclarationSchema = z.strictObject({
   fields: topLevelFieldsSchema.default({}),
   indexes: kindIndexListSchema.default([]),
   unique: z
-    .array(fieldPaths)
+    .array(uniqueConstraint)
     .max(indexesMax, `must have at most ${indexesMax} entries`)
     .default([]),
   uniqueInNamespace: z
@@ -321,6 +363,10 @@ export const kindDeclarationSchema = z.strictObject({
     .optional(),
   history: z.boolean().optional(),
   cascade: z.boolean().optional(),
+  includes: z
+    .array(kindName)
+    .max(includedKindsMax, `must have at most ${includedKindsMax} entries`)
+    .optional(),
   references: z
     .array(
       z.strictObject({
@@ -335,8 +381,15 @@ export const kindDeclarationSchema = z.strictObject({
   consumes,
   checks,
   commands: declaredCommands.optional(),
+  errors: declaredErrors.optional(),
   parent: z
-    .strictObject({ kind: z.string(), by: fieldNames, required: z.boolean().default(false) })
+    .strictObject({
+      kind: z.string(),
+      by: fieldNames,
+      required: z.boolean().default(false),
+      whenSet: namedChecks(check),
+      whenChanged: namedChecks(check),
+    })
     .optional(),
 });
 

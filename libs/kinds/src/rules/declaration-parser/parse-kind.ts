@@ -3,6 +3,7 @@ import {
   isScalarField,
   itemDeclaration,
   type CommandVerb,
+  type ConditionalUnique,
   type EventEffectOnRecord,
   type FieldDeclaration,
   type KindDeclaration,
@@ -20,6 +21,7 @@ import {
   parseDeclaredCommands,
   type ParsedCommands,
 } from '../declared-commands/parse-commands.js';
+import { errorKeyErrors } from '../declared-errors/error-keys.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
 import { referenceErrors } from '../references/declaration-errors.js';
 import { hasDefaultAtPath } from '../unique-in-namespace.js';
@@ -30,6 +32,7 @@ import { managedFieldErrors } from './managed-field-errors.js';
 import { adviceOnTakenName, type KindNames } from './name-advice.js';
 import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './parse-fields.js';
+import { parseUnique, whereErrors, type ParsedUnique } from './parse-unique.js';
 import { withCapacityUses } from './parse-capacity-uses.js';
 import {
   describeTakenNames,
@@ -42,9 +45,10 @@ import { isSecretField } from '../../secret-fields.js';
 /** A submitted kind declaration whose properties and fields are each well-formed. */
 type ParsedKindDeclaration = Omit<
   ValidatedKindProperties,
-  'fields' | 'uniqueInNamespace' | 'commands'
+  'fields' | 'unique' | 'uniqueInNamespace' | 'commands'
 > & {
   readonly commands: ParsedCommands;
+  readonly unique: readonly ParsedUnique[];
   readonly uniqueInNamespace: readonly string[][];
   readonly fields: DeclaredFields;
 };
@@ -108,16 +112,21 @@ export function parseKindDeclaration(
   if (misused.length > 0) throw invalidArgumentError(misused);
   const form = {
     ...whole,
+    unique: parseUnique(whole.unique),
     uniqueInNamespace: (whole.uniqueInNamespace ?? []).map((names) => [names].flat()),
     fields: { ...submitted, ...lifecycleFieldsOf(whole) },
     commands: parseDeclaredCommands(whole.commands),
   };
   const ofKey = fields.filter(isOfKey);
+  const idsOfKey = whole.key.map((name): [string, FieldDeclaration] => [name, { type: 'id' }]);
+  const allFields = { ...Object.fromEntries([...idsOfKey, ...ofKey]), ...form.fields };
   const faults = [
     ...nameErrors(form, taken),
     ...fieldErrors(form),
     ...indexErrors(form),
+    ...whereErrors(form.unique, allFields),
     ...uniqueInNamespaceErrors(form),
+    ...includesErrors(form),
   ];
   const parent = others.find(({ kind }) => kind === form.parent?.kind);
   faults.push(...ofKey.flatMap(keyFieldErrors), ...partitioningErrors(form, parent));
@@ -154,6 +163,7 @@ export function parseNewKindDeclaration(
     ...computedFieldErrors(kind),
     ...checkErrors(kind),
     ...referenceErrors(kind),
+    ...errorKeyErrors(kind),
   ];
   // The validation of commands uses the fields' patterns and expressions, so those must be valid.
   if (faults.length === 0) faults.push(...declaredCommandErrors(kind));
@@ -170,7 +180,7 @@ export function parseNewKindDeclaration(
   }
   faults.push(...unknownRemainderErrors(kind, others));
   const liesAlone = kind.key.every((name) => kind.partitionKey.includes(`{${name}}`));
-  if (kind.unique !== undefined && liesAlone) {
+  if ((kind.unique ?? kind.uniqueWhere) !== undefined && liesAlone) {
     const reason =
       'has no effect, because it applies only among records with the same partition key; ' +
       'use uniqueInNamespace, or add a key field that is not listed in "together"';
@@ -235,8 +245,10 @@ function completed(
   form: ParsedKindDeclaration,
   parent: KindDeclaration | undefined,
 ): KindDeclaration {
-  const { kind, about, key, unique, uniqueInNamespace, owner, ttl, indexes, dropped = [] } = form;
-  const { references = [], checks } = form;
+  const { kind, about, key, uniqueInNamespace, owner, ttl, indexes, dropped = [] } = form;
+  const { references = [], includes = [], checks, errors = {} } = form;
+  const unique = form.unique.filter((one) => Array.isArray(one));
+  const uniqueWhere = form.unique.filter((one): one is ConditionalUnique => !Array.isArray(one));
   const alone = new Set(indexes.filter((index) => typeof index === 'string'));
   const together = indexes.filter((index) => typeof index !== 'string');
   return {
@@ -258,6 +270,7 @@ function completed(
     ...(form.parent && { parent: parentOf(form.parent) }),
     ...(together.length > 0 && { indexes: together }),
     ...(unique.length > 0 && { unique }),
+    ...(uniqueWhere.length > 0 && { uniqueWhere }),
     ...(uniqueInNamespace.length > 0 && { uniqueInNamespace }),
     ...(form.history === false && { history: false }),
     ...(form.reconciled && { reconciled: true }),
@@ -265,8 +278,10 @@ function completed(
     ...(dropped.length > 0 && { dropped }),
     ...(form.lastError && { lastError: true }),
     ...(form.cascade && { cascade: true }),
+    ...(includes.length > 0 && { includes }),
     ...(references.length > 0 && { references: references as ReferenceDeclaration[] }),
     ...(checks && { checks }),
+    ...(Object.keys(errors).length > 0 && { errors }),
   };
 }
 
@@ -286,10 +301,18 @@ const withIndexes = (
     }),
   );
 
-const parentOf = ({ kind, by, required }: NonNullable<ParsedKindDeclaration['parent']>) => ({
+const parentOf = ({
+  kind,
+  by,
+  required,
+  whenSet,
+  whenChanged,
+}: NonNullable<ParsedKindDeclaration['parent']>) => ({
   kind,
   by: by as [string, ...string[]],
   ...(required && { required }),
+  ...(whenSet && { whenSet }),
+  ...(whenChanged && { whenChanged }),
 });
 
 function commandsOf(
@@ -413,8 +436,10 @@ function indexErrors(form: ParsedKindDeclaration): FieldError[] {
         : index.flatMap((name) => check(`indexes.${at}`, name, false)),
     ),
     ...Object.entries({ unique, uniqueInNamespace }).flatMap(([option, constraints]) =>
-      constraints.flatMap((names, at) =>
-        names.flatMap((name) => checkUnique(`${option}.${at}`, name)),
+      constraints.flatMap((one: ParsedUnique, at) =>
+        Array.isArray(one)
+          ? one.flatMap((name) => checkUnique(`${option}.${at}`, name))
+          : one.fields.flatMap((name) => checkUnique(`${option}.${at}.fields`, name)),
       ),
     ),
   ];
@@ -433,6 +458,19 @@ function uniqueInNamespaceErrors(form: ParsedKindDeclaration): FieldError[] {
   return form.uniqueInNamespace.flatMap((names, at, all) => {
     const reason = reasonOf(names, all.slice(0, at));
     return reason === null ? [] : [{ field: `uniqueInNamespace.${at}`, reason }];
+  });
+}
+
+/** The named kinds need not exist, because a parent is applied before its children. */
+function includesErrors({ kind, ttl, includes = [] }: ParsedKindDeclaration): FieldError[] {
+  const reasonOf = (name: string, at: number): string | null => {
+    if (ttl !== undefined) return 'is not possible in a kind with ttl, which cannot be a parent';
+    if (name === kind) return 'must name a child kind, not the kind itself';
+    return includes.indexOf(name) < at ? 'is listed twice' : null;
+  };
+  return includes.flatMap((name, at) => {
+    const reason = reasonOf(name, at);
+    return reason === null ? [] : [{ field: `includes.${at}`, reason }];
   });
 }
 

@@ -22,8 +22,10 @@ import {
   permanentFieldErrors,
   rewritesFields,
 } from './fields-option.js';
-import { commonPaths, withCommonRules } from './moved-rules.js';
+import { withCommonRules } from './moved-rules.js';
+import { PARENT_OPTION } from './parent-option.js';
 import { REFERENCES_OPTION } from './references-option.js';
+import { loosenedNamespaceConstraints, UNIQUE_OPTION } from './unique-option.js';
 import { losesUse } from './lost-uses.js';
 
 interface KindOption extends DeclarationOption<KindDeclaration> {
@@ -45,8 +47,6 @@ export const HISTORY_RESUMED_ERROR: FieldError = {
     'it was switched off; create a kind with another name',
 };
 
-const placeOf = ({ parent }: KindDeclaration) => parent && { kind: parent.kind, by: parent.by };
-
 function keyErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
   const errors = mustKeep('key', was.key, is.key);
   if (errors.length > 0 || isJsonEqual(was.numbered ?? {}, is.numbered ?? {})) return errors;
@@ -55,12 +55,9 @@ function keyErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
   return [{ field: 'key', reason }];
 }
 
-const parentErrors = (was: KindDeclaration, is: KindDeclaration): FieldError[] =>
-  mustKeep('parent', placeOf(was), placeOf(is));
-
 /** The key and the parent also determine the partition key, and report their own changes. */
 function togetherErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
-  const isReported = keyErrors(was, is).length + parentErrors(was, is).length > 0;
+  const isReported = keyErrors(was, is).length + PARENT_OPTION.permanent(was, is).length > 0;
   if (isReported || was.partitionKey === is.partitionKey) return [];
   const reason = 'cannot be changed, because it determines the partition of each record';
   return [{ field: 'together', reason }];
@@ -74,19 +71,6 @@ const removesLastError = (was: KindDeclaration, is: KindDeclaration): boolean =>
 
 const dropsField = (was: KindDeclaration, { dropped = [] }: KindDeclaration): boolean =>
   dropped.some((name) => name in was.fields);
-
-/** A constraint still holds if another one has only some of its fields, in the same or a wider scope. */
-const loosenedConstraints =
-  (option: 'unique' | 'uniqueInNamespace'): KindOption['loosens'] =>
-  (was, is) => {
-    const common = commonPaths(was, is);
-    const kept = [...(is[option] ?? []), ...(is.uniqueInNamespace ?? [])];
-    const implies = (other: readonly string[], names: readonly string[]): boolean =>
-      other.every((name) => names.map(common).includes(common(name)));
-    return (was[option] ?? [])
-      .filter((names) => !kept.some((other) => implies(other, names)))
-      .map((names) => ({ field: '', effect: `records may have the same ${names.join(' and ')}` }));
-  };
 
 const loosenedChecks: KindOption['loosens'] = (was, is) =>
   CHECKS_OPTION.loosens(withCommonRules(was, is, was.checks), withCommonRules(was, is, is.checks));
@@ -129,14 +113,12 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     permanentInTypeScript: none,
   },
   parent: {
-    level: 1,
-    isStricter: (was, is) => is.parent?.required === true && was.parent?.required !== true,
-    rewrites: never,
-    permanent: parentErrors,
-    loosens: loosensIf(
-      (was, is) => was.parent?.required === true && is.parent?.required !== true,
-      'a record may be created without its parent',
-    ),
+    ...PARENT_OPTION,
+    levelsIn: ({ parent }) =>
+      (['whenSet', 'whenChanged'] as const).map((option) => [
+        `parent.${option}`,
+        parent?.[option] ? LEVEL_OF.parentConditions : 1,
+      ]),
     permanentInTypeScript: none,
   },
   together: {
@@ -162,12 +144,12 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     ],
   },
   unique: {
-    level: 1,
-    isStricter: (was, { unique = [] }) =>
-      unique.some((names) => !was.unique?.some((known) => isJsonEqual(known, names))),
-    rewrites: never,
-    permanent: none,
-    loosens: loosenedConstraints('unique'),
+    ...UNIQUE_OPTION,
+    levelsIn: ({ unique }) =>
+      unique.map((one, at) => [
+        `unique.${at}.where`,
+        Array.isArray(one) ? 1 : LEVEL_OF.conditionalUnique,
+      ]),
     permanentInTypeScript: none,
   },
   owner: {
@@ -246,6 +228,18 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     ),
     permanentInTypeScript: none,
   },
+  includes: {
+    level: LEVEL_OF.includedChildren,
+    ...CHANGES_FREELY,
+    loosens: ({ includes = [] }, is) =>
+      includes
+        .filter((name) => !is.includes?.includes(name))
+        .map((name) => ({
+          field: '',
+          effect: `an edit of a ${name} no longer changes its parent's version or generation`,
+        })),
+    permanentInTypeScript: none,
+  },
   lastError: {
     level: LEVEL_OF.reconcilerErrors,
     isStricter: removesLastError,
@@ -284,12 +278,18 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     permanentInTypeScript: none,
   },
   commands: { ...COMMANDS_OPTION, permanentInTypeScript: none },
+  errors: {
+    level: LEVEL_OF.declaredErrors,
+    ...CHANGES_FREELY,
+    loosens: none,
+    permanentInTypeScript: none,
+  },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,
     isStricter: changesUniqueInNamespace,
     rewrites: never,
     permanent: none,
-    loosens: loosenedConstraints('uniqueInNamespace'),
+    loosens: loosenedNamespaceConstraints,
     permanentInTypeScript: (kind) =>
       namespaceConstraintNames(kind).map((name) => `uniqueInNamespace ${name}`),
   },
