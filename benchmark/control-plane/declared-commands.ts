@@ -11,7 +11,7 @@ import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { assertInstalled } from '../peers/packages.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { CELL, cells, CLUSTER } from './move-kinds.js';
+import { CELL, cells, MOVABLE } from './move-kinds.js';
 import { createCells, measureRate, outstanding } from './moves.js';
 import { withSynchronousStandby } from './postgres-placements.js';
 
@@ -19,19 +19,6 @@ const FULL = { records: 10_000, moveRounds: 12, counterRounds: 5, seconds: 2 };
 const QUICK = { records: 1_000, moveRounds: 1, counterRounds: 1, seconds: 0.5 };
 type Timing = typeof FULL;
 const counterCallers = 32;
-
-const MOVABLE = {
-  ...CLUSTER,
-  fields: { ...CLUSTER.fields, movedAt: { type: 'time', optional: true } },
-  commands: {
-    MoveCluster: {
-      input: { to: { type: 'id' } },
-      require: { elsewhere: { rule: 'input.to != self.cell' } },
-      set: { cell: 'input.to', movedAt: 'now' },
-      event: 'ClusterMoved',
-    },
-  },
-} as const;
 
 const COUNTER = {
   kind: 'counter',

@@ -23,6 +23,18 @@ export const CLUSTER = {
   references: [{ kind: 'cell', by: ['cell'] }],
   fields: { ...PLAIN.fields, brokers: { ...PLAIN.fields.brokers, consumes: 'cell.free' } },
 } as const;
+export const MOVABLE = {
+  ...CLUSTER,
+  fields: { ...CLUSTER.fields, movedAt: { type: 'time', optional: true } },
+  commands: {
+    MoveCluster: {
+      input: { to: { type: 'id' } },
+      require: { elsewhere: { rule: 'input.to != self.cell' } },
+      set: { cell: 'input.to', movedAt: 'now' },
+      event: 'ClusterMoved',
+    },
+  },
+} as const;
 export const GUARDED = {
   ...CLUSTER,
   kind: 'guarded',

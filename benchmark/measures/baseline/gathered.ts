@@ -1,7 +1,8 @@
+import { randomInt } from 'node:crypto';
 import { MetadClient } from '@metad/client';
 import { loadKeyHashFunction } from '@metad/contract';
-import { CELL, CLUSTER } from '../../control-plane/move-kinds.js';
-import { createCells, measureRate, outstanding, randomCell } from '../../control-plane/moves.js';
+import { CELL, cells, MOVABLE } from '../../control-plane/move-kinds.js';
+import { createCells, measureRate, outstanding } from '../../control-plane/moves.js';
 import { namespace } from '../../peers/metad/records.js';
 import { forEachConcurrently } from '../../../tools/demo/control-plane.js';
 import { planLoads } from '../transactions.js';
@@ -49,35 +50,66 @@ export async function compareTransactions(
   });
 }
 
-/** Compares the rates of moves. This build's client sends them to both clusters. */
+/** Compares the rates of moves, as puts and as a declared command. This build's client sends them to both clusters. */
 export function compareMoves(builds: Builds, options: VersusOptions): Promise<string[]> {
   const names = Array.from({ length: options.quick ? 1_000 : 10_000 }, (_, at) => `r${at}`);
   return ClusterPair.use(builds, { ...options, isGathered: true }, async (pair) => {
-    const clients: MetadClient[] = [];
-    const puts = new Map<Side, (name: string) => Promise<unknown>>();
-    let moved = 0;
-    const measure = async (side: Side): Promise<number> => {
-      const move = () => puts.get(side)!(names[(moved += 1) % names.length]!);
-      const rate = await measureRate(move, outstanding.metad, seconds);
-      await side.servers.settled?.();
-      return rate;
-    };
+    const movers = new Map<Side, Mover>();
+    const compare = (name: string, way: 'put' | 'command'): Promise<string> =>
+      pair.compare({
+        name,
+        ...rateComparison(options),
+        measure: async (side) => {
+          const rate = await measureRate(
+            () => movers.get(side)![way](),
+            outstanding.metad,
+            seconds,
+          );
+          await side.servers.settled?.();
+          return rate;
+        },
+      });
     try {
       for (const side of pair.sides) {
         const servers = side.servers.natsUrl;
         const client = await MetadClient.connect({ servers, namespace, timeoutMs: 60_000 });
-        clients.push(client);
-        for (const written of [CELL, CLUSTER]) await client.admin('kind.apply', { written });
+        const mover = new Mover(client, names);
+        movers.set(side, mover);
+        for (const written of [CELL, MOVABLE]) await client.admin('kind.apply', { written });
         await createCells(client);
-        const clusters = client.kind(CLUSTER);
-        const put = (name: string) =>
-          clusters.put({ name, cell: randomCell(), brokers: 3 }, { brief: true });
-        puts.set(side, put);
-        await forEachConcurrently(names, outstanding.metad, put);
+        await forEachConcurrently(names, outstanding.metad, () => mover.put());
       }
-      return [await pair.compare({ name: 'moves', ...rateComparison(options), measure })];
+      return [await compare('moves', 'put'), await compare('declared moves', 'command')];
     } finally {
-      for (const client of clients) await client.close();
+      for (const { client } of movers.values()) await client.close();
     }
   });
+}
+
+/** Moves one record after another, each to a random cell other than its own. */
+class Mover {
+  private readonly places: number[] = [];
+  private moved = 0;
+
+  constructor(
+    readonly client: MetadClient,
+    private readonly names: readonly string[],
+  ) {}
+
+  put(): Promise<unknown> {
+    const { name, cell } = this.next();
+    return this.client.command('PutCluster', { name, cell, brokers: 3 }, { brief: true });
+  }
+
+  command(): Promise<unknown> {
+    const { name, cell } = this.next();
+    return this.client.command('MoveCluster', { name, to: cell }, { brief: true });
+  }
+
+  private next(): { readonly name: string; readonly cell: string } {
+    const at = (this.moved += 1) % this.names.length;
+    const place = ((this.places[at] ?? 0) + randomInt(1, cells)) % cells;
+    this.places[at] = place;
+    return { name: this.names[at]!, cell: `c${place}` };
+  }
 }
