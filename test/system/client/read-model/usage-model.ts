@@ -28,8 +28,13 @@ export class Total {
  */
 export function usageModel({ hooks = {} as any, ...options }: any = {}) {
   const declared = {
-    ...{ name: 'usage', version: 1, entities: [Usage, Total], shared: [Total] },
-    ...{ needs: 'history', over: '_all', isolate: true },
+    name: 'usage',
+    version: 1,
+    entities: [Usage, Total],
+    shared: [Total],
+    needs: 'history',
+    over: '_all',
+    isolate: true,
     ...options,
   };
 

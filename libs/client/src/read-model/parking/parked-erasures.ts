@@ -72,8 +72,17 @@ function withoutValues(deletion: ChangeMessage, { kinds }: ModelDefinition): Cha
   const data = keyFieldsOf(kinds.get(kind) as KindDeclaration, id) ?? {};
   const address = { kind, namespace, id };
   return {
-    ...{ event, type, ...address, position, previous, time },
-    ...{ data, record: null, commandId: null, actor: null, erased: true },
+    event,
+    type,
+    ...address,
+    position,
+    previous,
+    time,
+    data,
+    record: null,
+    commandId: null,
+    actor: null,
+    erased: true,
     ...(before && {
       before: {
         ...address,
