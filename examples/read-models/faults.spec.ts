@@ -321,6 +321,21 @@ describeWith(await missingPostgres(), `a back end of 200 customers, with seed ${
     await expectBystandersServed();
   });
 
+  it("lets a request for a bill wait for its own customer's write, and not for the parked ones", () =>
+    withoutWriters(async () => {
+      const [namespace] = BYSTANDERS;
+      const customer = `customers/${namespace.slice('c-'.length)}`;
+      const { position } = await app.http('a', `${customer}/volumes/main/data/growth`, { gb: 1 });
+      sizes.set(namespace, sizes.get(namespace) + 1);
+      const month = new Date().toISOString().slice(0, 7);
+      const bill = await eventually('the bill is served', () =>
+        app.http('b', `${customer}/bills/${month}?after=${position}`),
+      );
+      expect(bill).toMatchObject([{ namespace, month }]);
+      const meters = await sql(`SELECT gb FROM bill_v1.meter WHERE namespace = '${namespace}'`);
+      expect(meters).toEqual([{ gb: sizes.get(namespace) }]);
+    }));
+
   it.each(shuffle(Object.keys(FAULTS), random))('serves the others through %s', async (name) => {
     await FAULTS[name]();
     await expectBystandersServed();
