@@ -7,6 +7,7 @@ import { PowerLoss, SimulatedDisk } from '@metad/raft/testing';
 import { MemorySnapshotStore } from '../../libs/raft/src/testing/memory/memory-snapshot-store.js';
 import { openSnapshotStore } from '../../libs/raft/src/storage/snapshots/file-snapshot-store.js';
 import { SnapshotCorruption } from '../../libs/raft/src/storage/snapshot-port.js';
+import { replayLog } from '../../libs/raft/src/node/replay-log.js';
 import { snapshotAt } from './log-material.js';
 import { collect, describeSnapshotStore, streamed } from './snapshot-store.suite.js';
 import { stillClock } from './still-clock.js';
@@ -34,6 +35,28 @@ describeSnapshotStore('memory', async () => {
 
 const p1 = asPartitionId(1);
 const chunks = [1, 2, 3].map((byte) => new Uint8Array(600).fill(byte));
+
+it('lets the event loop run while a replay restores a large snapshot', async () => {
+  const chunkBytes = 64 * 1024;
+  const fileSystem = new SimulatedDisk({ clock: stillClock, seed: 1 });
+  const store = openSnapshotStore({ directory: '/n1', fileSystem });
+  const meta = snapshotAt(5, 1);
+  const large = Array.from({ length: 32 }, () => new Uint8Array(chunkBytes));
+  await store.write(p1, meta, streamed(large));
+  const bytesByTurn = [0];
+  const machine = {
+    appliedIndex: () => meta.index,
+    async restore(_meta, restored) {
+      for await (const { length } of restored) {
+        if (bytesByTurn.at(-1) === 0) setImmediate(() => bytesByTurn.push(0));
+        bytesByTurn[bytesByTurn.length - 1] += length;
+      }
+    },
+  };
+  const snapshot = { meta, chunks: store.read(p1, meta.index) };
+  await replayLog(machine, { snapshot, read: () => [] });
+  expect(bytesByTurn).toEqual(Array(16).fill(2 * chunkBytes));
+});
 
 describe('a snapshot on a faulty disk', () => {
   const open = (fileSystem: SimulatedDisk) => openSnapshotStore({ directory: '/n1', fileSystem });

@@ -1,3 +1,4 @@
+import { setImmediate as nextEventLoopTurn } from 'node:timers/promises';
 import { RunningWrites, asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import { realFileSystem } from '../disk/real-file-system.js';
@@ -26,10 +27,15 @@ import { SnapshotWriter } from './snapshot-writer.js';
 /** Captures partition and index from the name of a complete, damaged or partly received snapshot. */
 const ANY_SNAPSHOT_NAME = /^p(\d+)\.(\d+)\.(?:snap|snap\.damaged|.*\.part)$/;
 
+/** Restoring this much of a snapshot takes a few milliseconds. */
+const readBytesPerTurn = 128 * 1024;
+
 interface SnapshotStoreOptions {
   /** The node's data directory. Snapshots are stored in its `snapshots/` subdirectory. */
   readonly directory: string;
   readonly fileSystem?: FileSystem;
+  /** Lets other tasks run. By default, it waits for the next turn of the event loop. */
+  readonly nextTurn?: () => Promise<void>;
 }
 
 /**
@@ -39,7 +45,8 @@ interface SnapshotStoreOptions {
  * `<name>.damaged`, and the previous snapshot is used instead.
  */
 export function openSnapshotStore(options: SnapshotStoreOptions): FileSnapshotStore {
-  return new FileSnapshotStore(options.fileSystem ?? realFileSystem, options.directory);
+  const { fileSystem = realFileSystem, directory, nextTurn = nextEventLoopTurn } = options;
+  return new FileSnapshotStore(fileSystem, directory, nextTurn);
 }
 
 export class FileSnapshotStore implements SnapshotStore {
@@ -59,6 +66,7 @@ export class FileSnapshotStore implements SnapshotStore {
   constructor(
     private readonly fileSystem: FileSystem,
     dataDirectory: string,
+    private readonly nextTurn: () => Promise<void>,
   ) {
     this.directory = `${dataDirectory}/snapshots`;
     fileSystem.ensureDirectory(this.directory);
@@ -174,8 +182,21 @@ export class FileSnapshotStore implements SnapshotStore {
     return stored;
   }
 
+  /**
+   * The file is read synchronously, so other tasks get a turn whenever the caller has processed
+   * `readBytesPerTurn`. Otherwise the restore of a large partition would silence the node for seconds.
+   */
   async *read(partition: PartitionId, index: LogIndex): AsyncGenerator<Uint8Array> {
-    yield* readSnapshot(this.fileSystem, { path: this.pathOf(partition, index), partition, index });
+    const path = this.pathOf(partition, index);
+    let bytes = 0;
+    for (const chunk of readSnapshot(this.fileSystem, { path, partition, index })) {
+      if (bytes >= readBytesPerTurn) {
+        await this.nextTurn();
+        bytes = 0;
+      }
+      bytes += chunk.length;
+      yield chunk;
+    }
   }
 
   async readChunk(

@@ -400,6 +400,7 @@ export class FullNode implements SimulatedNode {
     const snapshots = openSnapshotStore({
       directory: SIMULATED_DATA_DIRECTORY,
       fileSystem: group.sabotage?.snapshotFileSystem?.(mounted) ?? mounted,
+      nextTurn: () => new Promise((resolve) => void host.later(0, resolve)),
     });
     const stores = { disk, log, snapshots, archive };
     group.sabotage?.spoilStores?.(stores, () => group.oracle.horizon);
