@@ -77,6 +77,7 @@ const PAGES = [
   'docs/guides/capacity.md',
   'docs/guides/transactions.md',
   'docs/guides/changing-kinds.md',
+  'docs/reference/client-api.md',
 ];
 
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
@@ -85,7 +86,7 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
 
     // The pages are folders of one project, so that the compiler loads the libraries once.
     beforeAll(() => {
-      folder = packed().newFolder('@types/node', 'cel-1', '@bufbuild/protobuf');
+      folder = packed().newFolder('@types/node', '@nestjs/testing', 'cel-1', '@bufbuild/protobuf');
       const files = filesOf('docs/guides/testing.md');
       // This test needs Nest and a database, and read-model/guide.spec.ts runs it.
       delete files['moves.spec.ts'];
