@@ -67,6 +67,8 @@ export class Platform {
     Object.assign(this.env, await startDatabase(this.cluster, this.authority));
     await this.type(`psql postgres://db-1/postgres --file setup/database.sql
       install -D -m 600 -t "$XDG_CONFIG_HOME/nats/context" setup/admin/*.json`);
+    // The metactl of release 0.8 ignores NATS_CONTEXT.
+    writeFileSync(this.pathOf('config/nats/context.txt'), 'metad');
     this.broker = await startBroker(this.cluster, this.authority, 'setup/broker.conf');
     this.edit('setup/kubernetes/values.yaml', 'monitors.enabled', false);
     await this.type([...creations.slice(0, -1), page.commands('metad on Kubernetes')[0]]);
