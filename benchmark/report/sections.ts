@@ -356,6 +356,25 @@ export const SECTIONS: readonly Section[] = [
     },
   },
   {
+    what: 'aggregates',
+    group: 'writes',
+    title: 'A parent and its children',
+    method:
+      'metad has tables and gathered namespaces. With 256 outstanding calls of the Node client, puts of children that ' +
+      'their parent `includes` take five turns of 5 s with puts of other children. Then a quiet namespace sends 500 puts ' +
+      'a second, while another sends 2,000 steps a second in transactions of 1,000 or of 128 steps. Ratios are medians of the turns.',
+    figures: [
+      ['writes of included children', 'Puts of included children', 'per second'],
+      [
+        'writes of included children, of other children',
+        'The same, relative to other children',
+        '',
+      ],
+      ['p99 beside long transactions', 'p99 of the quiet namespace beside 1,000 steps', 'ms'],
+      ['p99 beside long transactions, of short ones', 'The same, relative to 128 steps', ''],
+    ],
+  },
+  {
     what: 'reconciler',
     group: 'writes',
     title: 'Reconcilers',
@@ -926,5 +945,27 @@ export const SECTIONS: readonly Section[] = [
       ['idle with one customer', 'Idle back end with one customer', 'log entries/s'],
       ['idle with all customers', 'Idle back end with 10,000 customers', 'log entries/s'],
     ],
+  },
+  {
+    what: 'isolation',
+    group: 'sizing',
+    title: 'A quiet customer beside the others',
+    method:
+      'One instance runs an isolated read model over `_all`, whose handler takes 2 ms for each event. Three nodes ' +
+      'without tables gather every namespace. A quiet customer writes one record at a time, and each wait lasts from the ' +
+      'reply until `waitFor` returns. The flood is 15,000 commands of a customer in another partition, with 256 outstanding. ' +
+      'The handler throws for the 20 parked customers, each of which writes five times a second.',
+    grid: {
+      subjects: [
+        ['alone', 'Alone'],
+        ['beside a flood', 'Beside a flood'],
+        ['beside parked customers', 'Beside 20 parked customers'],
+      ],
+      figures: [
+        ['median', 'Median wait, ms'],
+        ['longest', 'Longest wait, ms'],
+      ],
+    },
+    figures: [['the flood itself', 'Time until the flood has its rows', 's']],
   },
 ];
