@@ -266,7 +266,7 @@ describeWith(
       ]);
       const signUp = app.http('a', 'customers/initech', { company: 'Another', cell: 'eu-1' });
       await expect(signUp).rejects.toThrow('PRECONDITION_FAILED');
-      await expect(createVolume('initech', 'main/late')).rejects.toThrow(/project main/);
+      await expect(createVolume('initech', 'main/late')).rejects.toThrow('parent-exists');
     });
 
     it('serves the other customers while one floods', async () => {

@@ -148,6 +148,7 @@ const CHECKS_BY_MESSAGE = {
 
 /** Follows the upgrade note that `MetadExceptionFilter` replies with the rule's name instead of metad's message. */
 function expectNamesOfRules(root: string): void {
+  editSuites(root, (suite) => suite.replace('toThrow(/project main/)', "toThrow('parent-exists')"));
   const reply = /\{"statusCode":422,"code":"RULE_VIOLATED"(?:,"message":"(.*)")?\}/g;
   const withNames = (_reply: string, message = 'would lower it by'): string => {
     const check = CHECKS_BY_MESSAGE[message];
