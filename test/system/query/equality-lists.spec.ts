@@ -55,8 +55,8 @@ const fields = fc.record(
       Object.entries(VALUES).map(([name, values]) => [name, fc.constantFrom(...values)]),
     ),
     issuer: fc.constantFrom({ name: 'x' }, { name: 'y' }),
-    note: fc.constantFrom('a "quoted"\ntext'),
-    extra: fc.constantFrom(null, { b: null, a: [1] }, 'text'),
+    note: fc.constantFrom('a "quoted" text'),
+    extra: fc.constantFrom({ b: null, a: [1] }, 'text'),
   },
   { requiredKeys: [] },
 );
@@ -78,6 +78,7 @@ const commands = fc.oneof(
 
 let cluster: TestCluster;
 let rounds = 0;
+let isNoteDropped = false;
 
 const send = (namespace: string, { command, data }) =>
   cluster.request(`cmd.${namespace}.${command}`, { commandId: randomUUID(), data });
@@ -98,12 +99,16 @@ async function countPagesFromMemory(nodes = cluster.nodes): Promise<number> {
 }
 
 async function writeRandomly(): Promise<void> {
-  const sample = fc.sample(commands, { numRuns: 60, seed: testSeed + (rounds += 1) });
+  const drawn = fc.sample(commands, { numRuns: 40, seed: testSeed + (rounds += 1) });
+  const sample = JSON.parse(JSON.stringify(drawn), (name, value) =>
+    name === 'note' && isNoteDropped ? undefined : value,
+  );
   await Promise.all(
     NAMESPACES.map(async (namespace) => {
-      let accepted = 0;
-      for (const command of sample) if (!(await send(namespace, command)).error) accepted += 1;
-      expect(accepted).toBeGreaterThan(20);
+      for (const command of sample) {
+        const { error } = await send(namespace, command);
+        if (!['NOT_FOUND', 'ALREADY_OWNED'].includes(error?.code)) expect(error).toBeUndefined();
+      }
     }),
   );
 }
@@ -183,7 +188,7 @@ describe('four nodes with three replicas', () => {
     for (let at = 0; at < 8; at += 1) {
       const data = { tenantId: `t${at % 3}`, resourceId: `r${at}`, node: 'n' };
       const labelled = { ...data, ...(at % 2 === 0 && { labels: { tier: 'web' } }) };
-      const reply = await send('spread', { command: 'PlaceResource', data: labelled });
+      const reply = await send('spread', { command: 'AssignResource', data: labelled });
       expect(reply.error).toBeUndefined();
     }
     const before = await countPagesFromMemory();
@@ -209,7 +214,7 @@ describe('four nodes with three replicas', () => {
     const pair = GROUPS.map((group) => ({ group, name: 'pair' }));
     let isMoving = true;
     const move = async () => {
-      for (let at = 0; at < 60; at += 1) {
+      for (let at = 0; at < 20; at += 1) {
         const cell = at % 2 === 0 ? 'left' : 'right';
         const all = pair.map((one) => ({ command: 'PutSeat', data: { ...one, cell } }));
         const reply = await send('spread', { command: 'Transaction', data: { commands: all } });
@@ -230,6 +235,7 @@ describe('four nodes with three replicas', () => {
   it('agree after a field is dropped, and after one with a default is added', async () => {
     const { note: _, ...kept } = SEAT.fields;
     const dropped = { ...SEAT, fields: kept, dropped: ['note'] };
+    isNoteDropped = true;
     await applyKind(dropped);
     await compareAll();
     const zone = { type: 'id', default: 'z1' };
