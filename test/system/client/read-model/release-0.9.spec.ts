@@ -95,11 +95,12 @@ describeWith(missingHistory(commit) ?? (await missingPostgres()), 'a history mod
     await assignAndExpect(4);
     await restoreOnlyNode(cluster, backup);
     moves = await startNew();
+    // A node may pass a request to either instance, and that of 0.9 cannot resume.
     await eventually('both instances are listed, and the model can resume', async () => {
       const { items } = await cluster.admin<any>('_any', 'read-model.list');
-      return items[0].instances === 2 && items[0].gapIfResumed?.hasLostEvents;
+      return items[0].instances === 2 && (await moves.status()).gapIfResumed?.hasLostEvents;
     });
-    await expectMetactl(cluster, 'read-model resume moves -n prod --yes');
+    await moves.resume();
     await rig.stop(moves);
     await assignAndExpect(5);
     expect((await (await startNew()).status()).gap).toMatchObject({ hasLostEvents: true });
