@@ -18,6 +18,7 @@ import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 import { ListIndexBuilder } from './list-index-builder.js';
+import { listIndexMetrics } from './list-index-metrics.js';
 
 /** Reads the pages of equality lists from this node's state machines. The tables answer whenever it cannot. */
 @Injectable()
@@ -33,12 +34,12 @@ export class InMemoryListReader {
     private readonly nodeInfo: LocalNodeInfo,
     metrics: MetricsRegistry,
   ) {
-    metrics.expose({
-      metad_list_index_pages_total: [
-        'Pages of lists that this node answered from its memory.',
+    metrics.expose(
+      listIndexMetrics(
         () => this.pages,
-      ],
-    });
+        () => builder.countBytes(),
+      ),
+    );
   }
 
   /** Returns true if this node can serve all partitions from an index. Otherwise it builds what is missing. */

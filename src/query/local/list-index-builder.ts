@@ -3,7 +3,6 @@ import type { PartitionId } from '@metad/foundation';
 import type { ListedField } from '@metad/kinds/queries';
 import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { MemoryPressureDetector } from '../../limits/memory/memory-pressure-detector.js';
-import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 
 /** The number of rows that are examined in one turn of the event loop, which takes a few milliseconds. */
 const rowsPerTurn = 1_024;
@@ -22,15 +21,8 @@ export class ListIndexBuilder {
   constructor(
     private readonly machines: PartitionStateMachines,
     private readonly memory: MemoryPressureDetector,
-    metrics: MetricsRegistry,
   ) {
     memory.addCache({ release: () => this.dropAll() });
-    metrics.expose({
-      metad_list_index_bytes: [
-        'Estimated memory use of the indexes that answer lists without PostgreSQL.',
-        () => this.measure(),
-      ],
-    });
   }
 
   /** Returns true if each partition has a complete index. Otherwise it starts to build the missing ones. */
@@ -60,7 +52,8 @@ export class ListIndexBuilder {
     if (building.size > 0) setImmediate(() => this.buildMore());
   }
 
-  private measure(): number {
+  /** Returns the estimated memory use of all indexes. */
+  countBytes(): number {
     const { machines } = this;
     return machines
       .localPartitions()
@@ -70,7 +63,7 @@ export class ListIndexBuilder {
   /** Returns false if that has freed nothing. */
   private dropAll(): boolean {
     const { machines } = this;
-    const bytes = this.measure();
+    const bytes = this.countBytes();
     if (bytes === 0) return false;
     this.droppedBytes = bytes;
     for (const partition of machines.localPartitions())
