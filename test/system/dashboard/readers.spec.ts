@@ -15,6 +15,8 @@ import { missingChromium, WatchedPage } from './browser.js';
 import { asOperator, tokens, writeTokensFile } from './tokens.js';
 
 const WARNING = '1 named reader has been behind or missing for over 30 s';
+/** The reader billing reports a failure, for which a wait would otherwise continue. */
+const WAIT_DESPITE_FAILURES = 'reader wait tenant -n acme --allow-failures';
 let folder, broker, cluster, billing, gateway, gatewayConnection;
 
 const metactl = (user, line) =>
@@ -89,7 +91,7 @@ describeWith(missingChromium() ?? missingNatsServer(), 'named readers', () => {
     await gateway.cache('tenant', { reader: 'gateway', instance: 'pod-7', onError() {} }).ready();
     await billing.cache('tenant').ready();
     const { position } = await place('eu-1');
-    const line = `reader wait tenant -n acme --position ${position} --expect billing,gateway --assume-bound 1m`;
+    const line = `reader wait tenant -n acme --position ${position} --expect billing,gateway --assume-bound 1m --allow-failures`;
     expect(await metactl('acme', line)).toMatchObject({
       code: 0,
       out: expect.stringContaining('billing: 1 answered\ngateway: 1 answered\n'),
@@ -101,7 +103,10 @@ describeWith(missingChromium() ?? missingNatsServer(), 'named readers', () => {
   it('register again if they are forgotten while connected', async () => {
     expect((await metactl('ops', 'reader forget gateway -n acme')).out).toContain('removed: 1');
     expect((await metactl('ops', 'reader forget billing -n acme')).out).toContain('passed: 1');
-    const wait = await metactl('acme', 'reader wait tenant -n acme --expect gateway -o json');
+    const wait = await metactl(
+      'acme',
+      'reader wait tenant -n acme --expect gateway --allow-failures -o json',
+    );
     expect(JSON.parse(wait.out)).toMatchObject({ done: true, covered: [{}, { answered: 1 }] });
   });
 
@@ -154,7 +159,7 @@ describeWith(missingChromium() ?? missingNatsServer(), 'named readers', () => {
       return ADMIN_REPLY_SCHEMAS['reader.list'].parse(reply).items[0]?.state === 'missing';
     });
     expect(await metactl('ops', 'reader forget gateway pod-7 -n acme')).toMatchObject({ code: 0 });
-    expect(await metactl('acme', 'reader wait tenant -n acme')).toMatchObject({ code: 0 });
+    expect(await metactl('acme', WAIT_DESPITE_FAILURES)).toMatchObject({ code: 0 });
     expect((await metactl('jobs', 'check health')).out).not.toContain('reader');
   });
 
@@ -170,7 +175,7 @@ describeWith(missingChromium() ?? missingNatsServer(), 'named readers', () => {
 
   it('are awaited with a warning of silent nodes and of buckets', async () => {
     await metactl('ops', 'bucket set sites --kind tenant -n acme');
-    expect(await metactl('acme', 'reader wait tenant -n acme')).toMatchObject({
+    expect(await metactl('acme', WAIT_DESPITE_FAILURES)).toMatchObject({
       code: 0,
       err: expect.stringMatching(/n3 did not answer.*\n.*buckets are not covered: sites/),
     });
