@@ -18,10 +18,6 @@ export interface ForwardedList {
   readonly request: QueryRequest;
 }
 
-interface RunningList {
-  forward: (() => void) | null;
-}
-
 type DatabaseLink = Pick<DatabaseLinkMonitor, 'reason' | 'substitutes' | 'onChange'>;
 
 /**
@@ -34,12 +30,8 @@ type DatabaseLink = Pick<DatabaseLinkMonitor, 'reason' | 'substitutes' | 'onChan
  */
 @Injectable()
 export class ListForwarder {
-  /**
-   * For each list that is running on this node, a function that forwards it. A `Set` keeps removed
-   * entries until the next full garbage collection, so a finished list also clears its function,
-   * which refers to the whole reply.
-   */
-  private readonly running = new Set<RunningList>();
+  /** For each list that is running on this node, a function that forwards it. */
+  private readonly running = new Set<() => void>();
   private inFlight = 0;
   private turn = 0;
 
@@ -50,7 +42,7 @@ export class ListForwarder {
   ) {
     link?.onChange(() => {
       if (link.reason === null) return;
-      for (const { forward } of this.running) forward?.();
+      for (const forward of this.running) forward();
       this.running.clear();
     });
   }
@@ -64,13 +56,12 @@ export class ListForwarder {
     if (link === null) return local();
     if (link.reason !== null) return this.forward(link, list);
     return new Promise((resolve) => {
-      const entry: RunningList = { forward: () => resolve(this.forward(link, list)) };
+      const forward = (): void => resolve(this.forward(link, list));
       const result = local();
       const finish = (): void => {
-        entry.forward = null;
-        if (running.delete(entry)) resolve(result);
+        if (running.delete(forward)) resolve(result);
       };
-      running.add(entry);
+      running.add(forward);
       result.then(finish, finish);
     });
   }

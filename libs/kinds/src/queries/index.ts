@@ -54,4 +54,3 @@ export type {
   SingleRowSqlQuery,
   SqlRow,
 } from './query-definition.js';
-export type { EqualityList, ListedField, ListedValue } from './equality-list.js';
