@@ -48,6 +48,7 @@ import { transactions } from './measures/transactions.js';
 import { wholeReads } from './measures/whole-reads.js';
 import { versus } from './measures/versus.js';
 import { lists } from './projection/lists.js';
+import { placementLists } from './projection/placement-lists.js';
 import { selectors } from './projection/selectors.js';
 import type { VersusOptions } from './measures/versus.js';
 import { assertCurrentEtcd, assertInstalled, CannotStart } from './peers/packages.js';
@@ -82,6 +83,7 @@ const usage = `usage: npm run bench -- <what> [options]
   idle-bounded-caches [release]  the same for 1,000 idle caches with maxStaleMs: 2000, on one
                           connection and on 1,000; a comparison with a release is not saved
   lists                   indexed list queries through the client, beside a bare SELECT
+  placement-lists         the tenants of a cell, beside a bare SELECT, also during moves
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
   restart                 CPU time of a restart with a million records
@@ -157,6 +159,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   consensus: (options) => nothing(consensus(options).then(printFigures)),
   projection,
   lists,
+  'placement-lists': placementLists,
   selectors,
   rebuild: (options, load) => {
     const count = /^load-(\d+)$/.exec(load)?.[1];

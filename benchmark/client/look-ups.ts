@@ -13,19 +13,24 @@ export interface Rate {
   readonly calls: number;
 }
 
-/** Measures throughput and latency for one round, with `outstanding` calls in flight. */
-export async function measure(call: () => Promise<unknown>): Promise<Rate> {
+/** Measures throughput and latency for one round, with `callers` calls in flight. */
+export async function measure(call: () => Promise<unknown>, callers = outstanding): Promise<Rate> {
   const warmUp = new Histogram();
-  await drive(call, warmUpMs, warmUp);
+  await drive(call, callers, warmUpMs, warmUp);
   const times = new Histogram();
   const startedAt = performance.now();
-  await drive(call, roundMs, times);
+  await drive(call, callers, roundMs, times);
   const perSecond = Math.round((times.count / (performance.now() - startedAt)) * 1_000);
   const [p50, p99] = [times.quantile(0.5), times.quantile(0.99)];
   return { perSecond, p50, p99, calls: warmUp.count + times.count };
 }
 
-async function drive(call: () => Promise<unknown>, ms: number, times: Histogram): Promise<void> {
+async function drive(
+  call: () => Promise<unknown>,
+  callers: number,
+  ms: number,
+  times: Histogram,
+): Promise<void> {
   const endsAt = performance.now() + ms;
   const worker = async (): Promise<void> => {
     for (let at = performance.now(); at < endsAt; at = performance.now()) {
@@ -33,5 +38,5 @@ async function drive(call: () => Promise<unknown>, ms: number, times: Histogram)
       times.record((performance.now() - at) * 1_000);
     }
   };
-  await Promise.all(Array.from({ length: outstanding }, worker));
+  await Promise.all(Array.from({ length: callers }, worker));
 }

@@ -11,8 +11,9 @@ import type { VersusOptions } from '../measures/versus.js';
 import { startMetad, type MetadOptions, type MetadServers } from '../peers/metad/servers.js';
 import { deployedNode } from '../peers/packages.js';
 
-const cells = 300;
 const outstanding = 512;
+
+type Assignment = Record<'tenant' | 'cell', string>;
 
 /** A cluster with tables and the README's kinds, whose log is written by real commands. */
 export class PlacementCluster {
@@ -26,21 +27,22 @@ export class PlacementCluster {
     readonly client: MetadClient,
     private readonly binary: string,
     private readonly build: Build,
+    private readonly cells: number,
   ) {}
 
   /** Starts a cluster, runs `work` and stops the cluster. */
   static async run<T>(
-    options: VersusOptions & Pick<MetadOptions, 'members' | 'build' | 'place'>,
+    options: VersusOptions & Pick<MetadOptions, 'members' | 'build' | 'place'> & { cells?: number },
     work: (cluster: PlacementCluster) => Promise<T>,
   ): Promise<T> {
-    const { binary = await deployedNode() } = options;
+    const { binary = await deployedNode(), build = currentBuild, cells = 300 } = options;
     // The load's kind is a built-in one, so that the cluster gets no further table.
     const settings = { projections: true, isGathered: true, kind: 'resource' } as const;
     const servers = await startMetad({ ...options, ...settings });
     const connection = { servers: servers.natsUrl, namespace: 'prod', timeoutMs: 60_000 };
     const client = await MetadClient.connect(connection);
     try {
-      const cluster = new PlacementCluster(servers, client, binary, options.build ?? currentBuild);
+      const cluster = new PlacementCluster(servers, client, binary, build, cells);
       const kinds = join(cluster.build.root, 'examples/kinds/placement.yaml');
       await cluster.metactl('kind', 'apply', '-f', kinds);
       return await work(cluster);
@@ -57,16 +59,20 @@ export class PlacementCluster {
   }
 
   async place(placements: number): Promise<void> {
-    await this.send('PutCell', cells, (at) => ({ cell: `cell-${at}`, slots: placements }));
+    await this.send('PutCell', this.cells, (at) => ({ cell: `cell-${at}`, slots: placements }));
     await this.send('PutPlacement', placements, (at) => ({ ...this.assign(at, at), size: 1 }));
   }
 
   /** Moves the placements in turn, each to another cell, until the log has `total` moves. */
   async moveUntil(total: number): Promise<void> {
-    await this.send('PatchPlacement', total - this.moves, () => {
-      const tenant = (this.moves += 1) % this.cellOf.length;
-      return this.assign(tenant, (this.cellOf[tenant] ?? 0) + 1 + this.random.below(cells - 1));
-    });
+    await this.send('PatchPlacement', total - this.moves, () => this.nextMove());
+  }
+
+  /** Moves the next placement without waiting for the tables, and returns its new cell. */
+  async move(): Promise<string> {
+    const data = this.nextMove();
+    await this.client.command('PatchPlacement', data, { brief: true });
+    return data.cell;
   }
 
   /** Lets n1 take a snapshot of the namespace's partition. */
@@ -77,9 +83,14 @@ export class PlacementCluster {
     assert.deepEqual(reply, {});
   }
 
-  private assign(tenant: number, cell: number): Record<string, string> {
-    this.cellOf[tenant] = cell % cells;
-    return { tenant: `tenant-${tenant}`, cell: `cell-${cell % cells}` };
+  private nextMove(): Assignment {
+    const tenant = (this.moves += 1) % this.cellOf.length;
+    return this.assign(tenant, (this.cellOf[tenant] ?? 0) + 1 + this.random.below(this.cells - 1));
+  }
+
+  private assign(tenant: number, cell: number): Assignment {
+    this.cellOf[tenant] = cell % this.cells;
+    return { tenant: `tenant-${tenant}`, cell: `cell-${cell % this.cells}` };
   }
 
   /** Sends commands, and waits until the tables have their changes. */

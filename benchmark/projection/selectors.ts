@@ -36,9 +36,10 @@ type Params = (turn: number) => Readonly<Record<string, unknown>>;
 
 /** Returns each measured query with the equality query that it is compared with. */
 function comparisons(records: number): Readonly<Record<string, readonly [Params, Params]>> {
-  const many: Params = (turn) => ({ many: `v${turn % 4}` });
-  const some: Params = (turn) => ({ some: `v${turn % 100}` });
-  const few: Params = (turn) => ({ few: `v${turn % 100}` });
+  // Sorting by the filtered field changes no page, but makes the table answer instead of the node's memory.
+  const many: Params = (turn) => ({ many: `v${turn % 4}`, sort: 'many' });
+  const some: Params = (turn) => ({ some: `v${turn % 100}`, sort: 'some' });
+  const few: Params = (turn) => ({ few: `v${turn % 100}`, sort: 'few' });
   const others = (turn: number): string => [1, 2, 3].map((n) => `v${(turn + n) % 4}`).join(',');
   const range =
     (size: number): Params =>

@@ -12,6 +12,8 @@ const RESOURCE_COSTS = {
   /** A list from its arrival to its reply. It counts under `lists` only while it has a connection. */
   'list queries': 4,
   lists: 1,
+  /** A list while it waits for the turn in which its page is read from memory. */
+  pages: 1,
   watches: 1,
   snapshots: 1,
   replays: 1,

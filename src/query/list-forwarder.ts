@@ -18,6 +18,10 @@ export interface ForwardedList {
   readonly request: QueryRequest;
 }
 
+interface RunningList {
+  forward: (() => void) | null;
+}
+
 type DatabaseLink = Pick<DatabaseLinkMonitor, 'reason' | 'substitutes' | 'onChange'>;
 
 /**
@@ -30,8 +34,12 @@ type DatabaseLink = Pick<DatabaseLinkMonitor, 'reason' | 'substitutes' | 'onChan
  */
 @Injectable()
 export class ListForwarder {
-  /** For each list that is running on this node, a function that forwards it. */
-  private readonly running = new Set<() => void>();
+  /**
+   * For each list that is running on this node, a function that forwards it. A `Set` keeps removed
+   * entries until the next full garbage collection, so a finished list also clears its function,
+   * which refers to the whole reply.
+   */
+  private readonly running = new Set<RunningList>();
   private inFlight = 0;
   private turn = 0;
 
@@ -42,7 +50,7 @@ export class ListForwarder {
   ) {
     link?.onChange(() => {
       if (link.reason === null) return;
-      for (const forward of this.running) forward();
+      for (const { forward } of this.running) forward?.();
       this.running.clear();
     });
   }
@@ -56,12 +64,13 @@ export class ListForwarder {
     if (link === null) return local();
     if (link.reason !== null) return this.forward(link, list);
     return new Promise((resolve) => {
-      const forward = (): void => resolve(this.forward(link, list));
+      const entry: RunningList = { forward: () => resolve(this.forward(link, list)) };
       const result = local();
       const finish = (): void => {
-        if (running.delete(forward)) resolve(result);
+        entry.forward = null;
+        if (running.delete(entry)) resolve(result);
       };
-      running.add(forward);
+      running.add(entry);
       result.then(finish, finish);
     });
   }

@@ -93,6 +93,20 @@ export class ReadConsistencyEnforcer {
     }
   }
 
+  /** Waits until the state machines of all partitions are fresh enough for a list. */
+  async waitForMemoryList(
+    request: ValidatedQueryRequest,
+    partitions: readonly PartitionId[],
+    scope: Omit<ListScope, 'namespace'>,
+  ): Promise<void> {
+    for (const [partition, index] of await this.wantedOf(request, partitions, scope)) {
+      const applied = this.reach(partition, index);
+      if (applied !== undefined) await applied;
+    }
+    if (request.consistency === 'bounded')
+      this.mustBeWithin(await this.nodeBoundMs(partitions, request.maxLagMs ?? 0), request);
+  }
+
   /**
    * Waits until this node has applied the log entry at `index`. Returns no promise if the entry is
    * already applied, which is nearly always the case on the leader.
@@ -254,8 +268,8 @@ export class ReadConsistencyEnforcer {
   }
 
   /**
-   * Returns, for each partition, the log index that the PostgreSQL tables must have reached before
-   * they can answer the query.
+   * Returns, for each partition, the log index that the tables or the state machine must have reached
+   * before they can answer the query.
    */
   private async wantedOf(
     request: ValidatedQueryRequest,

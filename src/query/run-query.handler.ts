@@ -89,8 +89,8 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
   }
 
   /**
-   * A list first waits until the tables are fresh, which costs a message to every partition's leader, and
-   * only then for a connection. If the connections refused the whole excess, the node would spend its time
+   * A list first waits until its data is fresh, which costs a message to every partition's leader, and
+   * only then for a connection or a turn. If those refused the whole excess, the node would spend its time
    * preparing lists that never run. Their refusal therefore narrows the namespace's slots here.
    */
   private async admitList(
@@ -103,7 +103,7 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     try {
       return await list();
     } catch (error) {
-      wasRefused = isRefusalOfConnection(error);
+      wasRefused = isRefusalOfSlot(error);
       if (wasRefused)
         listSlots.narrow(namespace, listSlots.load.of(namespace).measureRate() * narrowedListsMs);
       throw error;
@@ -113,7 +113,9 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
   }
 }
 
-const isRefusalOfConnection = (error: unknown): boolean =>
+const SLOT_LIMITS: readonly unknown[] = ['lists', 'listsMax', 'pagesMax'];
+
+const isRefusalOfSlot = (error: unknown): boolean =>
   error instanceof MetadError &&
   error.code === 'OVERLOADED' &&
-  (error.details['limit'] === 'lists' || error.details['limit'] === 'listsMax');
+  SLOT_LIMITS.includes(error.details['limit']);

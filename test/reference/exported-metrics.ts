@@ -30,6 +30,7 @@ import {
 import { raftMetrics } from '../../src/node/raft-metrics.js';
 import { slownessMetrics } from '../../src/node/slowness-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-metrics.js';
+import { listIndexMetrics } from '../../src/query/local/list-index-metrics.js';
 import { readModelMetrics } from '../../src/watch/readers/read-model-metrics.provider.js';
 import { readerMetrics } from '../../src/watch/readers/reader-metrics.provider.js';
 import { watchMetrics } from '../../src/watch/session/watch-metrics.js';
@@ -67,6 +68,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(historyMetrics(unread, unread));
   metrics.expose(retentionMetrics(unread, unread));
   metrics.expose(memoryMetrics(part));
+  metrics.expose(listIndexMetrics(unread, unread));
   metrics.expose(stateMachineMetrics(part, part, part, part, null));
   metrics.expose(backupVerificationMetrics(unread));
   metrics.expose(certificateMetrics(unread));

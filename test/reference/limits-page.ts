@@ -986,9 +986,14 @@ function nodeRows(): Row[] {
       `Waits as above, then ${error('OVERLOADED', 'replaysMax')}`,
     ],
     [
-      'Concurrent lists',
+      'Concurrent lists from the tables',
       count(sourceConstant('src/projection/projection-ports.ts', 'queryConnectionsMax')),
       `Waits as above, then ${error('OVERLOADED', 'listsMax')}`,
+    ],
+    [
+      'Concurrent lists from memory',
+      count(sourceConstant('src/query/equality-list-service.ts', 'pagesPerTurnMax')),
+      `Waits as above, then ${error('OVERLOADED', 'pagesMax')}`,
     ],
     [
       'Lists that are being forwarded to other nodes',

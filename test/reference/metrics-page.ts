@@ -3,7 +3,7 @@ import { exportedMetrics } from './exported-metrics.js';
 
 const SECTIONS: readonly [prefix: RegExp, title: string][] = [
   [
-    /^metad_(commands?|quer(y|ies)|requests?|transactions?|unanswerable|queue)_/,
+    /^metad_(commands?|quer(y|ies)|list|requests?|transactions?|unanswerable|queue)_/,
     'Commands, queries, requests',
   ],
   [/^metad_(raft|member|snapshots?|event_loop)_/, 'Consensus'],

@@ -46,6 +46,38 @@ beforeEach(() => {
   node = new Process();
 });
 
+describe('a cache', () => {
+  let cached: number;
+  beforeEach(() => {
+    cached = 100;
+    node.gauge.addCache({
+      release: () => {
+        const released = cached;
+        cached = 0;
+        node.records -= released;
+        node.garbage += released;
+        return released > 0;
+      },
+    });
+  });
+
+  it('is released before memory counts as full, but not for garbage', () => {
+    [node.records, node.garbage] = [750, 100];
+    expect([node.after(250), cached]).toEqual([false, 100]);
+    node.records = 850;
+    expect([node.after(250), cached]).toEqual([false, 0]);
+    expect(node.changes).toEqual([]);
+    node.records = 850;
+    expect(node.after(250)).toBe(true);
+  });
+
+  it('has room only well below the limit', () => {
+    node.records = 600;
+    node.after(250);
+    expect([100, 130].map((size) => node.gauge.hasRoomForCache(size * MIB))).toEqual([true, false]);
+  });
+});
+
 describe('the memory of a process', () => {
   it('is full at 80%, until use has clearly fallen', () => {
     node.records = 790;

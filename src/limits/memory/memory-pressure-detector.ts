@@ -21,6 +21,12 @@ export interface MemoryUsageSource {
   collect(): void;
 }
 
+/** Memory that the node can do without. */
+interface Cache {
+  /** Returns false if the cache was empty. */
+  release(): boolean;
+}
+
 const MEASURE_EVERY_MS = 250;
 /**
  * Number of accepted request bytes after which memory use is measured again without waiting for the
@@ -61,6 +67,7 @@ export class MemoryPressureDetector {
   private measuredAt = -Infinity;
   private admitted = 0;
   private collectFrom = -Infinity;
+  private readonly caches: Cache[] = [];
 
   constructor(
     @Inject(ProcessMemoryMeter) private readonly memory: MemoryUsageSource,
@@ -86,11 +93,8 @@ export class MemoryPressureDetector {
     // Force a garbage collection before reporting that memory is full. V8 does not know the
     // process's memory limit, so much of the used memory may be garbage.
     let isFull = this.isShort(this.full);
-    if (isFull && now >= this.collectFrom) {
-      this.collect(now);
-      isFull = this.isShort(this.isConfirmed);
-      this.isConfirmed = isFull;
-    }
+    if (isFull && now >= this.collectFrom) isFull = this.confirmShortage(this.isConfirmed);
+    if (isFull && this.releaseCaches()) isFull = this.confirmShortage(this.full);
     if (!isFull) this.isConfirmed = false;
     if (isFull !== this.full) {
       this.full = isFull;
@@ -107,6 +111,16 @@ export class MemoryPressureDetector {
         );
     }
     return isFull;
+  }
+
+  /** Registers a cache, which is released before memory counts as full. */
+  addCache(cache: Cache): void {
+    this.caches.push(cache);
+  }
+
+  /** Returns true if memory would be clearly below its limit with `bytes` more on the heap. */
+  hasRoomForCache(bytes: number): boolean {
+    return !this.isShort(true, bytes);
   }
 
   /** The most recent result of `isFull`. Reading it causes no measurement or garbage collection. */
@@ -145,13 +159,25 @@ export class MemoryPressureDetector {
     return new MetadError('STORAGE_FULL', message, details);
   }
 
-  private isShort(wasShort: boolean): boolean {
+  private isShort(wasShort: boolean, addedBytes = 0): boolean {
     const { usedBytes, maxBytes, heapUsedBytes, heapMaxBytes } = this.reading;
     const relief = wasShort ? HYSTERESIS : 0;
     const reserve = reserveOf(maxBytes) + maxBytes * relief;
     return (
-      usedBytes >= maxBytes - reserve || heapUsedBytes >= heapMaxBytes * (1 - RESERVE - relief)
+      usedBytes + addedBytes >= maxBytes - reserve ||
+      heapUsedBytes + addedBytes >= heapMaxBytes * (1 - RESERVE - relief)
     );
+  }
+
+  private releaseCaches(): boolean {
+    return this.caches.map((cache) => cache.release()).includes(true);
+  }
+
+  /** Collects the garbage, and returns true if memory is still short. */
+  private confirmShortage(wasShort: boolean): boolean {
+    this.collect(this.clock.monotonic());
+    this.isConfirmed = this.isShort(wasShort);
+    return this.isConfirmed;
   }
 
   private collect(began: number): void {

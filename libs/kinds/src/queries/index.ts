@@ -54,3 +54,4 @@ export type {
   SingleRowSqlQuery,
   SqlRow,
 } from './query-definition.js';
+export type { EqualityList, ListedField, ListedValue } from './equality-list.js';

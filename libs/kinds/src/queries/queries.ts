@@ -16,6 +16,7 @@ import {
 } from '../index.js';
 import type { ColumnType } from '@metad/projection';
 import { z } from 'zod';
+import { createEqualityListFinder } from './equality-list.js';
 import type { KindQueries } from './kind-queries.js';
 import {
   defineListQuery,
@@ -121,6 +122,7 @@ function listOf(kind: KindDeclaration): QueryDefinition {
       const matches = buildRecordPredicate(kind, Object.fromEntries(given));
       return (record) => record.kind === kind.kind && matches(record);
     },
+    asEqualityList: createEqualityListFinder(kind),
     sortField: ({ [sortParam]: sort, ...filter }) =>
       chooseSortField(kind, filter, sort as string | undefined),
     toItem: itemOf(kind),

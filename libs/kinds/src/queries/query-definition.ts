@@ -1,5 +1,6 @@
 import type { StoredRecord, JsonRecordData } from '@metad/eventsourcing';
 import type { z } from 'zod';
+import type { EqualityList } from './equality-list.js';
 import type { CursorKey, CursorKeyType } from './page-cursor.js';
 
 /** A result row from the PostgreSQL driver, keyed by column name. */
@@ -102,6 +103,8 @@ export interface ListQuery<P = never> {
    * if the request has no filter. Define `selects` only if each row depends on a single record.
    */
   readonly selects?: (params: P) => ((record: StoredRecord) => boolean) | null;
+  /** Describes a request that an index in memory can answer, and returns null for any other. */
+  readonly asEqualityList?: (params: P) => EqualityList | null;
   /**
    * Describes the records whose changes can alter the result. A linearizable request waits only for
    * the open transactions that write such records. The default is every record of the namespace.

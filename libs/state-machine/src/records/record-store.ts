@@ -15,6 +15,8 @@ import {
   type KindDefinition,
   type KindRegistry,
 } from '@metad/kinds/rules';
+import type { IndexedRows } from '../lists/list-index.js';
+import { ListIndexes } from '../lists/list-indexes.js';
 import { NO_ROW, RowIndex } from '../off-heap/row-index.js';
 import { CascadeIndex } from './cascade-index.js';
 import { ConsumedTotals } from './consumed-totals.js';
@@ -34,10 +36,14 @@ import { ReferenceCounts } from './reference-counts.js';
 import {
   recordEndOffset,
   recordHasKey,
+  readKeyBytes,
   readLeases,
+  readPlainRecord,
   decodeRecord,
   writeLeases,
   writeRecord,
+  type KeyBytes,
+  type PlainRecord,
   type RecordWithValue,
 } from './stored-record.js';
 
@@ -49,7 +55,7 @@ const DEFERRED_RECORD_BYTES = 400;
 /**
  * Stores all records of one partition in memory. The store also maintains a hash of each kind's
  * records, the number of children of each parent record and what they consume, the number of
- * referrers of each target, and the indexes for unique constraints.
+ * referrers of each target, and the indexes for unique constraints and for lists.
  *
  *     kind, namespace, key → index → row → bytes in a chunk
  *
@@ -74,10 +80,13 @@ export class RecordStore {
   private readonly digests = new Map<string, RecordSetDigest>();
   /** While the derived indexes are suspended, they cover only the rows below this number. */
   private indexedBelow = Infinity;
-  readonly references = new ReferenceCounts({
+  private readonly indexedRows: IndexedRows = {
     end: (kind) => (this.countOf(kind) === 0 ? 0 : this.rows.length),
     read: (row, kind) => this.readOfKind(row, kind),
-  });
+    keyOf: (row) => this.keyAt(row),
+  };
+  readonly references = new ReferenceCounts(this.indexedRows);
+  readonly lists = new ListIndexes(this.indexedRows);
   private readonly recent = new RecentRecords();
   /** Total size, in bytes, of all records replaced or removed since the store was created. */
   dropped = 0;
@@ -134,9 +143,26 @@ export class RecordStore {
 
   /** Returns a record with its value as JSON text. */
   getUnparsed(kind: string, namespace: string, key: string): RecordWithValue<string> | null {
-    this.writeDeferred();
     const row = this.find(kind, namespace, key);
-    return row < 0 ? null : this.decode(row, String, key);
+    return row < 0 ? null : this.unparsedAt(row, key);
+  }
+
+  recordAt(row: number): StoredRecord {
+    return this.read(row);
+  }
+
+  unparsedAt(row: number, key?: string): RecordWithValue<string> {
+    this.writeDeferred();
+    return this.decode(row, String, key);
+  }
+
+  plainAt(row: number): PlainRecord | null {
+    this.writeDeferred();
+    return readPlainRecord(this.heap.chunk(this.rows.chunkOf(row)), this.rows.offsetOf(row));
+  }
+
+  keyAt(row: number): KeyBytes {
+    return readKeyBytes(this.heap.chunk(this.rows.chunkOf(row)), this.rows.offsetOf(row));
   }
 
   /** Returns a record's size in bytes, or 0 if the record does not exist. */
@@ -190,10 +216,13 @@ export class RecordStore {
       );
       this.kinds.delete(kind.kind);
       this.digests.delete(kind.kind);
+      this.lists.drop(kind.kind);
     }
     for (const kind of [...registry.kindsWithLocks, CLAIM_KIND]) {
       const known = this.kinds.get(kind.kind);
       if (known?.kind === kind) continue;
+      // The changed kind may no longer have the indexed field.
+      this.lists.drop(kind.kind);
       const dependents = known?.dependents ?? new Map<string, ChildCounts>();
       const unique = uniqueOf(kind);
       this.kinds.set(kind.kind, { kind, dependents, unique });
@@ -257,11 +286,13 @@ export class RecordStore {
 
   /** Replaces the record `before` with `after`. One of them may be null, to insert or to delete. */
   replace(before: StoredRecord | null, after: StoredRecord | null, hash?: ContentHash): void {
-    let row = this.rowOf((before ?? after) as StoredRecord);
+    const record = (before ?? after) as StoredRecord;
+    let row = this.rowOf(record);
     if (after === null) this.remove(row);
     else row = this.put(row, after, hash);
     this.recent.set(row, after);
     this.heap.compact();
+    for (const index of this.lists.of(record.kind)) index.replace(row, before, after);
     if (row < this.indexedBelow) this.updateIndexes(row, before, after);
     if (this.alwaysDefers && this.lateBytes > deferredBytesMax) this.writeDeferred();
   }

@@ -200,6 +200,55 @@ export function decodeRecord<Value>(
   };
 }
 
+/** The UTF-8 bytes of a key. Those of a stored key are valid until the next write. */
+export interface KeyBytes {
+  readonly bytes: Buffer;
+  readonly from: number;
+  readonly to: number;
+}
+
+export function readKeyBytes({ bytes, view }: RecordBytes, start: number): KeyBytes {
+  const at = versionAt(view, start);
+  const from = at + FIXED_BYTES;
+  return { bytes, from, to: from + view.getUint16(at + KEY_BYTES, true) };
+}
+
+/**
+ * A record without an owner and a lease, whose key needs no escapes in JSON. The value follows the
+ * key in `bytes`. The offsets are valid until the next write.
+ */
+export interface PlainRecord extends Pick<StoredRecord, 'version' | 'createdAt' | 'updatedAt'> {
+  readonly bytes: Buffer;
+  readonly keyAt: number;
+  readonly valueAt: number;
+  readonly end: number;
+}
+
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+
+/** Returns null if the record encoded at `start` is not plain. */
+export function readPlainRecord({ bytes, view }: RecordBytes, start: number): PlainRecord | null {
+  const at = versionAt(view, start);
+  if (at !== start + HEAD_BYTES || view.getFloat64(at + FENCE, true) !== NO_FENCE) return null;
+  const keyAt = at + FIXED_BYTES;
+  const valueAt = keyAt + view.getUint16(at + KEY_BYTES, true);
+  for (let next = keyAt; next < valueAt; next += 1) {
+    const byte = bytes[next] as number;
+    if (byte < SPACE || byte === QUOTE || byte === BACKSLASH) return null;
+  }
+  return {
+    bytes,
+    keyAt,
+    valueAt,
+    end: recordEndOffset(view, start),
+    version: view.getFloat64(at, true),
+    createdAt: view.getFloat64(at + CREATED_AT, true) as LogTime,
+    updatedAt: view.getFloat64(at + UPDATED_AT, true) as LogTime,
+  };
+}
+
 /** Returns true if the record encoded at `start` has this key. */
 export function recordHasKey({ bytes, view }: RecordBytes, start: number, key: string): boolean {
   const at = versionAt(view, start);

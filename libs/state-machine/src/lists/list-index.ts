@@ -1,0 +1,130 @@
+import type { StoredRecord } from '@metad/eventsourcing';
+import type { ListedField, ListedValue } from '@metad/kinds/queries';
+import { NamespacedMap } from '../records/namespaced-map.js';
+import type { KeyBytes } from '../records/stored-record.js';
+import { compareRecordKeys, countLeading, encodeKey } from './key-order.js';
+
+/** A run of rows is split above this length, which bounds the work of one insertion. */
+const runRowsMax = 256;
+/** The measured memory use of an indexed record, and of a distinct value. */
+const ROW_BYTES = 15;
+const VALUE_BYTES = 172;
+
+/** The rows of a record store. A record keeps its row and its key for as long as it exists. */
+export interface IndexedRows {
+  /** Returns a number above the row of every record of a kind, which is 0 if there is no record. */
+  end(kind: string): number;
+  /** Returns null unless the row holds a record of the kind. */
+  read(row: number, kind: string): StoredRecord | null;
+  keyOf(row: number): KeyBytes;
+}
+
+/** The rows of one value in the order of their keys, divided into runs. No run is empty. */
+type Runs = number[][];
+
+/** A place among the rows of one value. It is valid until the next write. */
+export class RowCursor {
+  constructor(
+    private readonly runs: Runs,
+    private run: number,
+    private at: number,
+  ) {}
+
+  /** Returns the next row, or -1 after the last one. */
+  next(): number {
+    if (this.at === this.runs[this.run]?.length) {
+      this.run += 1;
+      this.at = 0;
+    }
+    return this.runs[this.run]?.[this.at++] ?? -1;
+  }
+}
+
+/** For each value of one field, the rows of the records that have it, in the order of their keys. */
+export class ListIndex {
+  /** The estimated memory use. */
+  bytes = 0;
+  private readonly runsByValue = new NamespacedMap<Runs, ListedValue>();
+  /** The records in the rows below this number have not been indexed yet. */
+  private unindexedRows: number;
+
+  constructor(
+    readonly field: ListedField,
+    private readonly rows: IndexedRows,
+  ) {
+    this.unindexedRows = rows.end(field.kind);
+  }
+
+  get isComplete(): boolean {
+    return this.unindexedRows === 0;
+  }
+
+  /** Examines up to `rowsMax` further rows that existed when the index was created. */
+  indexExisting(rowsMax: number): void {
+    for (let left = rowsMax; left > 0 && !this.isComplete; left -= 1) {
+      this.unindexedRows -= 1;
+      const record = this.rows.read(this.unindexedRows, this.field.kind);
+      if (record !== null) this.replace(this.unindexedRows, null, record);
+    }
+  }
+
+  replace(row: number, before: StoredRecord | null, after: StoredRecord | null): void {
+    if (row < this.unindexedRows) return;
+    const lost = before && this.field.valueOf(before);
+    const gained = after && this.field.valueOf(after);
+    if (lost === gained) return;
+    const { namespace, key } = (before ?? after) as StoredRecord;
+    if (lost !== null) this.remove(namespace, lost, key, row);
+    if (gained !== null) this.add(namespace, gained, row);
+  }
+
+  /** Returns the rows that have a value, and whose keys follow `after` unless that is null. */
+  rowsAfter(namespace: string, value: ListedValue, after: KeyBytes | null): RowCursor {
+    const runs = this.runsByValue.get(namespace, value) ?? [];
+    if (after === null || runs.length === 0) return new RowCursor(runs, 0, 0);
+    const run = this.findRun(runs, after);
+    return new RowCursor(runs, run, this.countUpTo(runs[run] as number[], after));
+  }
+
+  private add(namespace: string, value: ListedValue, row: number): void {
+    this.bytes += ROW_BYTES;
+    const runs = this.runsByValue.get(namespace, value);
+    if (runs === undefined) {
+      this.bytes += VALUE_BYTES;
+      this.runsByValue.set(namespace, value, [[row]]);
+      return;
+    }
+    const key = this.rows.keyOf(row);
+    const run = this.findRun(runs, key);
+    const rows = runs[run] as number[];
+    rows.splice(this.countUpTo(rows, key), 0, row);
+    if (rows.length > runRowsMax) runs.splice(run + 1, 0, rows.splice(runRowsMax / 2));
+  }
+
+  private remove(namespace: string, value: ListedValue, key: string, row: number): void {
+    this.bytes -= ROW_BYTES;
+    const runs = this.runsByValue.get(namespace, value) as Runs;
+    const run = runs.length === 1 ? 0 : this.findRun(runs, encodeKey(key), row);
+    const rows = runs[run] as number[];
+    rows.splice(rows.indexOf(row), 1);
+    if (rows.length === 0) runs.splice(run, 1);
+    if (runs.length > 0) return;
+    this.bytes -= VALUE_BYTES;
+    this.runsByValue.delete(namespace, value);
+  }
+
+  /** Returns the run for a key. The key's own row is not read, because a removed record has released it. */
+  private findRun(runs: Runs, key: KeyBytes, ownRow = -1): number {
+    const beginsAtOrBefore = (rows: number[]): boolean =>
+      rows[0] === ownRow || this.isAtMost(rows[0] as number, key);
+    return countLeading(runs, beginsAtOrBefore, 1) - 1;
+  }
+
+  private countUpTo(rows: readonly number[], key: KeyBytes): number {
+    return countLeading(rows, (row) => this.isAtMost(row, key));
+  }
+
+  private isAtMost(row: number, key: KeyBytes): boolean {
+    return compareRecordKeys(this.rows.keyOf(row), key) <= 0;
+  }
+}
