@@ -1008,7 +1008,7 @@ function nodeRows(): Row[] {
     [
       'Rows that wait for the rest of a transaction',
       `${seconds(sourceConstant(planner, 'waitMsMax'))}, or ${bytes(sourceConstant(planner, 'waitingBytesMax'))}`,
-      'The rows are written, and [reads are not whole](reference/sql.md#whole-reads)',
+      'The rows are written, and [reads are not whole](guides/sql.md#whole-reads)',
     ],
     [
       'Free memory (`METAD_MEMORY_MAX`)',
@@ -1347,7 +1347,7 @@ ${limitTable(metactlRows())}
   [replication factor](operations/members.md#set-a-replication-factor). A restore needs one machine that can hold
   all records.
 - Only [a restore](operations/layout.md#change-the-layout) changes the number of partitions or the gathered namespaces, and writes pause meanwhile.
-- While transactions span partitions, [one node writes all rows](reference/sql.md#whole-reads) of the shared tables.
+- While transactions span partitions, [one node writes all rows](guides/sql.md#whole-reads) of the shared tables.
 - Give all nodes [the same amount of memory](reference/nodes.md#memory).
 - A restart loads all records and replays the log entries after the last snapshots, so its duration
   grows with the number of records. [Benchmarks](benchmarks.md#restart) has the figures.
