@@ -23,7 +23,7 @@ export interface ServeOptions extends Partial<ApplicationNestComponents> {
  * command line. Resolves when the node has stopped, after setting the process exit code.
  *
  * The node takes over the process: it sets the umask to 077, handles signals and ends the process.
- * docs/reference/server-api.md lists all changes.
+ * "The process" in docs/guides/server-modules.md lists all changes.
  */
 export async function serve(options: ServeOptions = {}): Promise<void> {
   keepSemiSpaceSmall();

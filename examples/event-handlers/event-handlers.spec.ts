@@ -32,11 +32,7 @@ import { execute } from '../../test/fixtures/test-database.js';
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
 
 it('has every file as the manual shows it, and loads every module', () => {
-  const guide = ['guides/server-modules.md', 'reference/server-api.md']
-    .map((page) => read(import.meta.dirname, '../../docs', page))
-    .join('')
-    // This section shows an option of serve() that the example does not use.
-    .replace(/^### Guards for commands$.*?^## /ms, '');
+  const guide = read(import.meta.dirname, '../../docs/guides/server-modules.md');
   const listings = [...guide.matchAll(/```ts\n\/\/ (\S+)\n(.*?)```/gs)];
   expect(listings).toHaveLength(guide.split('```ts').length - 1);
   for (const [, path, text] of listings) expect(text).toBe(read(import.meta.dirname, path!));
