@@ -130,7 +130,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_WHOLE_READS: {
     meaning:
-      '`off`: the tables are written without waiting for the rest of a transaction. That lowers their lag under heavy load, but gives up [whole reads](sql.md#whole-reads). Use the same value on all nodes.',
+      '`off`: the tables are written without waiting for the rest of a transaction. That lowers their lag under heavy load, but gives up [whole reads](../guides/sql.md#whole-reads). Use the same value on all nodes.',
   },
   METAD_FORM: {
     meaning:
