@@ -33,7 +33,7 @@ const HEADER = `# A broker with one user for each of metad's roles (docs/operati
 port: 4222
 max_payload: 1MB
 
-# Only KV buckets need JetStream (docs/reference/buckets.md). To use them, remove the next #.
+# Only KV buckets need JetStream (docs/guides/kv-bucket.md). To use them, remove the next #.
 # jetstream { store_dir: /var/lib/nats }
 `;
 

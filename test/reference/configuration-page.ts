@@ -108,7 +108,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_BUCKET_NATS_URL: {
     meaning:
-      'URL of the broker that holds the [KV buckets](buckets.md#connection-and-permissions). With it, the buckets do not use `NATS_CREDS` or `NATS_NKEY`.',
+      'URL of the broker that holds the [KV buckets](../guides/kv-bucket.md#connection-and-permissions). With it, the buckets do not use `NATS_CREDS` or `NATS_NKEY`.',
     otherwise: '`NATS_URL`',
   },
   METAD_BUCKET_NATS_CREDS: {

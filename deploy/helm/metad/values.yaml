@@ -61,7 +61,7 @@ nats:
   login: creds
 
 # The broker, JetStream domain and account of the KV buckets, if they differ from those of the nodes;
-# see docs/reference/buckets.md.
+# see docs/guides/kv-bucket.md.
 buckets:
   url: ''
   domain: ''
