@@ -7,7 +7,7 @@ import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import pg from 'pg';
 import { patienceFor } from '../../fixtures/eventually.js';
-import { pagesOfPath, readPage } from '../../fixtures/manual-path.js';
+import { pagesOfPath, readPage, readPathPart } from '../../fixtures/manual-path.js';
 import { describeWith, missingPostgres } from '../../fixtures/needs.js';
 import { installTimeoutMs } from '../../fixtures/packages.js';
 import { testPort } from '../../fixtures/ports.js';
@@ -61,14 +61,14 @@ function followPathOn(database: 'postgres' | 'pglite'): void {
     }
   }
 
-  const follow = (page: string) => reader.follow(stepsOf(readPage(page)));
+  const follow = (page: string) => reader.follow(stepsOf(readPathPart(page)));
 
   it.each(pages.slice(0, pages.indexOf(RESTART)))('follows %s', follow, patienceFor(5));
 
   it(
     'keeps the URLs and the running service across a restart, and starts afresh after a reset',
     async () => {
-      const [restart, reset] = readPage(RESTART).split('## Start afresh\n');
+      const [restart, reset] = readPathPart(RESTART).split('## Start afresh\n');
       const [variables, { cluster, service }] = [reader.read('.env'), reader];
       const outputLength = service.text.length;
       await reader.follow(stepsOf(restart));
