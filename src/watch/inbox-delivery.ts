@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
-import type { NatsSubjectBuilders } from '@metad/contract';
+import { invalidFieldError, type NatsSubjectBuilders } from '@metad/contract';
 import { payloadBytesMaxOf } from '../transport/nats/broker-limits.js';
 import { createNodeInboxPrefix } from '@metad/settings/broker/reply-subject-policy.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
+import { z } from 'zod';
 import { NATS_CONNECTION, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { ConnectionWindows } from './connection-windows.js';
 import { WatchSessions } from './session/watch-sessions.js';
@@ -42,6 +43,12 @@ interface InboxWatch extends Pick<DeliveryRequest, 'inbox' | 'heartbeat'> {
  * because the broker grants each subject separately.
  */
 const nameOf = (scope: string, watchId: string): string => `${scope} ${watchId}`;
+
+const uuidSchema = z.uuid();
+
+/** Clients choose the ids of their watches, so only a UUID identifies a watch without its inbox. */
+const identifiesWatch = (watchId: string, inbox: string | undefined): boolean =>
+  inbox !== undefined || uuidSchema.safeParse(watchId).success;
 
 /**
  * Delivers watch messages to clients' NATS inboxes. A message that needs an acknowledgement has a
@@ -119,7 +126,14 @@ export class InboxDelivery {
     return this.byName.get(nameOf(scope, watchId))?.get(inbox) ?? null;
   }
 
+  /** Throws INVALID_ARGUMENT if the request could mean the watch of another client. */
   close(scope: string, watchId: string, inbox?: string): void {
+    if (!identifiesWatch(watchId, inbox)) {
+      throw invalidFieldError(
+        'inbox',
+        'is required unless the id of the watch is a UUID; send the inbox with which the watch was opened',
+      );
+    }
     if (this.closeHere(scope, watchId, inbox)) return;
     const names = inbox === undefined ? [scope, watchId] : [scope, watchId, inbox];
     this.connection.publish(this.closeSubject(), names.join(' '));
@@ -204,20 +218,15 @@ export class InboxDelivery {
 
   private closeHere(scope: string, watchId: string, inbox: string | undefined): boolean {
     const byInbox = this.byName.get(nameOf(scope, watchId));
-    if (byInbox === undefined) return false;
-    const watchers =
-      inbox === undefined ? [...byInbox.values()] : [byInbox.get(inbox) ?? []].flat();
-    for (const watcher of watchers) {
-      // If several watches match, the reset lets the consumers that did not ask for it resume.
-      if (watchers.length > 1) this.sessions.reset(watcher, 'CLOSED');
-      else this.sessions.close(watcher);
-    }
-    return watchers.length > 0;
+    const watcher = inbox === undefined ? byInbox?.values().next().value : byInbox?.get(inbox);
+    if (watcher === undefined) return false;
+    this.sessions.close(watcher);
+    return true;
   }
 
   private onClose(text: string): void {
     const [scope = '', watchId = '', inbox] = text.split(' ');
-    this.closeHere(scope, watchId, inbox);
+    if (identifiesWatch(watchId, inbox)) this.closeHere(scope, watchId, inbox);
   }
 
   private closeSubject(): string {

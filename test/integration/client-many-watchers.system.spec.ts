@@ -239,12 +239,15 @@ describe('a watch', () => {
       expect(second.filter(({ event }) => event !== 'progress')).toEqual([]);
     });
 
-    it('is reset by a close request that names no inbox', async () => {
-      const consumers = [await open('_INBOX.a'), await open('_INBOX.b')];
-      await request({ close: 'w1' });
-      for (const received of consumers) {
-        expect(received.at(-1)).toMatchObject({ event: 'reset', reason: 'CLOSED' });
-      }
+    it('is not ended by a close request that names no inbox', async () => {
+      await open('_INBOX.a');
+      expect(await request({ close: 'w1' })).toMatchObject({
+        error: { code: 'INVALID_ARGUMENT', message: expect.stringContaining('inbox') },
+      });
+      // A node of release 0.10 passes such a request on to its peers.
+      nodes[0].connection.publish('metad.v1.p._watch.close', 'prod w1');
+      await nodes[0].connection.flush();
+      expect(watching()).toBe(1);
     });
   });
 

@@ -97,7 +97,7 @@ it('closes watches without a warning, also for a client that sends no reply subj
   const inbox = `_INBOX.${randomUUID()}`;
   cluster.nats.subscribe(inbox);
   await cluster.request('watch.prod', { watchId: 'w1', inbox });
-  cluster.nats.publish(`${prefix}.watch.prod`, '{"close":"w1"}');
+  cluster.nats.publish(`${prefix}.watch.prod`, JSON.stringify({ close: 'w1', inbox }));
   await eventually('no node has a watch', async () => {
     const pages = await Promise.all(
       cluster.nodes.map(async (node) => (await fetch(`${cluster.httpOf(node)}/metrics`)).text()),
