@@ -39,14 +39,25 @@ describe('a settings file', () => {
     expect(warnings).toEqual([]);
   });
 
-  it('keeps the numeric value of a size, and of a node secret with a warning', () => {
-    const { environment, warnings } = merge('METAD_MEMORY_MAX: 2e9\nMETAD_NODE_SECRET: 0012345');
-    expect(environment).toMatchObject({
-      METAD_MEMORY_MAX: '2000000000',
-      METAD_NODE_SECRET: '12345',
-    });
-    expect(warnings.map(({ variable }) => variable)).toEqual(['METAD_NODE_SECRET']);
-    expect(JSON.stringify(warnings)).not.toContain('12345');
+  it('keeps the numeric value of a size', () => {
+    expect(merge('METAD_MEMORY_MAX: 2e9').environment['METAD_MEMORY_MAX']).toBe('2000000000');
+  });
+
+  it.each(['0012345', '12345678901234567890123456789012', '12345e678901234567890123'])(
+    'refuses the node secret %s unless it is quoted or overridden',
+    (secret) => {
+      const read = (text, environment = {}) =>
+        merge(`METAD_NODE_SECRET: ${text}`, environment).environment['METAD_NODE_SECRET'];
+      expect(() => read(secret)).toThrow(/^METAD_NODE_SECRET: .*in quotes/);
+      expect(() => read(secret)).not.toThrow('12345');
+      expect(read(`'${secret}'`)).toBe(secret);
+      expect(read(secret, { METAD_NODE_SECRET: 'other' })).toBe('other');
+    },
+  );
+
+  it('accepts an unquoted node secret whose numeric value has the same digits', () => {
+    const { environment } = merge('METAD_NODE_SECRET: 1234567890123456');
+    expect(environment['METAD_NODE_SECRET']).toBe('1234567890123456');
   });
 
   it('says how to save a file with an invalid byte', () => {

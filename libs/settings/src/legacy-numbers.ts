@@ -5,6 +5,7 @@
 import { readDirectoryIdentityFile, realFileSystem } from '@metad/raft';
 import { parseDocument } from 'yaml';
 import {
+  ConfigurationError,
   defaultDataDirectory,
   readNonEmptyEnvVariable,
   type ConfigurationProblem,
@@ -26,13 +27,21 @@ export function findLegacyValues(text: string, written: Record<string, string>):
 
 /**
  * Changes `environment` to use the legacy values that are still needed, and returns a warning for
- * each name or secret among them. `legacy` must not contain overridden settings.
+ * each name among them. `legacy` must not contain overridden settings. Throws ConfigurationError for a
+ * node secret: its numeric value may be far weaker than its digits, and the digits would not match the
+ * secret of the nodes that still use that value.
  */
 export function keepLegacyValues(
   environment: NodeJS.ProcessEnv,
   legacy: LegacyValues,
 ): ConfigurationProblem[] {
   if (Object.keys(legacy).length === 0) return [];
+  if (legacy.METAD_NODE_SECRET !== undefined) {
+    const reason =
+      'is an unquoted number in the settings file; put it in quotes. If a cluster has been running with this file, ' +
+      'its nodes use the numeric value, so stop all of them before you start any with the quoted secret';
+    throw new ConfigurationError([{ variable: 'METAD_NODE_SECRET', reason }]);
+  }
   const warnings: ConfigurationProblem[] = [];
   for (const variable of stampedVariables(environment, legacy)) {
     const value = legacy[variable];
@@ -42,15 +51,6 @@ export function keepLegacyValues(
       reason: `is written as ${environment[variable]}, but the existing data directory was created with ${value}, which remains in use; write "${value}" in the settings file`,
     });
     environment[variable] = value;
-  }
-  // Nodes that have not been upgraded yet sign their messages with the legacy value.
-  if (legacy.METAD_NODE_SECRET !== undefined) {
-    environment['METAD_NODE_SECRET'] = legacy.METAD_NODE_SECRET;
-    warnings.push({
-      variable: 'METAD_NODE_SECRET',
-      reason:
-        'is an unquoted number in the settings file, so its numeric value is used instead of its digits; rotate to a secret in quotes',
-    });
   }
   // A size such as 2e9 is meant as a number.
   if (legacy.METAD_MEMORY_MAX !== undefined)
