@@ -54,7 +54,9 @@ const FLAGS = {
   as: stringFlag('<name>', 'actor to record in the history (default: user@host)'),
   reason: stringFlag('<text>', 'reason to record in the history (default: the selection)'),
   apply: booleanFlag('revert the records, using ordinary commands'),
-  bypass: booleanFlag('also revert a record that then breaks a condition on a reference'),
+  bypass: booleanFlag(
+    'also revert a record against an immutable field, a check with oldSelf or a condition',
+  ),
   yes: booleanFlag('with --apply: do not ask for confirmation'),
 };
 

@@ -1,4 +1,5 @@
-// `SetRecord` is exempt from the conditions on parents and references, so `undo` checks them itself.
+// `SetRecord` is exempt from `immutable`, from the checks with `oldSelf`, and from the conditions on
+// parents and references, so `undo` checks them itself.
 import { describeCondition, reviewConditions, type TargetReader } from '../planner/conditions.js';
 import { writesOf } from '../planner/write-planner.js';
 import { formatChangedRecord, type RevertWrite } from './changed-record.js';
@@ -7,17 +8,27 @@ import type { UndoConflict } from './select-reverts.js';
 
 const listedConditionsMax = 10;
 
-/** Returns the records whose revert a condition would reject as an ordinary command, or might reject. */
+/** Returns the rules that the writes would break, and the conditions that cannot be checked yet. */
+async function reviewRules(writes: readonly RevertWrite[], readTarget: TargetReader) {
+  const { unmet, unchecked } = await reviewConditions(writes, readTarget);
+  const broken = [
+    ...writes.flatMap((write) => (write.brokenRule ? [{ write, rule: write.brokenRule }] : [])),
+    ...unmet.map(({ write, error }) => ({ write, rule: describeCondition(error) })),
+  ];
+  return { broken, unchecked };
+}
+
+/** Returns the records whose revert a rule would reject as an ordinary command, or might reject. */
 export async function findConditionConflicts(
   writes: readonly RevertWrite[],
   readTarget: TargetReader,
 ): Promise<UndoConflict[]> {
-  const { unmet, unchecked } = await reviewConditions(writes, readTarget);
+  const { broken, unchecked } = await reviewRules(writes, readTarget);
   const hint = '--bypass reverts the record anyway';
   return [
-    ...unmet.map(({ write, error }) => ({
+    ...broken.map(({ write, rule }) => ({
       record: write.record,
-      reason: `it would break ${describeCondition(error)}; ${hint}`,
+      reason: `it would break ${rule}; ${hint}`,
     })),
     ...unchecked.map(({ write, due: { condition, kind, id } }) => ({
       record: write.record,
@@ -26,18 +37,18 @@ export async function findConditionConflicts(
   ];
 }
 
-/** Returns warnings about the conditions that would reject a plan's writes as ordinary commands. */
+/** Returns warnings about the rules that would reject a plan's writes as ordinary commands. */
 export async function describeBypassedConditions(
   { rounds }: { readonly rounds: readonly (readonly RevertRequest[])[] },
   readTarget: TargetReader,
 ): Promise<string[]> {
-  const { unmet, unchecked } = await reviewConditions(rounds.flat().flatMap(writesOf), readTarget);
+  const { broken, unchecked } = await reviewRules(rounds.flat().flatMap(writesOf), readTarget);
   const subjectOf = ({ record }: RevertWrite): string =>
     `the undo of ${formatChangedRecord(record)}`;
   return [
     ...listWarnings(
-      unmet.map(({ write, error }) => `${subjectOf(write)} bypasses ${describeCondition(error)}`),
-      `the undo bypasses ${unmet.length} conditions in all`,
+      broken.map(({ write, rule }) => `${subjectOf(write)} bypasses ${rule}`),
+      `the undo bypasses ${broken.length} rules in all`,
     ),
     ...listWarnings(
       unchecked.map(

@@ -43,6 +43,8 @@ export interface Revert extends ChangedRecord {
 
 export interface RevertWrite extends Write {
   readonly record: Revert;
+  /** Names the rule of the kind that forbids this change of an existing record, if there is one. */
+  readonly brokenRule?: string | undefined;
 }
 
 export const formatChangedRecord = ({

@@ -138,7 +138,7 @@ it.each([
   await apply();
 });
 
-it('is not bound by a check with oldSelf', async () => {
+it('is not bound by a check with oldSelf in an interim state', async () => {
   const host = { type: 'enum', values: hostsUpTo(2) };
   const { log, send } = fillHosts(machineWith(host, 'has(self.host) || !has(oldSelf.host)'), 2);
   const { apply } = await planUndoOf(log, () => {

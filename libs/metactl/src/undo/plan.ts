@@ -41,7 +41,7 @@ export interface UndoPlan extends Omit<UndoSelection, 'writes'> {
 export interface UndoChecks {
   readonly readRemainder: RemainderReader;
   readonly dryRun: RevertSender;
-  /** Reads the targets of the conditions. Without it, the plan bypasses the conditions. */
+  /** Reads the targets of the conditions. Without it, the plan bypasses every rule from which `SetRecord` is exempt. */
   readonly readTarget?: TargetReader | undefined;
   readonly readDetours: DetourReader;
   readonly stepLimit?: StepLimit;

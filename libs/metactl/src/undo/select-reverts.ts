@@ -19,6 +19,7 @@ import {
 } from '../declarative/desired-state.js';
 import type { RecordData } from '../declarative/record-document.js';
 import { withSecretsOf } from '../declarative/secret-values.js';
+import { findBrokenRule } from './broken-rule.js';
 import type { ChangedRecord, Revert, RevertWrite } from './changed-record.js';
 import { findGuessedValue } from './uncertain-defaults.js';
 
@@ -92,6 +93,8 @@ export function selectReverts(
       // a capacity are in one partition, whose counter gives their versions and generations.
       rank: -Number((kind.reconciled && original.now?.data['generation']) || (now?.version ?? 0)),
       record,
+      brokenRule:
+        before && original.now ? findBrokenRule(kind, original.now.data, before.data) : undefined,
     });
   }
   return { writes, conflicts, owners, keptStatuses, keptSecrets };
