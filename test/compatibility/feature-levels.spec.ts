@@ -72,6 +72,7 @@ const GOLDEN_FILE_OF = {
   conditionalUnique: 'aggregates',
   declaredErrors: 'aggregates',
   longBatches: 'aggregates',
+  removedLists: 'removed-lists',
 };
 
 const featuresUpTo = (last: number) =>

@@ -153,9 +153,25 @@ async function aggregates(cluster: RecordingCluster) {
   await cluster.sweep();
 }
 
+async function removedLists(cluster: RecordingCluster) {
+  const site = { kind: 'site', about: 'Sites', key: ['name'], fields: { tier: optional('text') } };
+  const lists = { tags: { type: 'list' }, labels: { type: 'labels' } };
+  await cluster.declare({ ...site, fields: { ...site.fields, ...lists } });
+  await cluster.send('PutSite', { name: 'a' });
+  await cluster.declare(site);
+  await cluster.capture();
+  for (const name of names) await cluster.send('PutSite', { name, tier: 'free' });
+  await cluster.send('PatchSite', { name: 'a', tier: 'gold' });
+  await cluster.send('PatchSite', { name: 'a', tags: ['new'] }, 'record-fits');
+  await cluster.backUp();
+  while (cluster.kinds.find('site').next !== undefined) await cluster.finishStep('site');
+  expect(cluster.find('site', 'a')).toEqual({ name: 'a', tier: 'gold' });
+}
+
 export const LEVEL_11_SCENARIOS = {
   'write-rules': writeRules,
   'enforced-computations': enforcedComputations,
   'whole-cascades': wholeCascades,
   aggregates,
+  'removed-lists': removedLists,
 };

@@ -103,6 +103,28 @@ describe('an applied kind', () => {
     expect(log.machine.kinds.find('gpu-pool')?.next).toBeUndefined();
   });
 
+  it.each([
+    ['list', [], ['a']],
+    ['labels', {}, { a: 'b' }],
+  ])('accepts writes while the removal of a %s field is checked', (type, empty, filled) => {
+    const { log, apply, refusalOf } = applied({ fields: { ...pool.fields, tags: { type } } });
+    log.level = 10;
+    log.send('PutGpuPool', { ...a100, size: 8 });
+    apply({});
+    expect(refusalOf('PutGpuPool', { ...h100, size: 8 })).toBe('record-fits');
+    log.level = 11;
+    for (const [command, data] of [
+      ['PutGpuPool', { ...h100, size: 8 }],
+      ['PutGpuPool', { ...h100, size: 9, tags: empty }],
+      ['PatchGpuPool', { ...a100, size: 9 }],
+    ])
+      expect(applyResultToReply(log.send(command, data)).outcome).toBe('applied');
+    expect(refusalOf('PutGpuPool', { ...h100, size: 8, tags: filled })).toBe('record-fits');
+    log.settleKinds();
+    expect(log.machine.kinds.find('gpu-pool')?.written).toEqual(pool);
+    expect(log.replay().digest()).toBe(log.machine.digest());
+  });
+
   it('is unchanged if records violate the change, and lists those records', () => {
     const { log, apply } = applied();
     log.send('PutGpuPool', { ...a100, size: 8 });

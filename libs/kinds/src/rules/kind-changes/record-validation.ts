@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
 import { isBeingDeleted, withoutManagedFields } from '../../managed-fields.js';
 import { hasChecks } from '../checks/kind-checks.js';
@@ -22,16 +23,16 @@ import { whyRecomputationIsRefused } from './recomputation.js';
  * If the declaration is being changed, `next` is the new definition, which records must also
  * satisfy. `next` is null if the kind is being removed.
  *
- * If `ignoresRemovedDefaults` is set, a field that `next` removes may still hold its default.
- * Otherwise every put and patch is rejected while such a field is being removed, which is the rule
- * of feature levels 1 and 2.
+ * A field that `next` removes may still hold its default. Below feature level 11, that is so only if
+ * `isRich` says that one of the two declarations uses a feature of level 3. In the old entries of other
+ * kinds, every put and patch is rejected while such a field is being removed.
  *
  * This function modifies `kind` in place, so call it before any other code uses `kind`.
  */
 export function withRecordValidation(
   kind: KindDefinition,
   next?: KindDefinition | null,
-  ignoresRemovedDefaults = false,
+  isRich = false,
 ): KindDefinition {
   const own = afterConversion(kind, kind, convertRecord);
   if (next === undefined) return Object.assign(kind, { misfitOf: own });
@@ -41,18 +42,24 @@ export function withRecordValidation(
       : kind.claiming === undefined && changesUniqueInNamespace(kind.declaration, next.declaration)
         ? refuseUnclaimed
         : afterConversion(kind, next, convertForeignRecord);
-  const asChanged = (record: StoredRecord): StoredRecord => {
+  const asChanged = (record: StoredRecord, level = 0): StoredRecord => {
     if (next === null) return record;
     // Managed fields never block a change, because its last step adds, drops or computes them.
     const data = withoutManagedFields(kind.declaration, record.value);
-    const value = ignoresRemovedDefaults
-      ? withoutRemovedDefaults(data, kind.declaration, next.declaration)
-      : data;
+    const value =
+      isRich || level >= LEVEL_OF.removedLists
+        ? withoutRemovedDefaults(data, kind.declaration, next.declaration)
+        : data;
     return { ...record, value };
   };
   const both: RecordCheck = (record, isNew, context) =>
     own(record, isNew, context) ??
-    following(asChanged(record), isNew, context, isBeingDeleted(kind.declaration, record.value));
+    following(
+      asChanged(record, context?.level),
+      isNew,
+      context,
+      isBeingDeleted(kind.declaration, record.value),
+    );
   return Object.assign(kind, { next, misfitOf: both });
 }
 
