@@ -66,11 +66,11 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_IGNORE_RESTORE: {
     meaning:
-      '`on` lets the node found a new cluster [near a restore](backups.md#a-restore-in-the-wrong-directory) that has never been started.',
+      '`on` lets the node found a new cluster [near a restore](../operations/backup-and-recovery.md#a-restore-in-the-wrong-directory) that has never been started.',
   },
   METAD_FOUNDING_GUARD: {
     meaning:
-      '`off` allows founding a new cluster [beside the tables of another](backups.md#the-founding-guard).',
+      '`off` allows founding a new cluster [beside the tables of another](../operations/backup-and-recovery.md#the-founding-guard).',
   },
   METAD_REMOVED_CLUSTERS: {
     meaning:
@@ -243,7 +243,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_WATCH_KINDS: {
     meaning:
-      '`on` also serves `watch.<namespace>.<kind>`, with which the broker can [grant one kind](access-control.md#access-to-one-kind). Use the same value on all nodes.',
+      '`on` also serves `watch.<namespace>.<kind>`, with which the broker can [grant one kind](../operations/security.md#limit-a-reader-to-one-kind). Use the same value on all nodes.',
   },
   METAD_LEADERS: {
     meaning:

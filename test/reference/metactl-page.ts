@@ -42,7 +42,7 @@ const ENVIRONMENT = [
   ],
   [
     '`NATS_INBOX_PREFIX`',
-    "Prefix of reply inboxes. The default is `_INBOX.{namespace}`, which is `_INBOX._all` for administration. With a node's login and `METAD_NODE`, it is `_INBOX.$node`, and only administration is permitted. It must begin with `_INBOX` or equal the nodes' `METAD_INBOX_PREFIX`. A [back end](access-control.md#access-to-all-namespaces) has `_INBOX.{namespace}.<user>`.",
+    "Prefix of reply inboxes. The default is `_INBOX.{namespace}`, which is `_INBOX._all` for administration. With a node's login and `METAD_NODE`, it is `_INBOX.$node`, and only administration is permitted. It must begin with `_INBOX` or equal the nodes' `METAD_INBOX_PREFIX`. A [back end](../operations/security.md#let-a-back-end-use-all-namespaces) has `_INBOX.{namespace}.<user>`.",
   ],
   [
     '`METAD_NAMESPACE`',
@@ -50,7 +50,7 @@ const ENVIRONMENT = [
   ],
   [
     '`METAD_BROKER_ROLE`',
-    '`service` if the user has only that [role](access-control.md#broker-roles), so that only administrative commands send administrative requests. Reading the declaration of a custom kind is such a request, so `get`, `list` and the other commands that take its name exit with code 3; use `query` and `cmd`. A context has the field `broker_role` instead.',
+    '`service` if the user has only that [role](../operations/security.md#broker-roles), so that only administrative commands send administrative requests. Reading the declaration of a custom kind is such a request, so `get`, `list` and the other commands that take its name exit with code 3; use `query` and `cmd`. A context has the field `broker_role` instead.',
   ],
   ['`METAD_USER`', 'User name that the broker verifies; commands are recorded under it.'],
   ['`VISUAL`, `EDITOR`', 'Editor that `metactl edit` runs; the default is `vi`.'],

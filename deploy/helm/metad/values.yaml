@@ -151,7 +151,7 @@ verification:
   # The schedule of a second job that verifies all tables, such as '45 4 * * 0'. If it is set, the
   # nightly job skips the history, whose verification takes longer as the log grows.
   fullSchedule: ''
-  # Logs only a summary, differences and errors, instead of every job as JSON. It needs release 0.9.
+  # Logs only a summary, differences and errors, instead of every job as JSON.
   quiet: false
   # If empty, each job requests 128Mi of memory and may use 512Mi.
   resources: {}

@@ -160,7 +160,7 @@ export class MetactlSession {
     if (denied !== null) {
       throw new NotPermitted(
         `the broker does not permit this user to subscribe to ${denied}, and other users could read the clear values in any other inbox`,
-        'grant this user that subscription; see "Broker roles" in docs/reference/access-control.md',
+        'grant this user that subscription; see "Broker roles" in docs/operations/security.md',
       );
     }
     try {
