@@ -9,9 +9,10 @@ import {
 
 export const TOKEN_COMMAND_USAGE = `metad token create --name <name> --role reader|writer|operator
                    [--namespace <namespace>]… [--all-namespaces]
-                   [--kind <kind>]… [--reveal <kind>]… [--expires <duration, 90d>]
+                   [--kind <kind>]… [--reveal <kind>]… [--expires <days>d]
 
 Prints a new token, which is not stored, and its entry for METAD_HTTP_TOKENS_FILE.
+Without --expires, such as --expires 90d, the token never expires.
 --reveal lets a reader or writer read the clear values of a kind's secret fields.
 `;
 
