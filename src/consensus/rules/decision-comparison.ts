@@ -22,6 +22,7 @@ const REQUEST_RULES = /^(expect-|command-id-|deadline|record-exists$|claimed-whe
 interface ComparisonOptions {
   readonly partition: PartitionId;
   readonly registry: KindRegistry;
+  /** The kinds with another version or declaration. If there are none, any rules may have changed unannounced. */
   readonly changedKinds: readonly string[];
   readonly recorded: RecordedDigests;
   readonly snapshots: SnapshotStore;
@@ -140,8 +141,9 @@ export class DecisionComparison {
   }
 
   private isSuspect(entry: Entry, rejection: Rejection | null): boolean {
+    const { changedKinds } = this.options;
     const isChanged = (kind: string | null): boolean =>
-      kind === null || this.options.changedKinds.includes(kind);
+      kind === null || changedKinds.length === 0 || changedKinds.includes(kind);
     if (rejection === null) {
       const deletes = this.changes.some(({ kind, after }) => after === null && isChanged(kind));
       return deletes && !['expiry', 'transcribed'].includes(decode(entry).type);
@@ -181,6 +183,14 @@ export class DecisionComparison {
   }
 
   private createDifference(detail: string): Error {
+    if (this.options.changedKinds.length === 0) {
+      return new Error(
+        `the TypeScript rules decide the log of partition ${this.options.partition} differently ` +
+          `than before, although their version is the same: ${detail}. No data was changed. Start ` +
+          'the previous program, and increase the version of the rules that you have changed. If ' +
+          'the program is the same, see "A node refuses new rules" in the runbook',
+      );
+    }
     return new Error(
       `${this.subject} decide the log of partition ${this.options.partition} differently from ` +
         `the previous rules: ${detail}. No data was changed, and the previous program still ` +

@@ -17,7 +17,7 @@ interface ReplayTarget extends Pick<StateMachine, 'apply' | 'appliedIndex' | 're
 }
 
 /**
- * Replays a replica that is not open, from the oldest state that its files lead on from. The replay
+ * Replays a replica that is not open, from the oldest or newest state that its files lead on from. The replay
  * includes entries above the stored commit index, which lags behind the acknowledgements. Returns
  * null if damage prevents every replay; Raft refills such a replica from its peers.
  */
@@ -25,16 +25,18 @@ export async function replayRetainedLog<Target extends ReplayTarget>(
   { log, snapshots, archive }: Pick<RaftNodeResources, 'log' | 'snapshots' | 'archive'>,
   id: PartitionId,
   createTarget: () => Target,
+  from: 'oldest' | 'newest' = 'oldest',
 ): Promise<Target | null> {
   const stored = log.partition(id);
-  for (const start of [asLogIndex(0), ...snapshots.indexes(id)]) {
+  const starts = [asLogIndex(0), ...snapshots.indexes(id)];
+  for (const start of from === 'oldest' ? starts : starts.toReversed()) {
     const meta = snapshots.newestUpTo(id, start)?.meta;
     const through = asLogIndex(Math.max(start, stored.lastIndex()));
     const target = createTarget();
     try {
       await replayLog(target, {
         snapshot: meta ? { meta, chunks: snapshots.read(id, meta.index) } : null,
-        read: (from) => readEntries({ id, stored }, archive, asLogIndex(from - 1), through),
+        read: (first) => readEntries({ id, stored }, archive, asLogIndex(first - 1), through),
         through,
         afterEntry: (entry) => target.afterEntry?.(entry),
         afterBatch: () => nextTurn(),

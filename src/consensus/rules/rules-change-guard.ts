@@ -43,7 +43,8 @@ export class RulesChangeGuard {
 
   /**
    * Returns true if the rules have changed since this node last served. Throws if they decide the
-   * retained log differently. Must be called before any replica is opened, and writes nothing.
+   * retained log differently, or if rules of the same version decide its last entries differently.
+   * Must be called before any replica is opened, and writes nothing.
    */
   async check(): Promise<boolean> {
     const own = this.machines.program.fingerprint;
@@ -52,14 +53,17 @@ export class RulesChangeGuard {
     const changedKinds = Object.keys({ ...previous, ...own }).filter(
       (kind) => previous[kind] !== own[kind],
     );
-    if (changedKinds.length === 0) return false;
+    if (changedKinds.length === 0) {
+      for (const partition of this.hasOwnRules ? this.userPartitions() : [])
+        await this.checkEntriesAfterSnapshot(partition);
+      return false;
+    }
     const forbidden = findPermanentOptionChange(previous, own);
     if (forbidden !== null) throw new Error(forbidden);
     await this.checkReferences();
     this.logger.info({ kinds: changedKinds }, 'checking the new rules against the retained log');
-    for (const { partition } of this.raft.log.recovered()) {
-      if (partition !== SYSTEM_PARTITION) await this.checkPartition(partition, changedKinds);
-    }
+    for (const partition of this.userPartitions())
+      await this.checkPartition(partition, changedKinds);
     return true;
   }
 
@@ -81,6 +85,11 @@ export class RulesChangeGuard {
 
   private get hasOwnRules(): boolean {
     return Object.keys(this.machines.program.fingerprint).length > 0;
+  }
+
+  private userPartitions(): PartitionId[] {
+    const partitions = this.raft.log.recovered().map(({ partition }) => partition);
+    return partitions.filter((partition) => partition !== SYSTEM_PARTITION);
   }
 
   private record(partition: PartitionId): void {
@@ -125,6 +134,23 @@ export class RulesChangeGuard {
       { partition, entries },
       'the last entries of a log have no recorded results with which to compare the new rules',
     );
+  }
+
+  /**
+   * Rules may have changed although their version has not. The start applies the entries after the
+   * newest snapshot again, where other results would lose acknowledged writes.
+   */
+  private async checkEntriesAfterSnapshot(partition: PartitionId): Promise<void> {
+    const { raft } = this;
+    const { snapshots } = raft;
+    const recorded = this.decisionJournal.read(partition);
+    const snapshotIndex = snapshots.indexes(partition).at(-1) ?? 0;
+    let lastRecorded: number = raft.log.partition(partition).lastIndex();
+    while (lastRecorded > snapshotIndex && recorded(lastRecorded) === null) lastRecorded -= 1;
+    if (lastRecorded <= snapshotIndex) return;
+    const { registry } = this.machines.program;
+    const options = { partition, registry, changedKinds: [], recorded, snapshots };
+    await replayRetainedLog(raft, partition, () => new DecisionComparison(options), 'newest');
   }
 
   private askPeers(partition: PartitionId, index: number): Promise<unknown[]> {

@@ -92,6 +92,17 @@ describe('new TypeScript rules', () => {
     buildTimeoutMs,
   );
 
+  it('are refused if they would lose a record, although their version was not raised', async () => {
+    cluster = await TestCluster.start(options);
+    await writeHistory();
+    await cluster.kill('n1');
+    const node = launch('n1', 'unannounced');
+    await node.says(/their version is the same: entry \d+, PutPool of pool eu\/b/);
+    expect(await node.exited()).toBe(1);
+    await launch('n1', 'first').ready();
+    await expectRecordKept();
+  });
+
   it('are checked against the history that a restore has copied', async () => {
     cluster = await TestCluster.start(options);
     await writeHistory();
