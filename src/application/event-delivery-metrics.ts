@@ -1,11 +1,15 @@
+import type { HandlerCaller } from '../events/handler-caller.js';
 import type { LostEventCounter } from '../events/lost-event-counter.js';
 import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
-export const eventDeliveryMetrics = (counter: LostEventCounter): MetricDefinitions => ({
-  'metad_handler_lost_events_total{handler,reason}': [
-    "Events that one of the application's event handlers failed on and does not receive again, by `error` or `timeout`.",
+export const eventDeliveryMetrics = (
+  caller: HandlerCaller,
+  counter: LostEventCounter,
+): MetricDefinitions => ({
+  'metad_handler_failures_total{handler,reason}': [
+    "Calls of the application's event handlers and of its sagas' commands that have failed (`error`) or have taken over 30 seconds (`timeout`).",
     () =>
-      [...counter.failedEvents].flatMap(([handler, counts]) =>
+      [...caller.failureCounts].flatMap(([handler, counts]) =>
         Object.entries(counts).map(([reason, count]) => [handler, reason, count] as const),
       ),
   ],

@@ -1,5 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@metad/client/wire/system-clock.js';
+import { SagaCommands } from '@metad/foundation';
 import { PositionCompacted } from '../events/event-source.js';
 import { LostEventCounter } from '../events/lost-event-counter.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
@@ -63,6 +64,8 @@ async function deliver(stored, { atStart = 31, lowest = 0, ...cluster } = {}) {
     { warn: log, error: log },
     metrics,
     lostEvents,
+    null,
+    { failureCounts: new Map() },
   ]);
   delivery.onApplicationBootstrap();
   await delivery.deliverAll();
@@ -99,4 +102,42 @@ describe('event delivery', () => {
       expect(await deliver(stored, options)).toEqual({ first, skipped, logged });
     },
   );
+});
+
+it('delivers the other partitions while an event is unhandled, and stores no cursor beyond it', async () => {
+  const stored = { 1: 0, 2: 0 };
+  jest.spyOn(EventCursors, 'open').mockResolvedValue({
+    list: async () => [],
+    acquire: async (partition) => stored[partition],
+    renew: async () => true,
+    release: async (partition, index) => (stored[partition] = index),
+  } as never);
+  const changes = [{ type: 'Opened', kind: 'door', key: 'front', before: null, after: null }];
+  const read = async (partition) => [1, 2, 3].map((index) => ({ partition, index, changes }));
+  const published = [];
+  const publish = async ({ partition, index }, signal) => {
+    published.push(`${partition}.${index}`);
+    if (partition === 2 || index === 1) return true;
+    await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    return false;
+  };
+  const delivery = Reflect.construct(EventDelivery, [
+    { publish },
+    { sagaCommands: new SagaCommands(systemClock) },
+    { head: () => 3, keepAfter: () => undefined, read },
+    { map: () => ({ partitions: () => [1, 2] }) },
+    { node: { self: 'n1' } },
+    null,
+    { session: { incarnation: 'now', deliversEvents: () => true, projectedIndex: () => 3 } },
+    systemClock,
+    null,
+    null,
+    null,
+    { presented: {} },
+  ]);
+  await delivery.deliverAll();
+  await delivery.deliverAll();
+  await delivery.stop(60_000);
+  expect(published).toEqual(['1.1', '1.2', '2.1', '2.2', '2.3']);
+  expect(stored).toEqual({ 1: 1, 2: 3 });
 });

@@ -9,9 +9,11 @@
  * - Only the node that holds the lease on a cursor delivers that partition's events.
  * - Events of a partition are published in log order, each after its predecessor has been handled.
  * - An event is published only after the running projections have committed its rows.
- * - The cursor moves after the handlers have run. A crash may repeat events, but it skips none.
+ * - The cursor moves after the handlers have succeeded. A crash may repeat events, but it skips none.
+ * - A slow or failing handler holds back only the partition of its event.
  * - Entries that are skipped, because they were trimmed or no cursor exists, are logged and counted.
  */
+import { setMaxListeners } from 'node:events';
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
@@ -19,7 +21,6 @@ import {
   asLogIndex,
   asPartitionId,
   PeriodicTask,
-  SagaCommands,
   type Clock,
   type PartitionId,
 } from '@metad/foundation';
@@ -35,6 +36,7 @@ import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { createApplicationEvent } from '../events/declared-events.js';
 import { ApplicationHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
+import { HandlerCaller } from '../events/handler-caller.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { LostEventCounter } from '../events/lost-event-counter.js';
 import { ProjectionService, type ProjectionSession } from '../projection/projection.service.js';
@@ -46,6 +48,8 @@ import { EventCursors, eventDeliveryCursorLeaseMs } from './event-cursors.js';
 const pollMs = 50;
 /** How long the events of one partition are delivered before the next partition has its turn. */
 const turnMs = 250;
+/** A turn that takes longer, because a handler is slow or fails, continues beside the following turns. */
+const turnWaitMsMax = 1_000;
 /** Delay before event delivery is retried after a database error or a log read error. */
 const retryMs = 1_000;
 /** Interval at which a node reads from PostgreSQL how far other nodes have delivered events. */
@@ -55,13 +59,20 @@ const beforeDrainMsMax = 10_000;
 const readEntriesMax = 512;
 const INSUFFICIENT_PRIVILEGE = '42501';
 
+/** The running delivery of one partition's events. */
+interface Turn {
+  /** Ends the retries of failed handlers. */
+  readonly retries: AbortController;
+  readonly ended: Promise<void>;
+}
+
 @Injectable()
 export class EventDelivery implements OnApplicationBootstrap {
   /** Identifies this service as a reader of the log. */
   readonly readerType = 'application';
   readonly mayReadBeforeHorizon = true;
   private readonly passes: PeriodicTask;
-  private readonly sagaCommands: SagaCommands;
+  private readonly turns = new Map<PartitionId, Turn>();
   /**
    * For each partition, the index of the last entry in this node's log when the process started.
    */
@@ -91,15 +102,14 @@ export class EventDelivery implements OnApplicationBootstrap {
     private readonly metrics: MetricsRegistry,
     private readonly lostEvents: LostEventCounter,
     private readonly kinds: KnownKinds,
+    private readonly caller: HandlerCaller,
   ) {
     const onError = (error: unknown): void => this.recordFailure(error);
     this.passes = new PeriodicTask(clock, pollMs, () => this.deliverAll(), onError);
-    this.sagaCommands = new SagaCommands(clock);
-    this.sagaCommands.track(eventBus);
   }
 
   onApplicationBootstrap(): void {
-    this.metrics.expose(eventDeliveryMetrics(this.lostEvents));
+    this.metrics.expose(eventDeliveryMetrics(this.caller, this.lostEvents));
     const { log } = this.raft;
     for (const { partition } of log.recovered()) {
       this.indexAtStart.set(partition, log.partition(partition).lastIndex());
@@ -136,13 +146,17 @@ export class EventDelivery implements OnApplicationBootstrap {
   /** Ends delivery, and waits for the running handlers and then for the commands of sagas. */
   private finishRunningWork(timeoutMs: number): Promise<void> {
     this.isStopped = true;
-    const finished = this.passes.stop().then(() => this.sagaCommands.waitUntilIdle(timeoutMs));
+    for (const { retries } of this.turns.values()) retries.abort();
+    const finished = Promise.all([
+      this.passes.stop(),
+      ...Array.from(this.turns.values(), ({ ended }) => ended),
+    ]).then(() => this.handlers.sagaCommands.waitUntilIdle(timeoutMs));
     return waitForPromiseOrTimeout(timeoutMs, finished);
   }
 
   private async stop(timeoutMs: number): Promise<void> {
     await this.finishRunningWork(timeoutMs);
-    const unfinished = this.sagaCommands.describeUnfinished();
+    const unfinished = this.handlers.sagaCommands.describeUnfinished();
     if (unfinished !== null) this.logger.error(unfinished);
     await this.passes.stop();
   }
@@ -154,14 +168,31 @@ export class EventDelivery implements OnApplicationBootstrap {
     await this.observe(session);
     for (const partition of this.directory.map().partitions()) {
       if (this.isStopped) return;
+      if (this.turns.has(partition)) continue;
       if (!session.deliversEvents(partition)) {
         this.delivered.delete(partition);
         continue;
       }
       const last = Math.min(this.source.head(partition), session.projectedIndex(partition));
-      if (last > (this.delivered.get(partition) ?? 0)) await this.deliver(session, partition, last);
+      if (last > (this.delivered.get(partition) ?? 0))
+        await this.takeTurn(session, partition, last);
     }
     this.failure = null;
+  }
+
+  private takeTurn(
+    session: ProjectionSession,
+    partition: PartitionId,
+    last: number,
+  ): Promise<void> {
+    const retries = new AbortController();
+    setMaxListeners(0, retries.signal); // Each failing call of an event listens to it.
+    const delivery = this.deliver(session, partition, last, retries).finally(() =>
+      this.turns.delete(partition),
+    );
+    const ended = delivery.catch((error: unknown) => this.recordFailure(error));
+    this.turns.set(partition, { retries, ended });
+    return waitForPromiseOrTimeout(turnWaitMsMax, delivery);
   }
 
   private async observe(session: ProjectionSession): Promise<void> {
@@ -178,6 +209,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     session: ProjectionSession,
     partition: PartitionId,
     last: number,
+    retries: AbortController,
   ): Promise<void> {
     const { clock } = this;
     const cursors = await this.cursorsOf(session);
@@ -190,6 +222,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     let index = Math.max(stored, this.delivered.get(partition) ?? 0);
 
     const renew = async (): Promise<void> => {
+      if (clock.monotonic() >= leaseEndsAt || !session.deliversEvents(partition)) retries.abort();
       const endsAt = clock.monotonic() + eventDeliveryCursorLeaseMs;
       leaseEndsAt = (await cursors.renew(partition, index)) ? endsAt : -Infinity;
     };
@@ -208,7 +241,7 @@ export class EventDelivery implements OnApplicationBootstrap {
       const turnEndsAt = clock.monotonic() + turnMs;
       for (const entry of entries) {
         if (this.isStopped || clock.monotonic() >= leaseEndsAt) break;
-        await this.publish(entry);
+        if (!(await this.publish(entry, retries.signal))) break;
         index = entry.index;
         if (clock.monotonic() >= turnEndsAt) break;
       }
@@ -221,11 +254,11 @@ export class EventDelivery implements OnApplicationBootstrap {
   }
 
   /**
-   * Publishes the events of one entry. Handlers get a copy, because the entry is shared with the
-   * projections and the watches.
+   * Publishes the events of one entry, and returns false if `signal` has left one of them unhandled.
+   * Handlers get a copy, because the entry is shared with the projections and the watches.
    */
-  private async publish(shared: AppliedEntry): Promise<void> {
-    if (shared.changes.length === 0) return;
+  private async publish(shared: AppliedEntry, signal: AbortSignal): Promise<boolean> {
+    if (shared.changes.length === 0) return true;
     const { registry } = this.kinds.presented;
     const present = (record: StoredRecord | null): StoredRecord | null =>
       record && presentEventRecord(record, registry).record;
@@ -235,8 +268,11 @@ export class EventDelivery implements OnApplicationBootstrap {
       after: present(change.after),
     }));
     const entry = structuredClone({ ...shared, changes });
-    for (const change of entry.changes)
-      await this.eventBus.publish(createApplicationEvent(change, entry));
+    for (const change of entry.changes) {
+      if (!(await this.eventBus.publish(createApplicationEvent(change, entry), signal)))
+        return false;
+    }
+    return true;
   }
 
   /**

@@ -32,42 +32,42 @@ function warningsOf(counter) {
 }
 
 describe('the warning of lost events', () => {
-  it('lasts until an hour after the latest loss of each handler', () => {
+  it('lasts until an hour after the latest loss', () => {
     const { counter } = start();
-    counter.countFailure('Mail', 'error');
     counter.countSkipped('trimmed', 5);
     now += lossWarningMs - 1_000;
-    counter.countFailure('Mail', 'timeout');
-    const mail =
-      "n1: the event handler Mail lost 2 events between 2027-01-01T10:00:00Z and 2027-01-01T10:59:59Z (see the node's log)";
-    expect(warningsOf(counter)).toEqual([
-      mail,
-      "n1: the event handlers skipped 5 log entries at 2027-01-01T10:00:00Z (see the node's log)",
-    ]);
+    counter.countSkipped('no_cursor', 1);
     now += lossWarningMs - 1;
-    expect(warningsOf(counter)).toEqual([mail]);
+    expect(warningsOf(counter)).toEqual([
+      "n1: the event handlers skipped 6 log entries between 2027-01-01T10:00:00Z and 2027-01-01T10:59:59Z (see the node's log)",
+    ]);
     now += 1;
     expect(warningsOf(counter)).toEqual([]);
-    counter.countFailure('Mail', 'error');
-    expect(warningsOf(counter)).toEqual([expect.stringContaining('lost 1 event at')]);
-    expect(counter.failedEvents.get('Mail')).toEqual({ error: 2, timeout: 1 });
+    counter.countSkipped('trimmed', 1);
+    expect(warningsOf(counter)).toEqual([expect.stringContaining('skipped 1 log entry at')]);
+    expect(counter.skippedEntries).toEqual({ trimmed: 6, no_cursor: 1 });
   });
 
-  it('fits into the report, however many handlers fail and however long their names are', () => {
+  it('fits into the report, however many handlers an earlier process has named, and however long', () => {
     const { counter } = start();
-    for (let at = 0; at < 40; at += 1, now += 1)
-      counter.countFailure(`H${at}${'x'.repeat(500)}`, 'error');
+    const lossOf = (at) => ({
+      handler: `H${at}${'x'.repeat(500)}`,
+      count: 1,
+      firstAt: now,
+      lastAt: now + at,
+    });
+    counter.restore(Array.from({ length: 40 }, (_, at) => lossOf(at)));
     expect(warningsOf(counter)).toHaveLength(16);
-    expect(warningsOf(counter)[0]).toContain('H39x');
+    expect(warningsOf(counter)[0]).toMatch(/H39x.* lost 1 event at/);
   });
 
   it('survives a restart, but not beyond its hour', async () => {
     const first = start();
-    first.counter.countFailure('Mail', 'error');
+    first.counter.countSkipped('trimmed', 1);
     await first.stop();
     const { counter } = start();
-    counter.countFailure('Mail', 'error');
-    expect(warningsOf(counter)).toEqual([expect.stringContaining('lost 2 events')]);
+    counter.countSkipped('trimmed', 1);
+    expect(warningsOf(counter)).toEqual([expect.stringContaining('skipped 2 log entries')]);
     now += lossWarningMs;
     expect(warningsOf(start().counter)).toEqual([]);
   });
@@ -81,7 +81,7 @@ describe('the warning of lost events', () => {
     writeFileSync(join(dataDir, 'lost-events.json'), '{"format":1,"losses":[{');
     mkdirSync(join(dataDir, 'lost-events.json.tmp'));
     const { counter, stop } = start();
-    counter.countFailure('Mail', 'error');
+    counter.countSkipped('trimmed', 1);
     await stop();
     expect(warningsOf(counter)).toHaveLength(1);
     expect(warn.mock.calls.map(([, message]) => message)).toEqual([

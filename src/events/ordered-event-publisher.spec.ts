@@ -2,21 +2,28 @@
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { Inject, Injectable, Scope, type Provider } from '@nestjs/common';
-import { EventBus, EventsHandler, ofType, Saga, UnhandledExceptionBus } from '@nestjs/cqrs';
+import {
+  CommandHandler,
+  EventBus,
+  EventsHandler,
+  ofType,
+  Saga,
+  UnhandledExceptionBus,
+} from '@nestjs/cqrs';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { ManualClock } from '@metad/client/testing';
 import { CommittedEvent } from '@metad/eventsourcing';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { Projection, ProjectionEventDelivery } from '@metad/projection';
-import { ignoreElements, tap, type Observable } from 'rxjs';
+import { ignoreElements, map, tap, type Observable } from 'rxjs';
 import { CLOCK } from '../common/tokens.js';
 import { LoggingModule } from '../node/global/logging.module.js';
 import { SettingsModule } from '../node/global/settings.module.js';
 import * as server from '../index.js';
-import { ApplicationHandlers, eventHandlerTimeoutMs } from './application-handlers.js';
+import { ApplicationHandlers } from './application-handlers.js';
 import { createApplicationEvent, KindEvent } from './declared-events.js';
 import { EventBusModule } from './event-bus.module.js';
-import { LostEventCounter } from './lost-event-counter.js';
+import { HandlerCaller, handlerRetryMsMax, slowHandlerMs } from './handler-caller.js';
 
 @KindEvent('door')
 class Opened extends CommittedEvent {}
@@ -173,47 +180,105 @@ describe('an event that is published to the application', () => {
     expect([module.get(ApplicationHandlers).exist, seen]).toEqual([true, ['front']]);
   });
 
-  it('is reported, not thrown, if a handler fails or hangs', async () => {
-    const { bus, clock, logged } = await start(
-      handlerOf(Opened, () => Promise.reject(new Error('no'))),
-      handlerOf(Opened, () => new Promise(() => undefined)),
-    );
-    const reported: string[] = [];
-    module
-      .get(UnhandledExceptionBus)
-      .subscribe(({ exception }) => reported.push(String(exception)));
-    const published = bus.publish(eventOf('Opened')) as Promise<void>;
-    await clock.advance(eventHandlerTimeoutMs);
-    await published;
-    expect(reported.sort()).toEqual(['Error: no', 'Error: the handler took more than 30000 ms']);
-    expect(logged).toMatchObject([{ event: 'Opened', index: 7 }, { event: 'Opened' }]);
-    expect([...module.get(LostEventCounter).failedEvents]).toEqual([
-      ['Handler', { error: 1, timeout: 1 }],
-    ]);
-  });
+  /** Publishes an event as the delivery does. `result` stays undefined until the event is settled. */
+  function deliver(bus) {
+    const delivery = { retries: new AbortController(), result: undefined };
+    void bus
+      .publish(eventOf('Opened'), delivery.retries.signal)
+      .then((result) => (delivery.result = result));
+    return delivery;
+  }
 
-  it.each([
-    ['fails', () => Promise.reject(new Error('no')), { error: 1, timeout: 0 }],
-    ['hangs', () => new Promise(() => undefined), { error: 0, timeout: 1 }],
-  ])('is counted as lost if the creation of a scoped handler %s', async (_how, create, counts) => {
+  async function pass(clock, ms) {
+    await new Promise(setImmediate);
+    await clock.advance(ms);
+    await new Promise(setImmediate);
+  }
+
+  class Ring {}
+
+  function sagaOf(toCommand, execute) {
+    @CommandHandler(Ring)
+    class Bell {
+      @Saga()
+      rings = (events) => events.pipe(ofType(Opened), map(toCommand));
+      execute = execute;
+    }
+    return Bell;
+  }
+
+  const connectedHandler = (useFactory) => {
     @EventsHandler(Opened)
     class Scoped {
       constructor(@Inject('connection') readonly connection: unknown) {}
       handle() {}
     }
-    const { bus, clock } = await start(
-      Scoped,
-      { provide: 'connection', useFactory: create, scope: Scope.REQUEST },
-      handlerOf(Opened, () => undefined),
-    );
-    const published = bus.publish(eventOf('Opened')) as Promise<void>;
-    await new Promise(setImmediate);
-    await clock.advance(eventHandlerTimeoutMs);
-    await published;
-    expect(Object.fromEntries(module.get(LostEventCounter).failedEvents)).toEqual({
-      Scoped: counts,
-      Handler: { error: 0, timeout: 0 },
+    return [Scoped, { provide: 'connection', useFactory, scope: Scope.REQUEST }];
+  };
+
+  describe.each([
+    ['a handler', 'Handler', (work) => [handlerOf(Opened, work)]],
+    ['the creation of a scoped handler', 'Scoped', connectedHandler],
+    ["a saga's command", 'Ring', (work) => [sagaOf(() => new Ring(), work)]],
+  ])('waits for %s', (_what, name, providersOf) => {
+    const failing = () => module.get(HandlerCaller).listFailing();
+
+    it('that fails, and repeats nothing else', async () => {
+      let [isBroken, successes, others] = [true, 0, 0];
+      const { bus, clock, logged } = await start(
+        ...providersOf(async () => {
+          if (isBroken) throw new Error('no');
+          return (successes += 1);
+        }),
+        handlerOf(Opened, () => (others += 1)),
+      );
+      const reported = new Set();
+      module
+        .get(UnhandledExceptionBus)
+        .subscribe(({ exception }) => reported.add(String(exception)));
+      const delivery = deliver(bus);
+      await pass(clock, 10 * handlerRetryMsMax);
+      expect([delivery.result, [...reported]]).toEqual([undefined, ['Error: no']]);
+      expect(logged[1]).toMatchObject({ handler: name, event: 'Opened', index: 7 });
+      expect(failing()).toMatchObject([{ handler: name, partition: 1, index: 7 }]);
+      isBroken = false;
+      await pass(clock, handlerRetryMsMax);
+      expect([delivery.result, successes, others, failing()]).toEqual([true, 1, 1, []]);
     });
+
+    it('that is slow, without calling it again', async () => {
+      const calls = [];
+      const { bus, clock } = await start(
+        ...providersOf(() => new Promise((resolve) => calls.push(resolve))),
+      );
+      const delivery = deliver(bus);
+      await pass(clock, 10 * slowHandlerMs);
+      expect([delivery.result, calls.length, failing().length]).toEqual([undefined, 1, 1]);
+      expect(module.get(HandlerCaller).failureCounts.get(name)).toEqual({ error: 0, timeout: 1 });
+      calls[0]('done');
+      await pass(clock, 0);
+      expect([delivery.result, failing()]).toEqual([true, []]);
+    });
+
+    it('until its retries are ended, and then counts as unhandled', async () => {
+      const { bus, clock } = await start(...providersOf(() => Promise.reject(new Error('no'))));
+      const delivery = deliver(bus);
+      await pass(clock, 1_000);
+      delivery.retries.abort();
+      await pass(clock, 0);
+      expect([delivery.result, failing()]).toEqual([false, []]);
+    });
+  });
+
+  it('is never handled once the stream of a saga has failed', async () => {
+    const fail = () => {
+      throw new Error('no');
+    };
+    const { bus, clock } = await start(sagaOf(fail, () => undefined));
+    const deliveries = [deliver(bus), deliver(bus)];
+    await pass(clock, handlerRetryMsMax);
+    expect(deliveries.map(({ result }) => result)).toEqual([undefined, undefined]);
+    expect(module.get(HandlerCaller).listFailing()[0]).toMatchObject({ handler: 'rings' });
   });
 
   it("leaves an application's own events to Nest", async () => {

@@ -31,15 +31,21 @@ export class OrderedEventPublisher implements IEventPublisher {
     });
   }
 
-  publish(event: IEvent, context?: unknown): Promise<void> | void {
+  /**
+   * The context of an event for the application is the signal that ends the retries of its handlers.
+   * An event that a module publishes itself has no such signal, and gets one attempt.
+   */
+  publish(event: IEvent, context?: unknown): Promise<boolean> | Promise<void> | void {
     if (context instanceof ProjectionEventDelivery) {
       // Call the projection's handler synchronously, so that an exception reaches the projection
       // processor, which then discards its uncommitted rows.
       return context.handler.handle(event as CommittedEvent, context.rows);
     }
-    // Also emit the event on Nest's event stream. Sagas subscribe to that stream, as do the
-    // handlers of application-defined events.
+    if (event instanceof CommittedEvent) {
+      const signal = context instanceof AbortSignal ? context : AbortSignal.abort();
+      return this.application.handle(event as CommittedEvent, signal);
+    }
+    // The sagas and the handlers of the application's own events subscribe to Nest's event stream.
     this.eventBus.subject$.next(event);
-    if (event instanceof CommittedEvent) return this.application.handle(event as CommittedEvent);
   }
 }

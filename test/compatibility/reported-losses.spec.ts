@@ -27,7 +27,7 @@ function start() {
 
 it('keeps the file of lost events, and the lost events and indexes in a report', async () => {
   const { counter, store } = start();
-  counter.countFailure('Mail', 'error');
+  counter.restore([{ handler: 'Mail', count: 1, firstAt: 1_000, lastAt: 1_000 }]);
   counter.countSkipped('trimmed', 5);
   await store.onModuleDestroy();
   const current = {

@@ -528,7 +528,8 @@ function kindRows(): Row[] {
   const rows = sourceConstant('libs/kinds/src/typescript/build-projection.ts', 'rowsMax');
   const ofCascade = (name: string): number =>
     sourceConstant('libs/state-machine/src/cascade/cascade-sweeper.ts', name);
-  const handlerMs = sourceConstant('src/events/application-handlers.ts', 'eventHandlerTimeoutMs');
+  const handlerMs = sourceConstant('src/events/handler-caller.ts', 'slowHandlerMs');
+  const handlerRetryMs = sourceConstant('src/events/handler-caller.ts', 'handlerRetryMsMax');
   return [
     ['Kinds applied at run time', count(kinds), error('TOO_LARGE', 'kindsMax')],
     [
@@ -654,7 +655,12 @@ function kindRows(): Row[] {
     [
       "Time of an application's event handler",
       `${seconds(handlerMs)} per event`,
-      'Delivery continues with the next event',
+      'The node logs an error, `check health` warns, and the partition keeps waiting',
+    ],
+    [
+      'Pause before a failed event handler is called again',
+      seconds(handlerRetryMs),
+      'The pause stops doubling',
     ],
   ];
 }

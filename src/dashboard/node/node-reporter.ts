@@ -35,6 +35,7 @@ import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
 import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
 import { PartitionStateMachines } from '../../consensus/state/partition-state-machines.js';
 import { LocalEntrySource } from '../../events/local-entry-source.js';
+import { HandlerCaller } from '../../events/handler-caller.js';
 import { LostEventCounter } from '../../events/lost-event-counter.js';
 import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import type { Job } from '../../projection/jobs/job-store.js';
@@ -86,6 +87,7 @@ export class NodeReporter {
     private readonly backupVerifications: BackupVerificationStore,
     private readonly sealedValues: SealedValueMonitor,
     private readonly lostEvents: LostEventCounter,
+    private readonly handlerCaller: HandlerCaller,
     private readonly sampleSecrets: SampleSecretMonitor,
     private readonly readers: NamedReaders,
     private readonly models: RegisteredModels,
@@ -131,6 +133,7 @@ export class NodeReporter {
         fieldKeysInUse: this.sealedValues.keysInUse(),
         handlerLosses: this.lostEvents.recent(),
         handlersLackDatabase: this.lostEvents.lacksDatabase,
+        failingHandlers: this.handlerCaller.listFailing(),
         sampleSecrets: this.sampleSecrets.settings(),
         nodeSecretWeakness:
           (system?.members.length ?? 0) > 1 ? this.sampleSecrets.nodeSecretWeakness : null,

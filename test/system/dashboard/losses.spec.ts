@@ -48,36 +48,44 @@ describeWith(missingChromium(), 'an operator', () => {
     expect(desk.faults).toEqual([]);
   });
 
-  it('is warned of the events that a handler has lost, also after a crash', async () => {
-    const lost = async () => {
+  it('is warned of a failing handler, which receives its events once it is corrected', async () => {
+    const failures = async () => {
       const metrics = await (await fetch(`${cluster.httpOf('n1')}/metrics`)).text();
-      return /^metad_handler_lost_events_total\{handler="Welcome",reason="error".* (\d+)$/m.exec(
+      return /^metad_handler_failures_total\{handler="Welcome",reason="error".* (\d+)$/m.exec(
         metrics,
       )?.[1];
     };
-    await eventually('the strict check passes', async () => {
-      return (await metactl('check health --strict')).code === 0;
-    });
-    expect(await lost()).toBe('0');
+    const isHealthy = async () => (await metactl('check health --strict')).code === 0;
+    await eventually('the strict check passes', isHealthy);
+    expect(await failures()).toBe('0');
     for (const tenantId of ['bad-1', 'fine', 'bad-2'])
       await cluster.client.command('PlaceTenant', { tenantId, cell: tenantId });
-    const warning = 'n1: the event handler Welcome lost 2 events';
+    const warning = 'because Welcome fails or hangs on entry';
     await healthWarns(warning);
-    expect(await lost()).toBe('2');
+    await eventually('the handler is called again', async () => Number(await failures()) > 2);
     expect(await metactl('check health --strict')).toMatchObject({ code: 7 });
-    await (await desk.show('overview')).locator('.problems li', { hasText: warning }).waitFor();
+    await (
+      await desk.show('overview')
+    )
+      .locator('.problems li', { hasText: warning })
+      .first()
+      .waitFor();
 
+    await cluster.kill('n1');
+    const node = await cluster.launch('n1', { env: { MENDED: 'yes' } }).ready();
+    for (const tenantId of ['bad-1', 'bad-2']) await node.says(new RegExp(`welcomed ${tenantId}`));
+    await eventually('the strict check passes again', isHealthy);
+  });
+
+  it('is warned if the handlers skip entries because their progress is lost, also after a crash', async () => {
+    await cluster.stop('n1');
+    await cluster.rows('n1', 'DROP TABLE _event_cursor');
+    await cluster.start('n1');
+    await healthWarns('n1: the event handlers skipped');
     await eventually('the loss is saved', () =>
       existsSync(join(cluster.disk('n1'), 'lost-events.json')),
     );
     await cluster.kill('n1');
-    await cluster.start('n1');
-    await healthWarns('n1: the event handler Welcome lost');
-  });
-
-  it('is warned if the handlers skip entries because their progress is lost', async () => {
-    await cluster.stop('n1');
-    await cluster.rows('n1', 'DROP TABLE _event_cursor');
     await cluster.start('n1');
     await healthWarns('n1: the event handlers skipped');
   });

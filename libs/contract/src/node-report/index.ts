@@ -40,13 +40,18 @@ export type KindWaitReport = z.output<typeof kindWait>;
 const time = count.max(8.64e15);
 
 /**
- * The events that each of the application's handlers has lost, until an hour after its latest loss.
- * If `handler` is null, `count` is the number of log entries that all handlers have skipped.
+ * What the application's handlers have lost, until an hour after the latest loss. If `handler` is null,
+ * `count` is the number of log entries that all handlers have skipped. Otherwise it is the number of
+ * events that this handler has lost under release 0.10.
  */
 export const handlerLossesSchema = z
   .array(z.object({ handler: name.nullable(), count, firstAt: time, lastAt: time }))
   .max(maxHandlerLossesPerStatusReport);
 export type HandlerLoss = z.output<typeof handlerLossesSchema>[number];
+
+/** A handler or a saga's command that holds back a partition, because it fails on the entry at `index`. */
+const failingHandler = z.object({ handler: name, partition: count, index: count, since: time });
+export type FailingHandler = z.output<typeof failingHandler>;
 
 /** A certificate that a node needs, and that has expired or is about to. */
 const expiringCertificate = z.object({
@@ -108,6 +113,8 @@ const figures = z.object({
   fieldKeysInUse: z.array(name).nullable(),
   handlerLosses: handlerLossesSchema,
   handlersLackDatabase: z.boolean(),
+  /** Release 0.10 omits this list. */
+  failingHandlers: z.array(failingHandler).max(maxHandlerLossesPerStatusReport).default([]),
   /** The settings that contain a secret from metad's samples. */
   sampleSecrets: names,
   /** Why the node secret does not protect a cluster of several members. Release 0.10 omits it. */

@@ -1,8 +1,12 @@
 import type { HandlerLoss, NodeReport } from '@metad/contract/node-report';
 
-/** Warns of the committed events that the application's event handlers have lost on each node. */
+/** Warns of the committed events that the application's event handlers have lost, or cannot handle, on each node. */
 export const findHandlerWarnings = (reports: readonly NodeReport[]): string[] =>
   reports.flatMap(({ node, facts }) => [
+    ...facts.failingHandlers.map(
+      ({ handler, partition, index, since }) =>
+        `${node}: the events of partition ${partition} have waited since ${formatTime(since)}, because ${handler} fails or hangs on entry ${index} (see the node's log)`,
+    ),
     ...facts.handlerLosses.map((loss) => `${node}: ${describeLoss(loss)} (see the node's log)`),
     ...(facts.handlersLackDatabase
       ? [`${node}: the event handlers receive no events, because DATABASE_URL is not set`]

@@ -37,6 +37,7 @@ const figures: NodeReport['facts'] = {
   fieldKeysInUse: [],
   handlerLosses: [],
   handlersLackDatabase: false,
+  failingHandlers: [],
   sampleSecrets: [],
   nodeSecretWeakness: null,
   lateReaders: 0,

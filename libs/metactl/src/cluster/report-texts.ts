@@ -47,6 +47,7 @@ const PERMITTED_TEXTS: Readonly<Record<string, PermittedTexts>> = {
     'facts.backupVerifications': ['place'],
     'facts.backupFailures': ['place', 'step'],
     'facts.handlerLosses': ['handler'],
+    'facts.failingHandlers': ['handler'],
     'facts.waits': ['kind'],
     'facts.slowness': ['cause'],
     'facts.links': ['peer'],
