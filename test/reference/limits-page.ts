@@ -232,6 +232,11 @@ function applicationRows(): Row[] {
       'Further records wait',
     ],
     [
+      "Names in a reconciler's `statusFields`",
+      count(ofClient('reconcile/check-reconciler', 'statusFieldsMax')),
+      INVALID,
+    ],
+    [
       'Concurrent calls for one namespace in a reconciler with `over`',
       'Half of `concurrency`, rounded up',
       'Further records of that namespace wait',

@@ -4,8 +4,8 @@ import { MAX_TTL_MS, MIN_TTL_MS } from '@metad/kinds';
 
 /** The time to live of a lock, a leadership or a registration whose options do not state one. */
 export const ttlMsDefault = 15_000;
-/** Maximum size of the label from which the name of a lock's owner is built. */
-export const ownerLabelBytesMax = 256;
+/** Maximum size of the label from which the name of a lock's owner is built. That name may have 1,024 bytes. */
+export const ownerLabelBytesMax = 1_000;
 /** Maximum size of a lock's name. A record's id also holds a slash and the second key field. */
 export const lockNameBytesMax = DEFAULT_API_LIMITS.keyBytesMax - '/lock'.length;
 

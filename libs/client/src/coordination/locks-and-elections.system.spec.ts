@@ -326,7 +326,7 @@ describe('an acquisition', () => {
 
   it('accepts the longest name and label', async () => {
     const { client } = await connect();
-    expect(await client.tryLock('x'.repeat(507), { owner: 'y'.repeat(256) })).not.toBeNull();
+    expect(await client.tryLock('x'.repeat(507), { owner: 'y'.repeat(1_000) })).not.toBeNull();
   });
 });
 

@@ -14,6 +14,8 @@ import { timerMsMax } from '../coordination/lease.js';
 import type { KindReference, ReconcileHandler, ReconcilerOptions } from './reconciler-types.js';
 
 export const concurrencyMax = 1_024;
+/** The owner label of the election has seven bytes for each of the `statusFields`. */
+export const statusFieldsMax = 100;
 
 export const nameOfKind = (kind: KindReference): string =>
   typeof kind === 'string' ? kind : kind.kind;
@@ -43,9 +45,11 @@ const optionChecks: Record<keyof ReconcilerOptions, Check> = {
   resyncMs: optional(integer(1, timerMsMax)),
   timeoutMs: optional(integer(1, timerMsMax)),
   statusFields: optional((value) =>
-    Array.isArray(value) && value.every((name) => typeof name === 'string')
+    Array.isArray(value) &&
+    value.length <= statusFieldsMax &&
+    value.every((name) => typeof name === 'string')
       ? null
-      : 'must be an array of names',
+      : `must be an array of at most ${statusFieldsMax} names`,
   ),
   observes: booleanCheck,
   freeze: booleanCheck,

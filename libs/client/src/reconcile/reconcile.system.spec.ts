@@ -468,10 +468,11 @@ describe('the result of a call', () => {
   });
 
   it.each([
-    [undefined, undefined],
-    [['dns'], undefined],
-    [undefined, ['address']],
-  ])('of a second client wait if the statusFields are %j and %j', async (first, second) => {
+    [undefined, undefined, 'is required in both provisioner and dns'],
+    [['dns'], undefined, 'is required in both provisioner and dns'],
+    [undefined, ['address'], 'is required in both provisioner and dns'],
+    [['reason', 'dns'], ['address', 'dns'], 'names dns, which the reconciler dns of workload'],
+  ])('of a second client wait if the statusFields are %j and %j', async (first, second, cause) => {
     await put('a');
     const dns = await start({
       name: 'dns',
@@ -482,9 +483,7 @@ describe('the result of a call', () => {
       statusFields: second,
       reconcile: () => ({ status: { address: 'x' } }),
     });
-    await expect(late.idle()).rejects.toThrow(
-      'statusFields is required in both provisioner and dns',
-    );
+    await expect(late.idle()).rejects.toThrow(`statusFields ${cause}`);
     expect([late.calls, dns.errors, (await read('a')).status]).toEqual([[], [], { dns: 'd' }]);
     await dns.reconciler.close();
     await clock.advance(1_000);
@@ -798,6 +797,17 @@ describe('the start', () => {
     run(user, 'job')();
     run(user.in('test'), 'machine')();
     expect(run(user, 'machine')).toThrow('name is already used by a reconciler of job');
+  });
+
+  it('takes up to 100 statusFields, which fit into the label of its election', async () => {
+    const probe = { kind: 'probe', key: ['name'], fields: { status: { type: 'labels' } } };
+    await memory.applyKind({ ...probe, about: 'Probes' });
+    const statusFields = Array.from({ length: 101 }, (_, at) => `a-long-name-of-a-member-${at}`);
+    const run = () => user.reconcile(probe, { name: 'r', statusFields }, { reconcile });
+    expect(run).toThrow('at most 100 names');
+    statusFields.pop();
+    await run().idle();
+    expect(await user.leader('r')).not.toBeNull();
   });
 
   it("refuses a second reconciler of a client that could erase the first one's status", () => {

@@ -5,6 +5,7 @@
  * labels of their elections, which a new leader reads before its first call. It reads only the elections
  * of its own namespace, so that nobody in another namespace can stop it.
  */
+import { createHash } from 'node:crypto';
 import { ALL_NAMESPACES } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import type { LockRecord } from '../kinds/lock.js';
@@ -31,12 +32,13 @@ export function statusWriterOf(
   return { kind, namespace, name, over, statusFields };
 }
 
+/** A member appears in a label as a hash, because its name may be long and have any characters. */
+const hashMember = (name: string): string =>
+  createHash('sha256').update(name).digest('base64url').slice(0, 6);
+
 /** Returns the end of the owner label of a writer's election. */
-export const labelOf = ({
-  kind,
-  statusFields,
-}: Pick<StatusWriter, 'kind' | 'statusFields'>): string =>
-  `:${statusFields === undefined ? 'status' : 'statusFields'}=${kind}`;
+export const labelOf = ({ kind, statusFields }: StatusWriter): string =>
+  `:status=${[kind, ...(statusFields ?? []).map(hashMember)].join(',')}`;
 
 /** Throws INVALID_ARGUMENT if two reconcilers of one client may write the same member of a status. */
 export function checkStatusWriters(writer: StatusWriter, other: StatusWriter): void {
@@ -45,14 +47,7 @@ export function checkStatusWriters(writer: StatusWriter, other: StatusWriter): v
   // Of the instances in one election, only one works.
   if (writer.kind !== other.kind || !overlaps || (isSameNamespace && writer.name === other.name))
     return;
-  requireStatusFields(
-    writer.statusFields !== undefined && other.statusFields !== undefined,
-    writer,
-    other.name,
-  );
-  const shared = writer.statusFields?.find((name) => other.statusFields?.includes(name));
-  const problem = `names ${shared}, which the reconciler ${other.name} of ${other.kind} also writes; give each member to one reconciler`;
-  requireArgument(shared === undefined, 'statusFields', problem);
+  requireSeparateMembers(writer, other.name, other.statusFields?.map(hashMember) ?? []);
 }
 
 /** Throws INVALID_ARGUMENT if the leader of another election writes the same status. */
@@ -61,9 +56,6 @@ export async function checkLeadingWriters(
   writer: StatusWriter,
   signal: AbortSignal,
 ): Promise<void> {
-  const rivalLabels = [labelOf({ kind: writer.kind })];
-  if (writer.statusFields === undefined)
-    rivalLabels.push(labelOf({ kind: writer.kind, statusFields: [] }));
   const options = {
     from: 'snapshot',
     consistency: 'linearizable',
@@ -74,14 +66,28 @@ export async function checkLeadingWriters(
     if (message.event === 'snapshot-end') return;
     if (message.event !== 'snapshot') continue;
     const { data, owner = '' } = message.record as LockRecord;
-    const isRival =
-      data.group !== writer.name && rivalLabels.some((label) => owner.includes(`${label}#`));
-    requireStatusFields(!isRival, writer, data.group);
+    const [kind, ...hashes] = /:status=([^#]+)#/.exec(owner)?.[1]?.split(',') ?? [];
+    if (kind === writer.kind && data.group !== writer.name)
+      requireSeparateMembers(writer, data.group, hashes);
   }
   signal.throwIfAborted();
 }
 
-function requireStatusFields(holds: boolean, { name, kind }: StatusWriter, other: string): void {
-  const problem = `is required in both ${name} and ${other}, which reconcile the same records of ${kind} and would erase each other's status; list the members that each writes, or [] for none`;
-  requireArgument(holds, 'statusFields', problem);
+/** `hashes` are those of the other reconciler's members. The list is empty if it writes the whole status. */
+function requireSeparateMembers(
+  { name, kind, statusFields }: StatusWriter,
+  other: string,
+  hashes: readonly string[],
+): void {
+  requireArgument(
+    statusFields !== undefined && hashes.length > 0,
+    'statusFields',
+    `is required in both ${name} and ${other}, which reconcile the same records of ${kind} and would erase each other's status; list the members that each writes, or [] for none`,
+  );
+  const shared = statusFields?.find((member) => hashes.includes(hashMember(member)));
+  requireArgument(
+    shared === undefined,
+    'statusFields',
+    `names ${shared}, which the reconciler ${other} of ${kind} also writes; give each member to one reconciler`,
+  );
 }
