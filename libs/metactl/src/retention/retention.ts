@@ -16,6 +16,7 @@ import {
   removesHistory,
 } from './history-tables.js';
 import { REMOVAL_FLAGS, removalTimeoutMs, runRemoval } from './removal.js';
+import { describeModelsUnderPolicy } from './stranded-models.js';
 
 const UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
 
@@ -101,6 +102,10 @@ export const setRetention = subcommandWithRequestTimeout(
   async (session, { keep, maxEntries = null, yes }) => {
     const { printer } = session;
     const keepMs = typeof keep === 'number' ? keep : null;
+    if (keepMs !== null || maxEntries !== null) {
+      for (const warning of await describeModelsUnderPolicy(session))
+        printer.note(`warning: ${warning}`);
+    }
     if (!yes) await confirmPolicy(session, { keepMs, maxEntries });
     const reply = await session.admin('_any', 'retention', 'set', { keepMs, maxEntries });
     if (printer.format !== 'table') return printer.value(reply);

@@ -19,6 +19,20 @@ export async function describeStrandedModels(
   );
 }
 
+/** Returns a warning for each `history` model, in any namespace, because a retention policy waits for none. */
+export function describeModelsUnderPolicy(session: MetactlSession): Promise<string[]> {
+  return describeReadModels(session, {}, ({ name, version, namespace, state, needs, behindMs }) => {
+    if (needs === 'records') return null;
+    const status = state === 'missing' ? 'does not run' : `is ${state} and behind the log`;
+    const loss =
+      state === 'missing' || behindMs > 0
+        ? `${status}, so it will lose events unless it catches up before the policy removes them`
+        : 'will lose events if it falls behind by more than the policy keeps';
+    const condition = needs === undefined ? 'may need' : 'needs';
+    return `version ${version} of read model ${name} in namespace ${namespace} ${condition} the history and ${loss}; a rebuild will lack the removed events`;
+  });
+}
+
 function isStranded(model: ReadModelSummary, moved: readonly TrimmedHistory[]): boolean {
   if (model.needs === 'records') return false;
   const position = model.position ?? model.lastPosition;

@@ -76,7 +76,7 @@ describeWith(await missingPostgres(), 'retention with read models', () => {
     expect((await metactl('erase -n misspelled --yes --now')).err).toContain('NOT_FOUND');
   });
 
-  it('names the history models that a trim or an erasure strands, in all namespaces', async () => {
+  it('names the history models that a trim, an erasure or a policy strands, in all namespaces', async () => {
     const hooks = {} as any;
     const stopped = await start('copies', recordsModel());
     await rig.stop(stopped);
@@ -87,6 +87,11 @@ describeWith(await missingPostgres(), 'retention with read models', () => {
     await untilState(handle, 'following');
     const trim = (flag: string) => metactl(`retention trim --before now ${flag}`);
     expect((await trim('--dry-run')).err).not.toMatch(/billing|copies/);
+    const unconfirmed = await metactl('retention set --keep 30d');
+    expect(unconfirmed.code).toBe(1);
+    expect(unconfirmed.err).toMatch(
+      /moves in namespace billing needs the history.* will lose events/,
+    );
 
     hooks.before = () => Promise.reject(new Error('not now'));
     await rig.assign('a@2');
@@ -108,5 +113,9 @@ describeWith(await missingPostgres(), 'retention with read models', () => {
     const { err } = await trim('--yes -o json');
     expect(err).toMatch(new RegExp(`${model} does not run`));
     expect(err).not.toContain('copies');
+    const confirmed = await metactl('retention set --keep 30d --yes');
+    expect(confirmed.err).toMatch(new RegExp(`${model} needs the history and does not run`));
+    expect(confirmed.err).not.toContain('copies');
+    expect((await metactl('retention set --keep forever')).err).toBe('');
   });
 });
