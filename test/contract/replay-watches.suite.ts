@@ -177,7 +177,7 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
             namespace,
             kind: 'site',
             id: 'a',
-            position: watch.of('change')[2].previous,
+            position: expect.stringMatching(`^${watch.of('change')[2].previous}(,|$)`),
             previous: deleted.position,
             time: expect.stringMatching(/^\d{4}-.*Z$/),
           },

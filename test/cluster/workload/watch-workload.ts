@@ -67,10 +67,10 @@ export class WatchWorkload {
       for await (const message of watch) {
         if (message.event === 'restart') log.interruptions.push(message.reason);
         if (message.event !== 'change') continue;
-        for (const [partition, index] of parseLogPosition(message.position).indexes) {
-          const { kind, id } = message;
-          log.changes.push({ partition, index, kind, id, passesFilter: passesFilter(message) });
-        }
+        // The change's own partition comes first.
+        const [[partition, index]] = parseLogPosition(message.position).indexes;
+        const { kind, id } = message;
+        log.changes.push({ partition, index, kind, id, passesFilter: passesFilter(message) });
       }
     };
     const recording = record().catch((error: unknown) => log.interruptions.push(String(error)));

@@ -8,6 +8,7 @@ import {
   repositoryInCheckpointTransaction,
   TypeOrmCheckpointStore,
 } from '../../../libs/client/src/typeorm/index.js';
+import { ENTRY_POSITIONS } from '../../../libs/client/src/watch/watch.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { describeWith, missingPostgres } from '../../fixtures/needs.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
@@ -55,7 +56,8 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
     const log = (message) => errors.push(message);
     const subscription = new EventSubscription(
       {
-        watch: (from, signal) => client.watch({}, { from, signal, progress: true }),
+        watch: (from, signal) =>
+          client.watch({}, { from, signal, progress: true, [ENTRY_POSITIONS]: true }),
         listeners: new Map([['TenantPlaced', [{ take }]]]),
         logger: { warn: log, error: log },
         ...(handlerLimits && { handlerLimits }),

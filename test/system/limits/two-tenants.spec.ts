@@ -78,7 +78,7 @@ class Service {
 
   private async follow(changes: Watch): Promise<void> {
     for await (const change of changes) {
-      if (change.event === 'change') this.seen.push(change.position);
+      if (change.event === 'change') this.seen.push(change.position.split(',')[0]);
     }
   }
 }

@@ -6,6 +6,7 @@ import { SagaCommands } from '@metad/foundation';
 import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import { testIsolations } from '../test-marks.js';
+import { ENTRY_POSITIONS } from '../watch/watch.js';
 import { systemClock } from '../wire/system-clock.js';
 import { isSameStore } from './checkpoint-store.js';
 import {
@@ -58,8 +59,9 @@ export class SubscriptionRegistry implements OnModuleInit {
       ?.checkpointsFor(given.checkpoints, namespace, given.name);
     const options = checkpoints === undefined ? given : extendOptions(given, { checkpoints });
     const watched = options.namespace === undefined ? client : client.in(namespace);
+    const watchOptions = { progress: true, [ENTRY_POSITIONS]: true };
     const watch = (from: string, signal: AbortSignal) =>
-      watched.watch({}, { from, signal, progress: true });
+      watched.watch({}, { ...watchOptions, from, signal });
     const listeners = new Map<string, readonly EventListener[]>();
     const sagas: SagaInput[] = [];
     const { logger } = this;

@@ -1,12 +1,13 @@
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import type { MetadClient } from '../metad-client.js';
-import { OMITTED_PARTITIONS } from '../watch/watch.js';
+import { ENTRY_POSITIONS, OMITTED_PARTITIONS } from '../watch/watch.js';
 import type { ModelDefinition } from './model-definition.js';
 import { furthestOf } from './positions.js';
 
 /** Time for which a read model waits for a node to report the end of the log. */
 const logEndWaitMsMax = 5_000;
 const PROGRESS_TOKEN = 'progress';
+const ENTRIES = { [ENTRY_POSITIONS]: true };
 
 interface OpenWatch extends AsyncIterable<FollowedMessage> {
   requestConfirmation(token: string): Promise<unknown> | null;
@@ -35,7 +36,7 @@ export class ModelLog {
   async *watch(from: string, signal: AbortSignal): AsyncGenerator<FollowedMessage> {
     const kinds = [...this.model.kinds.keys()];
     const options = { from, signal, kinds, erasures: true, progress: true, snapshotBatches: true };
-    const watch = (this.open = this.client.watch({}, { ...options, ...this.omission }));
+    const watch = (this.open = this.client.watch({}, { ...options, ...ENTRIES, ...this.omission }));
     for await (const message of watch) {
       if (this.isProgressWanted) this.requestProgress();
       yield message;
@@ -82,7 +83,7 @@ export class ModelLog {
   /** Returns the position of the last erasure of the whole namespace in each partition, beginning with `first`. */
   async findNamespaceErasures(first: string, signal: AbortSignal): Promise<string> {
     const options = { from: 'base', kinds: [], erasures: true, progress: true, signal } as const;
-    const watch = this.client.watch({}, options);
+    const watch = this.client.watch({}, { ...options, ...ENTRIES });
     let last = first;
     for await (const message of watch) {
       if (message.event === 'progress' && message.confirmed !== undefined) return last;

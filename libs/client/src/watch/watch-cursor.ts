@@ -31,6 +31,15 @@ export class WatchCursor {
     return formatMultiPartitionPosition(this.incarnation, this.complete);
   }
 
+  /** Appends the cursor's other partitions to the position of a log entry, so that a watch can resume from it. */
+  extend(entryPosition: string): string {
+    const own = Number(entryPosition.split('.')[2]);
+    let position = entryPosition;
+    for (const [partition, index] of this.complete)
+      if (partition !== own) position += `,${partition}.${index}`;
+    return position;
+  }
+
   /**
    * Records that the watch has received all events up to `position`. The position comes from the
    * reply that opens the watch, from the end of a snapshot, or from a progress message.
