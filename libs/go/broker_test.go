@@ -360,7 +360,7 @@ func TestWaitForOnChangeOutlastsTheCallsOfALoad(t *testing.T) {
 			index[change.After.Data.Cell] = change.ID
 		}})
 		must(t, err)
-		equal(t, cache.Status().Loaded, hasFile)
+		equal(t, cache.source == sourceWithheldFile, hasFile)
 		is(t, cache.WaitForOnChange(ended), context.Canceled)
 		go cache.Run(ctx)
 		must(t, cache.Ready(ctx))
@@ -369,6 +369,37 @@ func TestWaitForOnChangeOutlastsTheCallsOfALoad(t *testing.T) {
 		must(t, cache.WaitForOnChange(ctx))
 		equal(t, index, map[string]string{"eu": "a"})
 		client.Close()
+	}
+}
+
+func TestFileIsServedUnlessANodeSaysThatItIsAnotherClusters(t *testing.T) {
+	for _, want := range []string{"a/1=eu b=zürich", "a=eu"} {
+		want := want
+		t.Run(want, func(t *testing.T) {
+			b := startBroker(t, routerRole)
+			if want == "a=eu" {
+				b.serve("watch.prod.site", func(request Fields) string {
+					if from, _ := request["from"].(string); strings.HasPrefix(from, "m1.") {
+						return `{"error":{"code":"INCARNATION_CHANGED","message":"another cluster"}}`
+					}
+					return b.serveWatch(request)
+				})
+			}
+			ctx, client, file := testContext(t), b.client(WatchKinds()), filepath.Join(t.TempDir(), "sites")
+			defer client.Close()
+			must(t, os.WriteFile(file, []byte(readFile(t, goldenFile)), 0o600))
+			calls := 0
+			cache, err := NewCache(client, "site", CacheConfig[site]{
+				File: file, Filter: goldenFilter, OnError: func(error) {}, OnChange: func(Change[site]) { calls++ },
+			})
+			must(t, err)
+			_, err = cache.Get("b")
+			is(t, err, ErrNotLoaded)
+			go cache.Run(ctx)
+			must(t, cache.WaitForOnChange(ctx))
+			equal(t, describeRecords(t, cache), want)
+			equal(t, calls, len(strings.Fields(want)))
+		})
 	}
 }
 

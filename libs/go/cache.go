@@ -52,7 +52,8 @@ type CacheConfig[T any] struct {
 	// File is the path of a file in which the cache saves its records, readable only by its user.
 	// The next cache with this path starts from the file, even without a broker, and then catches up.
 	// Until then, its records are as old as the file. With MaxStale, it serves them only once it has
-	// caught up. Give each cache a path of its own.
+	// caught up. If the client is connected to a broker, the cache first gives a node one attempt to
+	// check the file, so call Run and Ready as without a file. Give each cache a path of its own.
 	//
 	// The cache saves about a second after a change, and when Run returns. Each save writes all
 	// records, and is followed by a pause of ten times its duration.
@@ -130,6 +131,9 @@ type recordSource int
 
 const (
 	sourceNone recordSource = iota
+	// sourceWithheldFile is a file that is not served until the first attempt to open a watch has ended,
+	// because it may be another cluster's.
+	sourceWithheldFile
 	// sourceFile is a file whose position no node has accepted yet.
 	sourceFile
 	// sourceForeignFile is a file of another cluster or incarnation. Its records are not served.
@@ -262,14 +266,28 @@ func (c *Cache[T]) run(ctx context.Context) error {
 	if c.fileErr != nil {
 		c.report(c.fileErr)
 	}
-	c.notifyDifferences(nil, c.content.entries)
-	c.markNotified()
+	if c.source != sourceWithheldFile {
+		c.notifyFirstContent()
+	}
 	if c.file != nil {
 		defer c.startSaving()()
 	}
 	defer c.releaseCalls(true)
 	defer c.setLive(0)
 	return newWatcher(c).run(ctx)
+}
+
+func (c *Cache[T]) notifyFirstContent() {
+	c.notifyDifferences(nil, c.content.entries)
+	c.markNotified()
+}
+
+// stopWithholding serves a withheld file, because a node has accepted it or no node can check it.
+func (c *Cache[T]) stopWithholding() {
+	if c.source == sourceWithheldFile {
+		c.update(func() { c.source = sourceFile })
+		c.notifyFirstContent()
+	}
 }
 
 // Ready waits until the cache can be read: it has loaded its records and, with MaxStale, has been

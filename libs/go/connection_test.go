@@ -93,7 +93,7 @@ func TestCloseEndsCallsAndCachesButNotTheConnection(t *testing.T) {
 	client.Close()
 	saved, err := NewCache(client, "site", config)
 	must(t, err)
-	equal(t, describeRecords(t, saved), "a=eu")
+	newTestCache(t, config).wantRecords("a=eu")
 	equal(t, client.transport.conn.NumSubscriptions(), 0)
 	equal(t, client.transport.conn.IsConnected(), true)
 	is(t, <-ended, ErrClosed)

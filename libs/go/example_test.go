@@ -127,13 +127,14 @@ func ExampleCache() {
 	fmt.Println(len(tenants), err)
 }
 
-// A cache with a file serves its saved records at once. Without a file, Get fails with ErrNotLoaded
-// until Run has loaded the records.
+// Get fails with ErrNotLoaded until the cache has records. A cache with a file has them even if the
+// cluster does not answer.
 func ExampleCache_Get() {
 	cache, err := metad.NewCache(client, "tenant", metad.CacheConfig[Tenant]{File: "tenants.cache"})
 	if err != nil {
 		log.Fatal(err)
 	}
+	go cache.Run(ctx)
 	tenant, err := cache.Get("acme")
 	switch {
 	case errors.Is(err, metad.ErrNotFound):

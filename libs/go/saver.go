@@ -33,6 +33,9 @@ func (c *Cache[T]) loadFile() {
 		return
 	}
 	c.source = sourceFile
+	if transport := c.client.transport; transport != nil && transport.conn.IsConnected() {
+		c.source = sourceWithheldFile
+	}
 	c.revision++
 	c.content = content[T]{make(map[string]*entry[T], len(saved.records)), saved.position, saved.defaults}
 	for _, wire := range saved.records {

@@ -166,6 +166,40 @@ describe('a cache with persist', () => {
     await restored.close();
   });
 
+  it('never serves the file of another cluster while its own cluster answers', async () => {
+    const other = new MemoryMetad({ kinds: [placement], gathered: 'none' });
+    await place('acme', 'ap-1', other);
+    const changes = [];
+    const onChange = (...records) => changes.push(records);
+    const cache = (await other.client('prod')).cache('placement' as never, { persist, onChange });
+    expect(() => cache.get('zeta')).toThrow('await ready()');
+    await cache.ready();
+    expect([cellsOf(cache), changes]).toEqual([{ acme: 'ap-1' }, []]);
+    await other.close();
+  });
+
+  it('serves its file if the broker is connected but no node answers', async () => {
+    const { connection, ...wire } = metad.wire;
+    connection.publish = (_subject, _payload, { reply } = {}) => {
+      const headers = { code: 503, get: () => '' };
+      const inbox = [...inboxes].find(([subject]) =>
+        reply?.startsWith(subject.replace(/[*>]$/, '')),
+      );
+      queueMicrotask(() => inbox?.[1](null, { subject: reply, data: new Uint8Array(), headers }));
+    };
+    const inboxes = new Map();
+    connection.subscribe = (subject, { callback }) => {
+      inboxes.set(subject, callback);
+      return { unsubscribe: () => inboxes.delete(subject) };
+    };
+    const client = await MetadClient.over(connection, { ...wire, namespace: 'prod' });
+    clients.push(client);
+    const cache = client.cache('placement' as never, { persist });
+    await cache.ready();
+    expect(cellsOf(cache)).toEqual({ acme: 'eu-1', zeta: 'us-1' });
+    expect(cache.standing().live).toBe(false);
+  });
+
   it('reloads if the kind has changed in the cluster', async () => {
     await metad.applyKind(withTier);
     const { cache, connect } = await start({ maxStaleMs: 60_000 });
@@ -242,7 +276,8 @@ describe('a file of an earlier release', () => {
     await assign('globex', 'c');
     const reader = await metad.client('prod');
     const cache = reader.cache('resource', { persist, onError: (error) => errors.push(error) });
-    expect([...cache.all()]).toEqual([...writer.all()]);
+    await cache.ready();
+    expect(cache.get('acme/db-1')).toEqual(writer.get('acme/db-1'));
     await until(() => cache.get('globex/db-1').data.node === 'c');
     expect([cache.size, errors]).toEqual([2, []]);
   });
