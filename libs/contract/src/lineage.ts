@@ -49,6 +49,13 @@ export interface ErasedNamespace {
   readonly formerIndexes: readonly (readonly number[])[];
 }
 
+/** The entries of one partition after the index `after`, up to the index `through`. */
+export interface SkippedEntries {
+  readonly partition: number;
+  readonly after: number;
+  readonly through: number;
+}
+
 /** The reply to `{"lineage": <incarnation>}`. */
 export interface LineageReply {
   readonly incarnation: string;
@@ -60,6 +67,8 @@ export interface LineageReply {
   readonly partitions: readonly PartitionExtent[];
   /** Those of the request's `namespaces` that were erased. Only the subject of `_all` accepts that field. */
   readonly erasedNamespaces?: readonly ErasedNamespace[];
+  /** The number of erasures, of any target, within the request's `skipped`. The forgotten ones of a partition count as one. */
+  readonly skippedErasures?: number;
 }
 
 /** Identifies the defaults that a node fills into the records of some kinds. */

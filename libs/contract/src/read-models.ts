@@ -55,7 +55,11 @@ export type ModelRequest =
   | { readonly action: 'activate' | 'cancel'; readonly jobId?: string | undefined }
   | { readonly action: ReadModelJob['type'] }
   /** The instance refuses unless its tables are at `position`. */
-  | { readonly action: 'resume'; readonly position: string | null }
+  | {
+      readonly action: 'resume';
+      readonly position: string | null;
+      readonly acceptMissedErasures?: boolean | undefined;
+    }
   | { readonly action: 'skip'; readonly failure: ReadModelFailedEntry }
   | { readonly action: 'drop'; readonly other: ReadModelIdentity };
 

@@ -19,6 +19,7 @@ import type { Clock, PartitionId } from '@metad/foundation';
 import { parseWatchFilterOptions } from '@metad/kinds/queries';
 import { parseIncarnation, supersedes } from '@metad/raft';
 import {
+  countSkippedErasures,
   describeErasedNamespaces,
   describeRestoresSince,
   findErasureIndex,
@@ -86,7 +87,7 @@ export class ModelInquiries {
   }
 
   private async describeLineage(namespace: string, request: object): Promise<LineageReply> {
-    const { lineage: since, namespaces } = parseWithSchema(lineageRequestSchema, request);
+    const { lineage: since, namespaces, skipped } = parseWithSchema(lineageRequestSchema, request);
     const { records } = this;
     const cluster = this.directory.cluster();
     const only = namespace === ALL_NAMESPACES ? null : namespace;
@@ -102,6 +103,7 @@ export class ModelInquiries {
       restores: restoresOf(namespace),
       partitions: read.map(({ extent }) => extent),
       ...describeErasedNamespaces(namespace, namespaces, remembered, restoresOf),
+      ...countSkippedErasures(skipped, remembered),
     };
   }
 

@@ -34,7 +34,11 @@ const jobBody = selectionBody.extend({ jobId: name.optional() });
 const skipBody = selectionBody.extend({ failure: failedEntrySchema.optional() });
 const dropBody = selectionBody.extend({ version });
 const position = z.string().nullable();
-const resumeBody = selectionBody.extend({ position: failedEntrySchema.shape.position.optional() });
+const acceptMissedErasures = z.boolean().optional();
+const resumeBody = selectionBody.extend({
+  position: failedEntrySchema.shape.position.optional(),
+  acceptMissedErasures,
+});
 const surveyBody = namespaceBody.extend({ ids: z.array(id), position });
 const orderBody = namespaceBody.extend({
   id,
@@ -43,7 +47,7 @@ const orderBody = namespaceBody.extend({
     z.strictObject({ action: z.literal('outcome'), position, jobId: name.optional() }),
     z.strictObject({ action: z.enum(['activate', 'cancel']), jobId: name.optional() }),
     z.strictObject({ action: z.enum(['rebuild', 'verify']) }),
-    z.strictObject({ action: z.literal('resume'), position }),
+    z.strictObject({ action: z.literal('resume'), position, acceptMissedErasures }),
     z.strictObject({ action: z.literal('skip'), failure: failedEntrySchema }),
     z.strictObject({ action: z.literal('drop'), other: modelIdentitySchema.extend({ over }) }),
   ]),

@@ -55,7 +55,9 @@ export class AdministratorRequests {
       case 'activate':
         return jobOf(await requests.requestActivation(request.jobId));
       case 'resume':
-        return { gap: await requests.resume(request.position) };
+        return {
+          gap: await requests.resume(request.acceptMissedErasures === true, request.position),
+        };
       case 'cancel':
         await requests.cancel(request.jobId);
         return { jobId: request.jobId };

@@ -12,6 +12,7 @@ import {
   type LineageReply,
   type ReadModelGap,
   type RestoreDescription,
+  type SkippedEntries,
 } from '@metad/contract';
 import type { FeedRow, Received } from './model-state.js';
 import { receivedBy } from './received.js';
@@ -22,6 +23,10 @@ export interface Continuation {
   readonly gap: ReadModelGap | null;
   /** True if the whole namespace was erased within the gap. */
   readonly isErasedInGap: boolean;
+  /** The entries of the present logs that lie within the gap. */
+  readonly skipped: readonly SkippedEntries[];
+  /** True if the logs of a former layout have an erasure, of any target, within the gap. */
+  readonly skipsFormerErasure: boolean;
   /** For a model with `over`, the namespaces that were erased within the gap. Only `resume` asks for them. */
   readonly missedErasures?: readonly string[];
   /** True if a change of the layout has omitted erased events that the tables may reflect. */
@@ -41,7 +46,10 @@ interface Cursor {
 }
 
 /** The result of the restores so far. */
-interface Translation extends Pick<Continuation, 'gap' | 'isErasedInGap' | 'hasOmittedEvents'> {
+interface Translation extends Pick<
+  Continuation,
+  'gap' | 'isErasedInGap' | 'skipsFormerErasure' | 'hasOmittedEvents'
+> {
   readonly cursors: ReadonlyMap<number, Cursor>;
 }
 
@@ -65,7 +73,13 @@ export function planContinuation(
     const cursor = { next, followed: next, received: indexes[partition] ?? next, time };
     cursors.set(partition, isAbandoned ? UNKNOWN : cursor);
   }
-  let result: Translation = { cursors, gap: null, isErasedInGap: false, hasOmittedEvents: false };
+  let result: Translation = {
+    cursors,
+    gap: null,
+    isErasedInGap: false,
+    skipsFormerErasure: false,
+    hasOmittedEvents: false,
+  };
   for (const restore of restores) {
     result =
       restore.layoutChange === undefined
@@ -99,6 +113,24 @@ export function findMissedErasures(
   return erased
     .filter((one) => planContinuation(live, position, lineageOf(one)).isErasedInGap)
     .map(({ namespace }) => namespace);
+}
+
+/**
+ * Returns true if the gap has an erasure that `resume` cannot deliver. A partition remembers only a hash of
+ * each target, so that erasure may also concern a namespace or a kind that the model does not read.
+ */
+export function hasUndeliverableErasure(
+  { skipped, skipsFormerErasure }: Continuation,
+  skippedErasures: number,
+  erased: readonly ErasedNamespace[],
+): boolean {
+  const ofKnownNamespaces = erased.flatMap(({ indexes }) =>
+    skipped.filter(({ partition, after, through }) => {
+      const index = indexes[partition] ?? 0;
+      return after < index && index <= through;
+    }),
+  );
+  return skipsFormerErasure || skippedErasures > ofKnownNamespaces.length;
 }
 
 /** The tables may contain any entry of a cluster that does not descend from theirs, so they continue at its end. */
@@ -139,7 +171,7 @@ function passLayoutChange(
   hasErasures: boolean,
 ): Translation {
   const { transcript } = layout;
-  let { gap, isErasedInGap, hasOmittedEvents } = before;
+  let { gap, isErasedInGap, skipsFormerErasure, hasOmittedEvents } = before;
   let isComplete = true;
   for (const [partition, cursor] of before.cursors) {
     const isLost = cursor.received > (lastIndexes?.[partition] ?? -1);
@@ -153,13 +185,14 @@ function passLayoutChange(
   for (const partition of partitions) {
     const { followed } = before.cursors.get(partition) ?? UNKNOWN;
     hasOmittedEvents ||= (layout.erasureIndexes[partition] ?? 0) > (hasErasures ? 0 : followed);
+    skipsFormerErasure ||= (layout.erasureIndexes[partition] ?? 0) > followed;
     isErasedInGap ||= (layout.namespaceErasureIndexes[partition] ?? 0) > followed;
   }
   const starts = isComplete && transcript ? transcript.historyIndexes : startIndexes;
   const cursors = new Map<number, Cursor>();
   for (const [partition, next] of [...starts.entries()].slice(1))
     cursors.set(partition, { next, followed: next, received: next, time });
-  return { cursors, gap, isErasedInGap, hasOmittedEvents };
+  return { cursors, gap, isErasedInGap, skipsFormerErasure, hasOmittedEvents };
 }
 
 /** Moves the cursors of the namespace's partitions past the horizons. */
@@ -169,6 +202,7 @@ function conclude(
   hasErasures: boolean,
 ): Continuation {
   let { gap, isErasedInGap } = result;
+  const skipped: SkippedEntries[] = [];
   const nextIndexes = new Map<number, number>();
   const indexes: Record<string, number> = {};
   const times: Record<string, string> = {};
@@ -178,13 +212,14 @@ function conclude(
     if (isTrimmed) gap = widenGap(gap, cursor.time, horizonTime, false);
     const next = Math.max(cursor.next, horizonIndex);
     isErasedInGap ||= cursor.followed < namespaceErasureIndex && namespaceErasureIndex <= next;
+    if (cursor.followed < next) skipped.push({ partition, after: cursor.followed, through: next });
     nextIndexes.set(partition, next);
     indexes[partition] = cursor.received;
     if (cursor.time !== null) times[partition] = cursor.time;
   }
   const position = formatMultiPartitionPosition(incarnation, nextIndexes);
   const received = { checkpoint: position, indexes, times, hasErasures };
-  return { position, received, gap, isErasedInGap, hasOmittedEvents: result.hasOmittedEvents };
+  return { ...result, position, received, gap, isErasedInGap, skipped };
 }
 
 /** Returns a gap that covers `gap` and a further period. A null `from` is unknown. */

@@ -5,7 +5,12 @@ import {
   type ReadModelFailedEntry,
   type ReadModelGap,
 } from '@metad/contract';
-import { findMissedErasures, planContinuation, type Continuation } from './continuation.js';
+import {
+  findMissedErasures,
+  hasUndeliverableErasure,
+  planContinuation,
+  type Continuation,
+} from './continuation.js';
 import { findReasonNotToResume, findWaiting } from './job-rules.js';
 import { withoutReceived } from './known-namespaces.js';
 import type { ModelRunner } from './model-runner.js';
@@ -16,6 +21,11 @@ import type { ReadModelReport } from './read-model-handle.js';
 
 /** A model remembers this many skipped entries. */
 const skipsMax = 1_000;
+
+const MISSED_ERASURES =
+  'its gap has erasures, so its tables may keep erased rows. Repeat the erasures of that period with ' +
+  'metactl erase, and resume again. If they do not concern this model, pass --accept-missed-erasures ' +
+  'to metactl, or acceptMissedErasures to resume';
 
 export const refusal = (message: string): MetadError =>
   new MetadError('RULE_VIOLATED', message, { rule: 'read-model-state' });
@@ -77,7 +87,7 @@ export class ModelRequests {
   }
 
   /** With `shown`, the model is resumed only from that position. */
-  async resume(shown?: string | null): Promise<ReadModelGap | null> {
+  async resume(acceptMissedErasures: boolean, shown?: string | null): Promise<ReadModelGap | null> {
     const { title, store, runner } = this;
     const check = (state: ModelState, plan?: Continuation): void => {
       const reason = findReasonNotToResume(state, plan);
@@ -96,6 +106,11 @@ export class ModelRequests {
       async (manager) => store.namespaces?.readLive(manager) ?? [],
     );
     const erased = await runner.inquiries.readErasedNamespaces(position, names, lineage);
+    if (!acceptMissedErasures) {
+      const count = await runner.inquiries.countErasures(position, plan.skipped);
+      if (hasUndeliverableErasure(plan, count, erased))
+        throw refusal(`${title} cannot resume: ${MISSED_ERASURES}`);
+    }
     const missedErasures = findMissedErasures(
       seen.live,
       position,

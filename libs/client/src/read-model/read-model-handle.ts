@@ -139,7 +139,10 @@ export interface ReadModelHandle {
   skip(lastError: Pick<ReadModelError, 'record' | 'position' | 'namespace'>): Promise<void>;
   /**
    * Makes a `history` model that cannot follow the log keep its rows and continue, and ends any job. Read
-   * `status().gapIfResumed` first. Resolves with the gap, or with null if nothing was missed.
+   * `status().gapIfResumed` first. Resolves with the gap, or with null if nothing was missed. Rejects if
+   * the gap has an erasure that the model cannot receive, unless `acceptMissedErasures` is true.
    */
-  resume(): Promise<ReadModelGap | null>;
+  resume(options?: {
+    readonly acceptMissedErasures?: boolean | undefined;
+  }): Promise<ReadModelGap | null>;
 }

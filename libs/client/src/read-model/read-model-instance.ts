@@ -10,6 +10,7 @@ import {
 import { rejectOnAbort } from '../call/abort.js';
 import type { BackoffOptions } from '../call/backoff.js';
 import {
+  boolean,
   checkOptions,
   checks,
   integer,
@@ -199,8 +200,11 @@ export class ReadModelInstance implements ReadModelHandle {
     return this.waitWith('activate', options, ({ requests }, signal) => requests.activate(signal));
   }
 
-  async resume(): Promise<ReadModelGap | null> {
-    return (await this.start()).requests.resume();
+  async resume(
+    options: Parameters<ReadModelHandle['resume']>[0] = {},
+  ): Promise<ReadModelGap | null> {
+    checkOptions('resume', options, { acceptMissedErasures: optional(boolean) });
+    return (await this.start()).requests.resume(options.acceptMissedErasures === true);
   }
 
   async cancel(): Promise<void> {

@@ -168,6 +168,8 @@ export interface ReadModelSkipRequest extends ReadModelSelection {
 export interface ReadModelResumeRequest extends ReadModelSelection {
   /** The `position` that was shown with the gap. The model refuses if it has another. The default is the current one. */
   readonly position?: string | null | undefined;
+  /** If true, the model resumes although its gap has erasures that it cannot receive. */
+  readonly acceptMissedErasures?: boolean | undefined;
 }
 
 export interface ReadModelResumeReply extends ReadModelIdentity {

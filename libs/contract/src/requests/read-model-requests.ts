@@ -146,6 +146,9 @@ export const modelAnswerSchema = z.strictObject({
 export const lineageRequestSchema = z.strictObject({
   lineage: z.string().regex(/^[A-Za-z0-9]{1,32}$/, 'must be the id of an incarnation'),
   namespaces: z.array(name).max(READ_MODEL_LIMITS.askedNamespacesMax).optional(),
+  skipped: z
+    .array(z.strictObject({ partition: z.int(), after: z.int(), through: z.int() }))
+    .optional(),
 });
 
 export const countRequestSchema = z.strictObject({

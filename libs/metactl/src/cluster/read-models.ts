@@ -192,7 +192,13 @@ export const activateReadModel = subcommandWithRequestTimeout(
 );
 
 export const resumeReadModel = subcommandWithRequestTimeout(
-  { ...SELECTION_FLAGS, yes: YES_FLAG },
+  {
+    ...SELECTION_FLAGS,
+    yes: YES_FLAG,
+    acceptMissedErasures: booleanFlag(
+      'resume although the gap has erasures, whose rows the tables may keep',
+    ),
+  },
   async (session, flags, name) => {
     const { printer } = session;
     const selection = selectionOf(session, flags, name);
@@ -204,7 +210,13 @@ export const resumeReadModel = subcommandWithRequestTimeout(
     }
     // Without a position, the instance refuses and names the cause.
     const shown = gapIfResumed || flags.yes ? position : null;
-    const reply = await send(session, 'resume', { ...selection, version, id, position: shown });
+    const reply = await send(session, 'resume', {
+      ...selection,
+      version,
+      id,
+      position: shown,
+      ...(flags.acceptMissedErasures && { acceptMissedErasures: true }),
+    });
     if (printer.format !== 'table') return printer.value(reply);
     printer.text(`Resumed ${title}.`);
     // A retention policy may have widened the gap since it was shown.

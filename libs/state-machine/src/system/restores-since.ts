@@ -4,6 +4,7 @@ import {
   type ErasedNamespace,
   type LineageReply,
   type RestoreDescription,
+  type SkippedEntries,
 } from '@metad/contract';
 import { formatIsoTime } from '@metad/eventsourcing';
 import { hashErasureScope } from '../retention/erasure.js';
@@ -76,6 +77,22 @@ export function describeErasedNamespaces(
     return isErased ? [{ namespace, indexes: indexes ?? {}, formerIndexes }] : [];
   });
   return { erasedNamespaces };
+}
+
+/** Answers the field `skipped` of a request for the lineage. `remembered` has the partitions of the asking namespace. */
+export function countSkippedErasures(
+  skipped: readonly SkippedEntries[] | undefined,
+  remembered: ReadonlyMap<number, RememberedErasures>,
+): Pick<LineageReply, 'skippedErasures'> {
+  if (skipped === undefined) return {};
+  let skippedErasures = 0;
+  const byPartition = new Map(skipped.map((range) => [range.partition, range]));
+  for (const [partition, { items, forgottenThrough }] of remembered) {
+    const { after = 0, through = 0 } = byPartition.get(partition) ?? {};
+    skippedErasures += items.filter(({ index }) => after < index && index <= through).length;
+    if (after < Math.min(forgottenThrough, through)) skippedErasures += 1;
+  }
+  return { skippedErasures };
 }
 
 function describeEnd(

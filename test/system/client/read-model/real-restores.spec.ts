@@ -166,7 +166,9 @@ describeWith(missingNatsServer() ?? (await missingPostgres()), 'on a real node',
     const late = await start('late');
     await rig.assign('a@3');
     expect(await untilResumable(late)).toMatchObject({ hasLostEvents: false });
-    await late.resume();
+    // The erasure is that of another namespace, which the former layout's indexes do not show.
+    await expect(late.resume()).rejects.toThrow('its gap has erasures');
+    await metactl('read-model resume totals -n late --yes --accept-missed-erasures');
     await untilState(late, 'following');
     expect(await rowsOf(late)).toEqual(['moves@*2']);
 

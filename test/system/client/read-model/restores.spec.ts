@@ -186,6 +186,35 @@ describe('resume', () => {
     expect(await rowsOf(moves)).toEqual(['a@4*3']);
   });
 
+  async function missAnErasure() {
+    const first = await startOnTrimmedLog();
+    await first.waitFor(await rig.assign('b@1'));
+    await rig.stop(first);
+    await rig.release('a');
+    await rig.memory.erase({ namespace: 'prod', kind: 'resource', id: 'a/a' });
+    await rig.memory.trim();
+    const moves = await startReady();
+    await untilResumable(moves);
+    await expect(moves.resume()).rejects.toThrow('its gap has erasures');
+    return moves;
+  }
+
+  it('refuses until the erasure of a record within the gap has been repeated', async () => {
+    const moves = await missAnErasure();
+    await rig.memory.erase({ namespace: 'prod', kind: 'resource', id: 'a/a' });
+    await moves.resume();
+    await moves.waitFor(await rig.assign('b@2'));
+    expect(await rowsOf(moves)).toEqual(['b@2*2']);
+  });
+
+  it('passes an erasure if the operator accepts that', async () => {
+    const moves = await missAnErasure();
+    await expect(moves.resume({ accept: true })).rejects.toThrow('accept is not an option');
+    await moves.resume({ acceptMissedErasures: true });
+    await untilState(moves, 'following');
+    expect(await rowsOf(moves)).toEqual(['a@2*2', 'b@1*1']);
+  });
+
   it('refuses if the namespace was erased within the gap', async () => {
     await rig.stop(await startOnTrimmedLog());
     await rig.release('a');

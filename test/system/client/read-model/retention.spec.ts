@@ -76,6 +76,27 @@ describeWith(await missingPostgres(), 'retention with read models', () => {
     expect((await metactl('erase -n misspelled --yes --now')).err).toContain('NOT_FOUND');
   });
 
+  it('resumes a model whose gap has an erasure only if the operator accepts that', async () => {
+    const first = await start('lagging', historyModel());
+    await first.waitFor(await rig.assign('a@1'));
+    await rig.stop(first);
+    await rig.release('a');
+    expect(await metactl('erase resource a/a -n lagging --now --yes --wait')).toMatchObject({
+      code: 0,
+    });
+    const { url: servers, prefix: subjectPrefix } = cluster.broker;
+    const handle = await rig.start(historyModel(), {
+      namespace: 'lagging',
+      connection: { servers, subjectPrefix },
+    });
+    await eventually('it can resume', async () => (await handle.status()).gapIfResumed);
+    await untilListed('lagging', handle, 'waiting');
+    const resume = 'read-model resume moves -n lagging --yes';
+    expect((await metactl(resume)).err).toMatch(/its gap has erasures.*--accept-missed-erasures/);
+    expect(await metactl(`${resume} --accept-missed-erasures`)).toMatchObject({ code: 0 });
+    await untilState(handle, 'following');
+  });
+
   it('names the history models that a trim, an erasure or a policy strands, in all namespaces', async () => {
     const hooks = {} as any;
     const stopped = await start('copies', recordsModel());

@@ -14,6 +14,7 @@ import {
 import { formatIsoTime } from '@metad/eventsourcing';
 import { describeDefaults, parseWatchFilterOptions } from '@metad/kinds/queries';
 import {
+  countSkippedErasures,
   describeErasedNamespaces,
   describeRestoresSince,
   findErasureIndex,
@@ -25,7 +26,7 @@ export function answerLineageRequest(
   namespace: string,
   request: object,
 ): LineageReply {
-  const { lineage: since, namespaces } = parseWithSchema(lineageRequestSchema, request);
+  const { lineage: since, namespaces, skipped } = parseWithSchema(lineageRequestSchema, request);
   const { incarnation, forks, restoreTimes } = state;
   const former = forks.map((fork) => fork.incarnation);
   const restored = [...restoreTimes.keys()];
@@ -45,10 +46,19 @@ export function answerLineageRequest(
       namespaceErasureIndex: findErasureIndex(machine.erasures(), { namespace }),
     };
   });
-  const remembered = new Map(state.partitions().map((one) => [one, state.machine(one).erasures()]));
+  const remembered = new Map(
+    partitions.map(({ partition }) => [partition, state.machine(partition).erasures()]),
+  );
   // The layout of a `MemoryMetad` never changes, so its restores are the same for all namespaces.
   const erased = describeErasedNamespaces(namespace, namespaces, remembered, () => restores);
-  return { incarnation, time: formatIsoTime(state.time), restores, partitions, ...erased };
+  return {
+    incarnation,
+    time: formatIsoTime(state.time),
+    restores,
+    partitions,
+    ...erased,
+    ...countSkippedErasures(skipped, remembered),
+  };
 }
 
 export function answerCountRequest(

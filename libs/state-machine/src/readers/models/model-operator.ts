@@ -74,12 +74,17 @@ export class ModelOperator {
     return { ...target.model, jobId: (await this.ask(target, request)).jobId ?? '' };
   }
 
-  async resume({ position, ...selection }: ReadModelResumeRequest): Promise<ReadModelResumeReply> {
+  async resume({
+    position,
+    acceptMissedErasures,
+    ...selection
+  }: ReadModelResumeRequest): Promise<ReadModelResumeReply> {
     const target = await this.findRunning(selection);
     // The request names the position, so an instance that receives it late cannot pass a later gap.
     const { gap = null } = await this.ask(target, {
       action: 'resume',
       position: position === undefined ? target.condition.position : position,
+      ...(acceptMissedErasures && { acceptMissedErasures }),
     });
     return { ...target.model, gap };
   }

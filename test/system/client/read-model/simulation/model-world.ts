@@ -219,7 +219,7 @@ export class ModelWorld extends DiskCluster {
       // The reader must have seen the rows that are kept.
       if ((await this.reader.read())?.isLost !== true) return;
       this.reader.mayResume = true;
-      await handle.resume();
+      await handle.resume({ acceptMissedErasures: true });
     });
   }
 
