@@ -76,25 +76,30 @@ describeWith(await missingPostgres(), 'retention with read models', () => {
     expect((await metactl('erase -n misspelled --yes --now')).err).toContain('NOT_FOUND');
   });
 
-  it('resumes a model whose gap has an erasure only if the operator accepts that', async () => {
-    const first = await start('lagging', historyModel());
+  it.each([
+    ['repeats', 0],
+    ['accepts', 1],
+  ])('resumes a model whose gap has an erasure if the operator %s it', async (namespace, rows) => {
+    const first = await start(namespace, historyModel());
     await first.waitFor(await rig.assign('a@1'));
     await rig.stop(first);
     await rig.release('a');
-    expect(await metactl('erase resource a/a -n lagging --now --yes --wait')).toMatchObject({
-      code: 0,
-    });
+    const erase = `erase resource a/a -n ${namespace} --yes --wait`;
+    expect(await metactl(`${erase} --now`)).toMatchObject({ code: 0 });
     const { url: servers, prefix: subjectPrefix } = cluster.broker;
     const handle = await rig.start(historyModel(), {
-      namespace: 'lagging',
+      namespace,
       connection: { servers, subjectPrefix },
     });
     await eventually('it can resume', async () => (await handle.status()).gapIfResumed);
-    await untilListed('lagging', handle, 'waiting');
-    const resume = 'read-model resume moves -n lagging --yes';
+    await untilListed(namespace, handle, 'waiting');
+    const resume = `read-model resume moves -n ${namespace} --yes`;
     expect((await metactl(resume)).err).toMatch(/its gap has erasures.*--accept-missed-erasures/);
-    expect(await metactl(`${resume} --accept-missed-erasures`)).toMatchObject({ code: 0 });
-    await untilState(handle, 'following');
+    if (namespace === 'repeats') expect(await metactl(erase)).toMatchObject({ code: 0 });
+    const flag = namespace === 'accepts' ? ' --accept-missed-erasures' : '';
+    expect(await metactl(`${resume}${flag}`)).toMatchObject({ code: 0 });
+    await handle.waitFor(await rig.assign('b@1'));
+    expect(await rowsOf(handle)).toHaveLength(rows + 1);
   });
 
   it('names the history models that a trim, an erasure or a policy strands, in all namespaces', async () => {
