@@ -13,6 +13,7 @@ import { toFirstReply } from '../../fixtures/cluster/replies.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { guideSnippetsChapter } from './package/guide-snippets.js';
 import { nestProjectsChapter } from './package/nest-projects.js';
+import { referenceFragmentsChapter } from './package/reference-fragments.js';
 
 let packed: PackedClient;
 let folder: string;
@@ -215,6 +216,7 @@ describe('the package @metad/client', () => {
 });
 
 nestProjectsChapter(() => packed);
+referenceFragmentsChapter(() => packed);
 guideSnippetsChapter(
   () => packed,
   () => cluster.broker.url,

@@ -10,8 +10,8 @@ import { repository, runIn } from '../../../fixtures/packages.js';
 import type { PackedClient } from './packed-client.js';
 
 // Compiles the TypeScript snippets of the client's pages against the packed client, with the
-// compiler options of `nest new`, and runs those that need no database. The Nest reference has its own
-// suite, package-application.spec.ts.
+// compiler options of `nest new`, and runs those that need no database. The files of the Nest reference
+// have their own suite, package-application.spec.ts.
 
 const read = (page: string) => readFileSync(join(repository, page), 'utf8');
 
@@ -47,7 +47,7 @@ export function build(
   files: Record<string, string>,
 ): void {
   const compilerOptions = { ...nodeNext, strict: true, skipLibCheck: true };
-  const sources = { ...files, 'metad-kinds.ts': generatedKinds() };
+  const sources = { 'metad-kinds.ts': generatedKinds(), ...files };
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type }));
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   for (const [name, code] of Object.entries(sources)) {
