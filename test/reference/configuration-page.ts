@@ -38,8 +38,11 @@ interface Setting {
   readonly otherwise?: string;
 }
 
+/** `METAD_FORM` selects nothing. A node only refuses the value `flat`, which Upgrading describes. */
+type DocumentedVariable = Exclude<EnvironmentVariable, SecretFileVariable | 'METAD_FORM'>;
+
 /** Every variable, in the order of the schema. A variable without a row does not compile. */
-const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>, Setting>> = {
+const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   METAD_CLUSTER: {
     meaning: 'Name of the cluster. Nodes reject messages from a cluster with another name.',
   },
@@ -131,10 +134,6 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   METAD_WHOLE_READS: {
     meaning:
       '`off`: the tables are written without waiting for the rest of a transaction. That lowers their lag under heavy load, but gives up [whole reads](../guides/sql.md#whole-reads). Use the same value on all nodes.',
-  },
-  METAD_FORM: {
-    meaning:
-      'Accepts only `nested`, which has no effect. A node refuses to start with [`flat`](upgrading.md#the-flat-form).',
   },
   METAD_HTTP_HOST: {
     meaning:

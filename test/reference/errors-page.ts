@@ -116,7 +116,7 @@ const CONSTRAINT_RULES: readonly Rule[] = [
   [
     'kind-without-parent',
     'RULE_VIOLATED',
-    'The parent kind of `kind` was removed under release 0.9. Export the records of `kind`, and remove that kind.',
+    'The parent kind of `kind` no longer exists. Export the records of `kind`, and remove that kind.',
   ],
   [
     'kind-without-referrers',

@@ -136,8 +136,7 @@ export const SHARED_OPENAPI_SCHEMAS = {
   // Watches and the items of queries are untyped, so their descriptions name this schema.
   Change_Origin: {
     type: 'object',
-    description:
-      'The properties that say where a change came from. A change below feature level 10 has none',
+    description: 'The properties that say where a change came from. Each of them may be absent',
     properties: {
       intent: reference('Change_Intent'),
       cause: {

@@ -211,7 +211,7 @@ function checkBatch(
   const partition = keys[0]?.partition ?? 0;
   if (keys.some((key) => key.partition !== partition)) {
     const message =
-      'the commands of this batch belong to different partitions; send them as a Transaction, which needs feature level 4';
+      'the commands of this batch belong to different partitions; send them as a Transaction';
     throw new MetadError('CROSS_PARTITION', message, { keys });
   }
   const grows = mayAnyGrow(checked, commands);
@@ -286,7 +286,7 @@ const partitionKeysWarning = (one: string, other: string): CommandWarning => ({
   message:
     `the batch has records with different partition keys (${one} and ${other}), which share a ` +
     'partition only by chance; with other keys or another number of partitions, such a batch ' +
-    'fails with CROSS_PARTITION; send a Transaction instead, which needs feature level 4',
+    'fails with CROSS_PARTITION; send a Transaction instead',
 });
 
 function stepsOf(request: UncheckedRequest, type: RequestType): unknown[] {

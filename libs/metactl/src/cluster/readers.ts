@@ -14,7 +14,7 @@ import {
   subcommandWithRequestTimeout,
   timeoutFlag,
 } from '../action.js';
-import { booleanFlag, stringFlag, timeSpanFlag } from '../flags.js';
+import { booleanFlag, REDUNDANT_FLAG, stringFlag, timeSpanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import {
   fieldColumn,
@@ -82,13 +82,11 @@ const WAIT_FLAGS = {
   },
   assumeBound: timeSpanFlag(
     'ms',
-    `the longest bound of any reader; after a restore or a new feature level, readers get this long to register (default: ${READER_LIMITS.assumeBoundMs})`,
+    `the longest bound of any reader; after a restore, readers get this long to register (default: ${READER_LIMITS.assumeBoundMs})`,
     0,
     86_400_000,
   ),
-  requireSuccess: booleanFlag(
-    'keep waiting while a reader reports that its onChange has failed (default)',
-  ),
+  requireSuccess: REDUNDANT_FLAG,
   allowFailures: booleanFlag('succeed although a reader reports that its onChange has failed'),
   timeout: timeoutFlag(`how long to wait (default: ${defaultWaitMs})`),
 };

@@ -9,6 +9,7 @@ import {
   keyValueFlag,
   stringFlag,
   booleanFlag,
+  REDUNDANT_FLAG,
   integerFlag,
   timeSpanFlag,
   type FlagValues,
@@ -62,11 +63,11 @@ const FLAGS = {
   sheet: stringFlag('<name>', 'worksheet of an .xlsx workbook that has several'),
   set: keyValueFlag('CSV: fields that have the same value in every row'),
   csvMap: stringFlag('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
-  keepSecrets: booleanFlag('keep the secrets that a line omits, which is the default'),
+  keepSecrets: REDUNDANT_FLAG,
   bypass: booleanFlag(
     'write an exported record even if it breaks a condition or cannot reach its enum values',
   ),
-  noBypass: booleanFlag('reject such a record, which is the default'),
+  noBypass: REDUNDANT_FLAG,
   concurrency: integerFlag(
     '<n>',
     `maximum number of commands in flight (default: ${concurrencyMin} to ${concurrencyMax}, by the cluster's speed)`,

@@ -130,7 +130,7 @@ function describeObstacles(
   if (absent.length > 0) obstacles.push(`no reader is registered as ${absent.join(' or ')}`);
   if (incompleteMs > 0) {
     obstacles.push(
-      `after a restore or a new feature level, readers have another ${Math.ceil(incompleteMs / 1_000)} s to register`,
+      `after a restore or an upgrade, readers have another ${Math.ceil(incompleteMs / 1_000)} s to register`,
     );
   }
   return obstacles.join('; ');

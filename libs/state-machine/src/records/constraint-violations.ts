@@ -110,7 +110,7 @@ function createConstraintCheck(
   return (record) => {
     if (next === null) return 'is there';
     if (mustBeEmpty)
-      return 'uniqueInNamespace can change only while the kind has no records, unless the cluster has feature level 5 and neither declaration has ttl or a default for a unique field';
+      return 'uniqueInNamespace can change only while the kind has no records, because a declaration has ttl or a default for a unique field';
     const value = next ? asChanged(record.value, next.declaration) : record.value;
     const violation = store.checkConstraints({ ...record, value }, false, { level });
     return violation && withCorrection(definition, record, violation.message);
@@ -125,7 +125,7 @@ export function withCorrection(
 ): string {
   if (!isBeingDeleted(declaration, value)) return reason;
   const expect = JSON.stringify({ deletingAt: value['deletingAt'] });
-  return `${reason}; the record awaits its finalizers, so finalize it or, from feature level 5, correct it with a patch that has "expect": ${expect}`;
+  return `${reason}; the record awaits its finalizers, so finalize it, or correct it with a patch that has "expect": ${expect}`;
 }
 
 /**
