@@ -77,6 +77,7 @@ describeWith(missingKeyStores(), 'metactl mirror', () => {
         err: expect.stringMatching(/r3: the value is not valid JSON/),
       });
       expect(once.err).toContain('not in sync with');
+      expect(once.out).toMatch(/\nrejected +1\nunmapped +\d+\n/);
       expect(Object.keys(await records())).toHaveLength(1_198);
     });
 

@@ -52,7 +52,7 @@ describe.each(FIRST_RELEASE_DIRECTORIES)('the first-release data directory %s', 
       DATABASE_URL: '',
     });
     try {
-      await child.says(/release 0\.1|log recovered|starting \d+ nodes/);
+      await child.says(/release 0\.1|log recovered|starting \d+ nodes?/);
       expect(child.text).toMatch(REFUSAL);
       expect(child.text).toContain('metad migrate');
       expect(await child.exited()).toBe(1);

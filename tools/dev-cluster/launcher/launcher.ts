@@ -217,7 +217,7 @@ export class Launcher {
     const { signal } = this.stopping;
     signal.throwIfAborted();
     const startedAt = Date.now();
-    this.terminal.notice(`starting ${names.length} nodes …`);
+    this.terminal.notice(`starting ${names.length} ${names.length === 1 ? 'node' : 'nodes'} …`);
     this.cluster = this.createCluster(names);
     const program = this.options.program ?? env['METAD_NODE_PROGRAM'] ?? nodeProgram;
     await this.cluster.start(program, infrastructure, env);

@@ -139,9 +139,13 @@ async function follow(
       await sleep(retryAfterMs, undefined, { signal: interrupted }).catch(() => undefined);
     }
   } while (!isOnce && !interrupted.aborted);
-  const { counts } = mirror;
-  printer.record({ ...counts });
-  if (counts.refused + counts.held > 0) process.exitCode = EXIT_CODES.rejected;
+  const { keys, refused, leftOut, held } = mirror.counts;
+  printer.record(
+    printer.format === 'table'
+      ? { keys, rejected: refused, unmapped: leftOut, held }
+      : { keys, refused, leftOut, held },
+  );
+  if (refused + held > 0) process.exitCode = EXIT_CODES.rejected;
   else if (isOnce && !hasCompared)
     throw new OutcomeUnknown('interrupted before all keys were copied');
 }
