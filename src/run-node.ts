@@ -14,6 +14,7 @@ import { EventDelivery } from './application/event-delivery.js';
 import { ApplicationHandlers } from './events/application-handlers.js';
 import { HealthChecks } from './node/health/health-checks.js';
 import { HostedApplication, shutdownHooksMsMax } from './application/hosted-application.js';
+import { DuplicateNestError } from './application/nest-copies.js';
 import { ReplyCopyInterceptor } from './application/reply-copy.interceptor.js';
 import { LeaderWaitQueue } from './command/leader-wait-queue.js';
 import { HttpDrain } from './http/http-drain.js';
@@ -73,7 +74,12 @@ export async function runNode(
     imports.length + guards.length + interceptors.length > 0
       ? new HostedApplication(program.extensions, configuration, logger)
       : null;
-  await application?.prepare(process.argv[1] ?? '');
+  try {
+    await application?.prepare(process.argv[1] ?? '');
+  } catch (error) {
+    reportStartupError(error, logger);
+    return 1;
+  }
   const connection = await exitOnSignalDuring(
     connectNats(nats, `${cluster}/${node}`, logger),
     logger,
@@ -200,6 +206,7 @@ function reportStartupError(error: unknown, logger: Logger): null {
     return null;
   }
   if (
+    error instanceof DuplicateNestError ||
     error instanceof LockedError ||
     error instanceof UnknownLogFormat ||
     error instanceof ReservedPatternError

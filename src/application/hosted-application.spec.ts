@@ -60,10 +60,9 @@ describe('a second copy of Nest', () => {
   writeFileSync(join(project, 'main.js'), '');
   afterAll(() => rmSync(project, { recursive: true }));
 
-  it('is reported with its path', async () => {
-    const { application, logged } = host(class Some {});
-    await application.prepare(join(project, 'main'));
-    expect(logged).toEqual([expect.stringContaining(copy)]);
+  it('stops the start with its path', async () => {
+    const { application } = host(class Some {});
+    await expect(application.prepare(join(project, 'main'))).rejects.toThrow(copy);
   });
 });
 

@@ -10,7 +10,7 @@ import type { Configuration } from '@metad/settings/configuration.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ApplicationNatsServer } from './application-nats-server.js';
 import { correctEscapedKeys } from './escaped-keys.js';
-import { findDuplicateNestPackages } from './nest-copies.js';
+import { requireOneCopyOfNest } from './nest-copies.js';
 import { API_PATH, findReservedRoutes } from './reserved-routes.js';
 import { shareCqrsModule } from './share-cqrs-module.js';
 
@@ -27,19 +27,10 @@ export class HostedApplication {
     private readonly logger: Logger,
   ) {}
 
-  /** Call this before Nest loads the modules. */
+  /** Call this before Nest loads the modules. Throws `DuplicateNestError`. */
   async prepare(program: string): Promise<void> {
-    const { imports } = this.components;
-    const packages = findDuplicateNestPackages(program);
-    if (packages.length > 0) {
-      // The node still starts, because code that neither injects nor throws Nest's classes works.
-      this.logger.error(
-        { packages },
-        'the application and metad load different copies of Nest, so they cannot share providers ' +
-          "or exceptions; install versions that metad's package.json accepts, and run npm dedupe",
-      );
-    }
-    this.modules = await shareCqrsModule(imports, this.logger);
+    requireOneCopyOfNest(program);
+    this.modules = await shareCqrsModule(this.components.imports, this.logger);
   }
 
   /**

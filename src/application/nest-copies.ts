@@ -10,20 +10,21 @@ import { resolve } from 'node:path';
 
 const SHARED_PACKAGES = ['@nestjs/common', '@nestjs/core', '@nestjs/cqrs', '@nestjs/microservices'];
 
-interface DuplicatePackage {
-  readonly name: string;
-  readonly application: string;
-  readonly server: string;
-}
+export class DuplicateNestError extends Error {}
 
-/** Returns the Nest packages of which the script `program` and the server load different copies. */
-export function findDuplicateNestPackages(program: string): DuplicatePackage[] {
-  return SHARED_PACKAGES.flatMap((name) => {
+/** Throws if the script `program` and the server load different copies of a Nest package. */
+export function requireOneCopyOfNest(program: string): void {
+  const duplicates = SHARED_PACKAGES.flatMap((name) => {
     const application = locatePackage(name, program);
     const server = locatePackage(name, import.meta.filename);
     const isDuplicate = application !== null && server !== null && application !== server;
-    return isDuplicate ? [{ name, application, server }] : [];
+    return isDuplicate ? [`${application} and ${server}`] : [];
   });
+  if (duplicates.length === 0) return;
+  throw new DuplicateNestError(
+    `the application and metad load different copies of Nest (${duplicates.join('; ')}), so they cannot share ` +
+      'providers or exceptions; install versions that the package.json of @metad/server accepts, and run npm dedupe',
+  );
 }
 
 /** Returns the file that `importer` loads for a package, or null if it cannot load the package. */
