@@ -148,6 +148,7 @@ describe('kinds that are converted from CRDs', () => {
     const key = keys[1]!;
     expect((await get('signing-key', key.name)).data).toEqual({
       ...key,
+      generation: expect.any(Number),
       spec: {
         ...key.spec,
         authority: { name: 'ca-1', kind: 'Local', group: 'internal' },

@@ -332,16 +332,26 @@ describe('the conversion of a CRD', () => {
 });
 
 describe('--reconciled', () => {
-  it('is recommended for a status subresource', () => {
-    const schema = { openAPIV3Schema: object({ status: string }) };
-    const source = crdSource(
-      crd('Pond', 'ponds', [{ name: 'v1', schema, subresources: { status: {} } }]),
-      undefined,
-    );
-    expect(convertSchemas([source], {}).flatMap(reportLines).join()).toContain('--reconciled');
-    expect(convertSchemas([source], { reconciled: true })).toMatchObject([
-      { declaration: { reconciled: true }, losses: [] },
-    ]);
+  const schema = { openAPIV3Schema: object({ status: string }) };
+  const pond = (subresources, options = {}) =>
+    convertSchemas(
+      [crdSource(crd('Pond', 'ponds', [{ name: 'v1', schema, subresources }]), undefined)],
+      options,
+    )[0];
+
+  it('is the default for a status subresource', () => {
+    expect(pond({ status: {} })).toMatchObject({ declaration: { reconciled: true }, losses: [] });
+    expect(pond({}).declaration).not.toHaveProperty('reconciled');
+  });
+
+  it('is taken from the previous declaration', () => {
+    const previous = [pond({}).declaration];
+    const kept = pond({ status: {} }, { previous });
+    expect(kept.declaration).not.toHaveProperty('reconciled');
+    expect(reportLines(kept).join()).toContain('--reconciled');
+    expect(pond({ status: {} }, { previous, reconciled: true }).declaration.reconciled).toBe(true);
+    const reconciled = [pond({}, { reconciled: true }).declaration];
+    expect(pond({}, { previous: reconciled }).declaration.reconciled).toBe(true);
   });
 
   it('renames a field that has a managed name', () => {

@@ -14,10 +14,11 @@ export interface ConversionOptions {
   readonly key?: readonly string[] | undefined;
   /** Paths to index, in addition to those that the schema suggests. */
   readonly index?: readonly string[] | undefined;
+  /** Declares a kind as reconciled even if its schema has no status subresource. */
   readonly reconciled?: true | undefined;
   /** Converts CEL rules and the uniqueness of list items to checks. */
   readonly checks?: true | undefined;
-  /** Earlier declarations, whose fields keep their types. */
+  /** Earlier declarations, whose fields keep their types, and which stay reconciled or not. */
   readonly previous?: readonly DraftKind[] | undefined;
 }
 
@@ -57,13 +58,18 @@ function convertSchema(
   earlier: readonly KindDeclaration[],
 ): Conversion {
   const losses = [...source.losses];
-  if (source.hasStatusSubresource === true && options.reconciled !== true) {
+  const names = kindNames(source, options.kind, earlier, losses);
+  const previousKind = options.previous?.find(({ kind }) => kind === names.kind);
+  const previous = previousKind?.fields;
+  const hasStatus = source.hasStatusSubresource === true;
+  // An existing kind keeps its choice, because a change of `reconciled` rewrites all its records.
+  const isReconciled =
+    options.reconciled ?? (previousKind ? previousKind.reconciled === true : hasStatus);
+  if (hasStatus && !isReconciled) {
     const reason =
-      'The status subresource: apply overwrites status unless you pass --reconciled (recommended)';
+      'The status subresource: the kind in --previous is not reconciled, so apply overwrites status unless you pass --reconciled';
     losses.push({ reason, path: '' });
   }
-  const names = kindNames(source, options.kind, earlier, losses);
-  const previous = options.previous?.find(({ kind }) => kind === names.kind)?.fields;
   if (options.previous !== undefined && previous === undefined) {
     losses.push({ reason: 'The file of --previous does not declare this kind', path: '' });
   }
@@ -77,7 +83,7 @@ function convertSchema(
     ...(source.apiGroup !== undefined && { apiGroup: source.apiGroup }),
     about: summaryOf(converted.schema['description']) ?? `Records of the kind ${names.kind}`,
     key,
-    ...(options.reconciled && { reconciled: true }),
+    ...(isReconciled && { reconciled: true }),
     fields,
   };
   losses.push(...repairDraft(declaration, earlier));

@@ -31,7 +31,9 @@ const FLAGS = {
     'the applied declarations, whose fields keep their types in this version',
   ),
   checks: booleanFlag('convert CEL rules and the uniqueness of list items to checks'),
-  reconciled: booleanFlag('declare the kind as reconciled, so that apply keeps the stored status'),
+  reconciled: booleanFlag(
+    'declare the kind as reconciled, so that apply keeps the stored status (default: for a CRD with a status subresource)',
+  ),
 };
 
 /**
