@@ -35,8 +35,8 @@ async function moment(): Promise<string> {
   return new Date(now).toISOString();
 }
 
-const undo = (kind: string, since: string) =>
-  cluster.metactl(`undo -n prod --kind ${kind} --since ${since} --apply --yes`.split(' '));
+const undo = (kind: string, since: string, flags = '') =>
+  cluster.metactl(`undo -n prod --kind ${kind} --since ${since} --apply --yes${flags}`.split(' '));
 const read = async (query: string, name: string) => (await client.find(query, { name })).item?.data;
 const expectRows = (sql: string, rows: object[]) =>
   eventually(sql, async () => {
@@ -102,7 +102,8 @@ it('keeps a default that the field has lost, until the field becomes optional', 
   const later = await moment();
   await expectRows(prices(later, 'new'), [{ price: null }]);
   await client.command('PatchShop', { name: 'new', price: 7 });
-  expect(await undo('shop', later)).toMatchObject({ code: 0 });
+  expect(await undo('shop', later)).toMatchObject({ code: 4 });
+  expect(await undo('shop', later, ' --bypass')).toMatchObject({ code: 0 });
   expect(await read('GetShop', 'new')).toEqual({ name: 'new', pages: 1 });
 
   const { out, err } = await undo('shop', since);

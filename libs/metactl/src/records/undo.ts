@@ -55,7 +55,7 @@ const FLAGS = {
   reason: stringFlag('<text>', 'reason to record in the history (default: the selection)'),
   apply: booleanFlag('revert the records, using ordinary commands'),
   bypass: booleanFlag(
-    'also revert a record against an immutable field, a check with oldSelf or a condition',
+    'also revert a record against an immutable field, a check with oldSelf or a condition, and remove a value that may have replaced a former default',
   ),
   yes: booleanFlag('with --apply: do not ask for confirmation'),
 };
@@ -90,6 +90,7 @@ export const undoChanges = subcommandWithRequestTimeout(
     const selection = selectReverts(
       await completeEarlierStates(records, kinds, readLaterChanges),
       kinds,
+      { bypass },
     );
     if (
       which.kind !== undefined &&

@@ -50,6 +50,7 @@ export interface UndoSelection {
 export function selectReverts(
   changed: readonly ChangedRecord[],
   kinds: ReadonlyMap<string, KindDeclaration>,
+  { bypass = false }: { readonly bypass?: boolean | undefined } = {},
 ): UndoSelection {
   const writes: RevertWrite[] = [];
   const conflicts: UndoConflict[] = [];
@@ -73,7 +74,7 @@ export function selectReverts(
         ? DELETION_BEGUN
         : (reasonAgainst(record, kind) ??
           findLostValue(original, record, kind) ??
-          findGuessedValue(record));
+          findGuessedValue(record, bypass));
     if (reason !== null) conflicts.push({ record, reason });
     else if (before !== null && before.owner !== now?.owner) owners.push(record);
     if (kind.reconciled && before && now && !hasSameStatus(original)) keptStatuses += 1;

@@ -44,3 +44,22 @@ describe('an undo to a version whose default is not known', () => {
     expect(await undo(write(null))).toEqual(site(1, 5));
   });
 });
+
+it('removes the value of a field that may have had its former default only with --bypass', () => {
+  const price = { type: 'integer', optional: true };
+  const shop = parseKindDeclaration({ ...written, fields: { price } }, []);
+  const select = (value, options) => {
+    const body = (data) => ({ version: 1, createdAt: 'then', data: { name: 'a', ...data } });
+    const record = {
+      ...{ kind: 'site', id: 'a', before: body({}), now: body({ price: value }), last: {} },
+      uncertainDefaults: [{ path: ['price'], formerDefault: 1 }],
+    };
+    return selectReverts([record as never], new Map([['site', shop]]), options);
+  };
+  expect(select(7, {})).toMatchObject({
+    writes: [],
+    conflicts: [{ reason: expect.stringMatching(/former default 1; pass --bypass/) }],
+  });
+  expect(select(7, { bypass: true }).writes[0].after).toEqual({ name: 'a' });
+  expect(select(1, { bypass: true }).conflicts).toHaveLength(1);
+});

@@ -45,15 +45,22 @@ export async function recoverDefaults(
 }
 
 /**
- * Returns the reason for a conflict if a revert would replace a value with a guess. An optional field
- * conflicts only if it holds its former default, because setting such a field must remain revertible.
+ * Returns the reason for a conflict if a revert would replace a value with a guess. With `bypass`, a field
+ * that has become optional may lose any value but its former default, so that setting it can be reverted.
  */
-export function findGuessedValue({ before, now, uncertainDefaults = [] }: Revert): string | null {
-  const guessed = uncertainDefaults.find(({ path, formerDefault }) => {
+export function findGuessedValue(
+  { before, now, uncertainDefaults = [] }: Revert,
+  bypass: boolean,
+): string | null {
+  if (before === null) return null;
+  for (const { path, formerDefault } of uncertainDefaults) {
     const current = valueAt(now?.data, path);
-    if (current === undefined || isJsonEqual(current, valueAt(before?.data, path))) return false;
-    return formerDefault === undefined || isJsonEqual(current, formerDefault);
-  });
-  if (before === null || guessed === undefined) return null;
-  return `its earlier value of ${guessed.path.join('.')} is not known, because the field's default may have changed`;
+    if (current === undefined || isJsonEqual(current, valueAt(before.data, path))) continue;
+    const unknown = `its earlier value of ${path.join('.')} is not known`;
+    if (formerDefault === undefined || isJsonEqual(current, formerDefault))
+      return `${unknown}, because the field's default may have changed`;
+    if (!bypass)
+      return `${unknown}: it had either no value or the former default ${JSON.stringify(formerDefault)}; pass --bypass to remove the value`;
+  }
+  return null;
 }
