@@ -16,6 +16,7 @@ import { HealthChecks } from './node/health/health-checks.js';
 import { HostedApplication, shutdownHooksMsMax } from './application/hosted-application.js';
 import { DuplicateNestError } from './application/nest-copies.js';
 import { ReplyCopyInterceptor } from './application/reply-copy.interceptor.js';
+import { StepGuard } from './application/step-guard.js';
 import { LeaderWaitQueue } from './command/leader-wait-queue.js';
 import { HttpDrain } from './http/http-drain.js';
 import {
@@ -109,6 +110,8 @@ export async function runNode(
   const wide = restrictPermissionsToOwner(configuration.dataDir);
   if (wide.closed + wide.open > 0)
     logger.warn(wide, 'the data directory was accessible to other users');
+  const stepGuard = application && app.get(StepGuard);
+  if (stepGuard?.hasGuards === true) app.useGlobalGuards(stepGuard);
   if (imports.length + interceptors.length > 0)
     app.useGlobalInterceptors(new ReplyCopyInterceptor());
   const strategy = app.get(NatsServerStrategy);

@@ -11,6 +11,7 @@ import { ProjectionModule } from '../projection/projection.module.js';
 import { restrictGuardToCommands, restrictInterceptorToCommands } from './command-enhancers.js';
 import { EventDelivery } from './event-delivery.js';
 import { LostEventStore } from './lost-event-store.js';
+import { StepGuard } from './step-guard.js';
 
 /** Loads the modules, guards and interceptors that an application passes to `serve()`. */
 @Module({
@@ -22,7 +23,7 @@ import { LostEventStore } from './lost-event-store.js';
     ProjectionModule,
     RaftModule,
   ],
-  providers: [EventDelivery, LostEventStore],
+  providers: [EventDelivery, LostEventStore, StepGuard],
 })
 export class ApplicationModule {
   static forRoot({ imports, guards, interceptors }: ApplicationNestComponents): DynamicModule {

@@ -3,7 +3,13 @@
  * global guards and interceptors, they run only for commands. They receive the same RPC context
  * whether the command arrived over NATS or HTTP.
  */
-import type { CallHandler, CanActivate, ExecutionContext, NestInterceptor } from '@nestjs/common';
+import type {
+  CallHandler,
+  CanActivate,
+  ContextType,
+  ExecutionContext,
+  NestInterceptor,
+} from '@nestjs/common';
 import type { Reflector } from '@nestjs/core';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
 import { InFlightCommand } from '../command/in-flight-command.js';
@@ -27,6 +33,14 @@ export interface CommandContext {
  * receive the same object.
  */
 const commandContexts = new WeakMap<object, ExecutionContext>();
+
+/** The RPC execution contexts of steps, by the context that the global guards receive. */
+const stepContexts = new WeakMap<ExecutionContext, ExecutionContext>();
+
+/** Sets what the guards for commands receive when they are called with the context of a step. */
+export function describeStep(context: ExecutionContext, body: object, about: CommandContext): void {
+  stepContexts.set(context, createContext('rpc', context, [body, about]));
+}
 
 /**
  * Returns the RPC execution context of a command, or null if the request is not a command. Throws
@@ -52,16 +66,20 @@ function commandContextOf(
     via: request.via,
     provedBy: request.provedBy,
   };
-  const created = createRpcContext(context, [request.copyOfBody(), about]);
+  const created = createContext('rpc', context, [request.copyOfBody(), about]);
   commandContexts.set(request, created);
   return created;
 }
 
 /** Returns a context with the handler of `original`. Like Nest's own, it can switch to any type. */
-function createRpcContext(original: ExecutionContext, args: unknown[]): ExecutionContext {
+export function createContext(
+  type: ContextType,
+  original: ExecutionContext,
+  args: unknown[],
+): ExecutionContext {
   const argument = (index: number) => (): never => args[index] as never;
   return {
-    getType: () => 'rpc' as never,
+    getType: () => type as never,
     getClass: () => original.getClass(),
     getHandler: () => original.getHandler(),
     getArgs: () => args as never,
@@ -83,7 +101,7 @@ export const restrictGuardToCommands = (
   kinds: KnownKinds,
 ): CanActivate => ({
   canActivate(context: ExecutionContext) {
-    const command = commandContextOf(context, reflector, kinds);
+    const command = stepContexts.get(context) ?? commandContextOf(context, reflector, kinds);
     return command === null || guard.canActivate(command);
   },
 });

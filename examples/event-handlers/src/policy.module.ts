@@ -2,7 +2,7 @@ import { ForbiddenException, Module } from '@nestjs/common';
 import type { CanActivate, ExecutionContext } from '@nestjs/common';
 import { APP_GUARD } from '@nestjs/core';
 
-type RequestBody = { data?: { cell?: unknown; commands?: RequestBody[] } } | undefined;
+type RequestBody = { data?: { cell?: unknown } } | undefined;
 
 class ClosedCellGuard implements CanActivate {
   canActivate(context: ExecutionContext): boolean {
@@ -10,8 +10,7 @@ class ClosedCellGuard implements CanActivate {
       context.getType() === 'rpc'
         ? context.switchToRpc().getData<RequestBody>()
         : context.switchToHttp().getRequest<{ body: RequestBody }>().body;
-    const steps = Array.isArray(body?.data?.commands) ? body.data.commands : [];
-    if ([body, ...steps].some((command) => command?.data?.cell === 'legacy')) {
+    if (body?.data?.cell === 'legacy') {
       throw new ForbiddenException('the cell legacy is closed');
     }
     return true;
