@@ -333,7 +333,9 @@ export const ADMIN_REPLY_SCHEMAS: {
         unsearchedKinds: z.array(text),
       })
       .optional()
-      .describe('The descendants whose history may remain after an incomplete search'),
+      .describe(
+        'The descendants whose history may remain, because their kind was removed or the search was incomplete',
+      ),
     targets: retentionTargets,
   }),
   'retention.set': retentionPolicy,

@@ -271,6 +271,42 @@ describe('metactl erase', () => {
     },
   );
 
+  it.each([true, false])(
+    'names the descendants of a removed kind with history: %s',
+    async (history) => {
+      const [name, kind] = history ? ['removed', 'note'] : ['removed-brief', 'memo'];
+      const parent = { kind: 'project', by: ['project'] };
+      const file = join(cluster.folder, `${kind}.json`);
+      writeFileSync(
+        file,
+        JSON.stringify({
+          kind,
+          about: 'A text',
+          key: ['name', 'project'],
+          parent,
+          history,
+          fields: {},
+        }),
+      );
+      expect(await metactl(`kind apply -f ${file}`)).toMatchObject({ code: 0 });
+      for (const project of ['p', 'pp']) {
+        await send(name, 'PutProject', { project, slots: 1 });
+        await send(name, history ? 'PutNote' : 'PutMemo', { project, name: 'n' });
+        await send(name, history ? 'DeleteNote' : 'DeleteMemo', { project, name: 'n' });
+      }
+      expect(await metactl(`kind remove ${kind} --yes`)).toMatchObject({ code: 0 });
+      await json(`delete project p -n ${name}`);
+      const { children } = await json(`erase project p -n ${name} --yes --wait`, 7);
+      expect(children).toEqual({
+        items: [{ kind, id: 'n/p' }],
+        hasMore: false,
+        unsearchedKinds: [],
+      });
+      await json(`erase ${kind} n/p -n ${name} --yes --wait`);
+      expect(await json(`erase project p -n ${name} --dry-run`)).not.toHaveProperty('children');
+    },
+  );
+
   it('erases thousands of descendants, and names 100', async () => {
     const { descendants } = await json('erase project p -n large --yes --wait');
     expect([descendants.count, descendants.items.length]).toEqual([2_000, 100]);

@@ -1,5 +1,4 @@
 import type { EraseReply } from '@metad/contract';
-import { CheckFailedError } from '@metad/terminal/errors.js';
 import type { Printer } from '../output/printer.js';
 import { formatTableCell } from '../output/table.js';
 import { formatCount } from './history-tables.js';
@@ -23,10 +22,13 @@ export const describeUnsearchedKinds = ({ children }: EraseReply): string[] =>
       `not all history of the kind ${kind} could be searched, so descendants of that kind may remain; repeat the command later, or erase them by name`,
   );
 
-/** Throws if the node has listed descendants instead of erasing them, as one of release 0.10 does. */
-export function requireErasedDescendants({ children }: EraseReply): void {
-  if (children === undefined || children.items.length === 0) return;
-  throw new CheckFailedError(
-    'the history of descendants remains, because a node of release 0.10 has answered; repeat the command when all nodes are upgraded',
-  );
+/** Returns a text that names the possible descendants which the erasure leaves, or null if there are none. */
+export function describeRemainingDescendants({ children }: EraseReply): string | null {
+  if (children === undefined || children.items.length === 0) return null;
+  return [
+    'the erasure does not include these possible descendants, because their kind has been removed or a node of release 0.10 has answered:',
+    ...children.items.map(({ kind, id }) => `  ${kind} ${formatTableCell(id)}`),
+    ...(children.hasMore ? ['  and others'] : []),
+    'Hint: erase by name those that belonged to the record',
+  ].join('\n');
 }

@@ -1,14 +1,14 @@
 import { MetadError, type EraseReply } from '@metad/contract';
-import { UsageError } from '@metad/terminal/errors.js';
+import { CheckFailedError, UsageError } from '@metad/terminal/errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
 import { formatTableCell } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import {
   countDescendants,
+  describeRemainingDescendants,
   describeUnsearchedKinds,
   printDescendants,
-  requireErasedDescendants,
 } from './descendants.js';
 import { describeModelsBehindErasure } from './erased-models.js';
 import {
@@ -47,6 +47,7 @@ export const eraseHistory = subcommandWithRequestTimeout(
       session.admin('_any', 'record', 'erase', { ...request, dryRun }).catch((error: unknown) => {
         throw kind === undefined ? withDeletionAdvice(error, namespace) : error;
       });
+    let remaining = null as string | null;
     await runRemoval<EraseReply>(session, flags, {
       async send(dryRun, preview) {
         if (now && preview?.onlyReadModels && !(await erase(true)).onlyReadModels)
@@ -60,7 +61,7 @@ export const eraseHistory = subcommandWithRequestTimeout(
             'NOT_FOUND',
             `no history of ${subject} was found; check the spelling`,
           );
-        if (!dryRun) requireErasedDescendants(reply);
+        remaining = describeRemainingDescendants(reply);
         if (reply.onlyReadModels) {
           session.printer.note(
             `warning: metad has nothing left of ${subject}, so the erasure concerns only read models; check the spelling`,
@@ -109,6 +110,9 @@ export const eraseHistory = subcommandWithRequestTimeout(
         return [outcome, ...(now ? [] : [files]), elsewhere, ...inBuckets].join('\n');
       },
     });
+    if (remaining === null) return;
+    if (flags.dryRun !== true) throw new CheckFailedError(remaining);
+    session.printer.note(`warning: ${remaining}`);
   },
   removalTimeoutMs,
 );
