@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { memoryProbeId } from '@metad/contract';
 import { formatIsoTime } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { StateMachineHarness } from './testing/state-machine-harness.js';
@@ -122,6 +123,28 @@ describe('a command', () => {
     expect(error.details).toMatchObject({ rule: 'command-id-forgotten' });
     expect(error.details).not.toHaveProperty('record');
     expect(log.machine.digest()).toBe(before);
+  });
+
+  it('with a derived id can ask in a dry run whether it may have been evicted', () => {
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
+    log.level = 2;
+    log.settings({ commandsRememberedMax: 10 });
+    const isForgotten = (since: number, namespace = 'prod') => {
+      const request = { commandId: memoryProbeId(since), data: { tenantId: 'a', cell: 'b' } };
+      const { outcome } = log.machine.dryRun(namespace, 'PlaceTenant', request, log.stamp());
+      return !outcome.accepted && outcome.rejection.rule === 'command-id-forgotten';
+    };
+    const start = log.now;
+    place(log, 'eu', crypto.randomUUID(), 'quiet');
+    place(log, 'eu', crypto.randomUUID());
+    expect(isForgotten(start - 1)).toBe(false);
+    for (let count = 0; count < 30; count += 1) {
+      log.now += 1_000;
+      place(log, 'eu', crypto.randomUUID());
+    }
+    expect(isForgotten(start)).toBe(true);
+    expect(isForgotten(log.now - 5_000)).toBe(false);
+    expect(isForgotten(start, 'quiet')).toBe(false);
   });
 
   it('is judged to be old only by comparing ids, never by a server clock', () => {

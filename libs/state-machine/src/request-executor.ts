@@ -8,6 +8,7 @@ import { accepted, refused, type CommandRunner } from './command-runner.js';
 import {
   answerDuplicateCommand,
   createDeduplicationEntry,
+  detectEvictionsSinceProbe,
   detectRetryOfEvictedCommand,
   hashRequest,
   type DeduplicatedRequest,
@@ -202,7 +203,10 @@ export class RequestExecutor {
     const execution = new EntryExecution(context, age, version, now.isGathered);
     const { bytes } = records.shareOf(namespace);
     try {
-      const answer = request && this.answerRetry(request, execution);
+      const answer =
+        request &&
+        (this.answerRetry(request, execution) ??
+          detectEvictionsSinceProbe(request, this.state, execution));
       let outcome = answer?.outcome ?? run(execution);
       let effects: DryRunEffects = this.foreignEffectsOf(namespace, execution);
       if (execution.isGathered && answer === null && outcome.accepted) {

@@ -1,7 +1,10 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { addLineToImportInputHash } from '@metad/metactl/import/import-state.js';
+import {
+  addLineToImportInputHash,
+  saltImportInputHash,
+} from '@metad/metactl/import/import-state.js';
 import { deriveCommandId } from '@metad/metactl/sending/command-id.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { TestCluster, type SharedCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -18,6 +21,17 @@ fields:
     values: [new, running, done, legacy]
     initial: [new]
     moves: { new: [running], running: [done], done: [new] }
+---
+kind: tally
+about: A sum
+key: [name]
+fields:
+  total: { type: integer }
+commands:
+  AddToTally:
+    input: { amount: { type: integer } }
+    set: { total: self.total + input.amount }
+    event: TallyRaised
 `;
 
 let cluster: SharedCluster;
@@ -154,6 +168,37 @@ describe('importing a file again', () => {
     expect(run).toMatchObject({ code: 1, err: expect.stringMatching(/namespace[^]*--restart/) });
     expect(readFileSync(`${file}.import-state.json`, 'utf8')).toBe(state);
     expect(await tenant(own('mistyped'), 'a')).toBeNull();
+  });
+
+  it('resumes the declared commands that release 0.10 had in flight', async () => {
+    const client = cluster.client.in(own('tally'));
+    await client.command('PutTally', { name: 'a', total: 0 });
+    const lines = [1, 10, 100].map((amount) => ({
+      command: 'AddToTally',
+      data: { name: 'a', amount },
+    }));
+    const file = ndjson(...lines);
+    for (const [index, line] of lines.slice(0, 2).entries()) {
+      const commandId = deriveCommandId(`\n${index + 1}\n${JSON.stringify(line)}`);
+      await client.command('AddToTally', line.data, { commandId });
+    }
+    const digest = saltImportInputHash(addLineToImportInputHash('', JSON.stringify(lines[0])), 's');
+    const counts = { applied: 1, noop: 0, duplicate: 0, rejected: 0 };
+    const path = `${file}.import-state.json`;
+    writeFileSync(path, JSON.stringify({ version: 2, salt: 's', lines: 1, digest, counts }));
+    utimesSync(path, 1, 1);
+    expect(await importFile(file, '-n', own('tally'))).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('no longer remembers'),
+    });
+    utimesSync(path, new Date(), new Date());
+    expect(await importFile(file, '-n', own('tally'))).toMatchObject({
+      code: 0,
+      report: { duplicate: 1 },
+    });
+    expect(await get(own('tally'), 'GetTally', { name: 'a' })).toMatchObject({
+      data: { total: 111 },
+    });
   });
 
   it('resumes an import of release 0.2 without applying a line twice', async () => {

@@ -167,6 +167,14 @@ describe('the rejection of a retry after a lost reply', () => {
     });
   });
 
+  it('ends the call if the cluster has forgotten the id', async () => {
+    const details = { rule: 'command-id-forgotten' };
+    const forgotten = new MetadError('OUTCOME_UNKNOWN', 'no longer remembered', details);
+    const replies = [null, forgotten, forgotten];
+    expect(await errorAfter(replies)).toMatchObject({ message: forgotten.message, details });
+    expect(replies).toHaveLength(1);
+  });
+
   it.each([
     ['RULE_VIOLATED', { position }],
     ['NOT_FOUND', { position }],

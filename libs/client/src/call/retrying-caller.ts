@@ -1,4 +1,4 @@
-import { ERROR_CODES, MetadError } from '@metad/contract';
+import { ERROR_CODES, isForgottenCommandError, MetadError } from '@metad/contract';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import type { Clock, PartitionId, Random } from '@metad/foundation';
 import type { PartitionMapCache } from '../routing/partition-map-cache.js';
@@ -436,6 +436,7 @@ export class RetryingCaller {
     progress.avoidsLeader = wasLeader && away;
     if (progress.avoidsLeader) return 0;
     if (outcome.kind === 'noResponders' && isFinal(outcome)) return null;
+    if (isForgottenCommandError(error)) return null;
     const retryable = outcome.kind === 'timeout' || ERROR_CODES[error.code].retryable;
     if (!retryable && call.isOfLaggard?.(error) !== true) return null;
     const askedMs = retryAfterMsOf(error);

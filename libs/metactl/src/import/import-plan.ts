@@ -59,15 +59,18 @@ export function planImport(saved: ImportState | null, attempt: ImportAttempt): I
 }
 
 function planResumption(saved: ImportState, { survey, now }: ImportAttempt): ImportPlan {
-  const { uncertainSince, lines, inputId } = saved;
+  const { uncertainSince, inputId } = saved;
   const ageMs = uncertainSince === undefined ? 0 : now - Date.parse(uncertainSince);
   if (survey.cumulativeCommand === undefined || ageMs < uncertainResumeAgeMaxMs)
     return { resumeFrom: saved, inputId, expectsDuplicates: true };
-  throw new UsageError(
+  throw forgottenLinesError(saved);
+}
+
+export const forgottenLinesError = ({ uncertainSince, lines }: ImportState): UsageError =>
+  new UsageError(
     `the import stopped at ${uncertainSince} with commands in flight, and the cluster no longer remembers which of them it applied\n` +
       `Hint: the first ${lines} lines of data were handled. Look up the later ones in the history, and import the missing ones from a new file`,
   );
-}
 
 function findDifference(
   saved: ImportState,
@@ -99,9 +102,7 @@ const isSameInput = (saved: ImportState, survey: InputSurvey): boolean =>
     ? findChangeOfHandledLines(saved, survey) === null
     : saved.inputDigest === inputDigestOf(survey.hashes, saved.salt);
 
-/** Before version 3, a state file did not say whether commands were in flight. */
-const mayHaveSentMore = ({ version, finished, uncertainSince }: ImportState): boolean =>
-  uncertainSince !== undefined || (version < 3 && finished !== true);
+const mayHaveSentMore = ({ uncertainSince }: ImportState): boolean => uncertainSince !== undefined;
 
 const hadNoEffect = (saved: ImportState): boolean =>
   saved.counts.applied + saved.counts.noop + saved.counts.duplicate === 0 &&

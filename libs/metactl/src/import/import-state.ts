@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { isObject, parseJson } from '@metad/foundation';
 import { describeFileError } from '@metad/settings/files/file-error.js';
 import { UsageError } from '@metad/terminal/errors.js';
@@ -43,9 +43,14 @@ export interface ImportState {
   readonly inputDigest?: string;
   /** The namespace of the lines, if they all have the same. */
   readonly namespace?: string | undefined;
-  /** Present if lines after the first `lines` may have been applied: the time when they were sent. */
+  /** Present if lines after the first `lines` may have been applied: when the first of them was sent. */
   readonly uncertainSince?: string | undefined;
+  /** Present with `uncertainSince`: the number of the last line that may have been applied. */
+  readonly uncertainThrough?: number | undefined;
 }
+
+/** Number of further lines that a running import may send before it saves its state again. */
+export const unsavedLinesMax = 50_000;
 
 export interface ImportCounts {
   applied: number;
@@ -96,7 +101,10 @@ export async function loadImportState(file: string): Promise<ImportState | null>
     throw new UsageError(
       `${file} is not a valid import state file, so metactl cannot tell which lines were imported; restore it, or pass --restart if none was`,
     );
-  return state;
+  if (state.version === 3 || state.finished === true) return state;
+  // Earlier versions were saved every second, and do not say whether commands were in flight.
+  const uncertainSince = (await stat(file)).mtime.toISOString();
+  return { ...state, uncertainSince, uncertainThrough: state.lines + unsavedLinesMax };
 }
 
 /** Writes the import state atomically, so that a crash leaves the previous state intact. */

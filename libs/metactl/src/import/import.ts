@@ -232,6 +232,7 @@ async function runImport(job: ImportJob, plan: ImportPlan): Promise<void> {
     inputId,
     isFirstRun: !plan.expectsDuplicates,
     isCumulative: survey.cumulativeCommand !== undefined,
+    resumeFrom: before,
     salt,
     dryRun,
     bypass: values.bypass,

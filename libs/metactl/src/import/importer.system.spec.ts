@@ -81,6 +81,32 @@ describe('an import', () => {
     expect(overlaps).toEqual([[1], [2], [2, 3], [4]]);
   });
 
+  it('saves which lines may be in flight before it sends them', async () => {
+    const states = [];
+    const send = async ({ number }) => {
+      expect(states.at(-1).uncertainThrough).toBeGreaterThanOrEqual(number);
+      if (number === 10) throw new Error('no reply');
+      return 'applied';
+    };
+    const ignore = () => undefined;
+    const onState = async (state) => void states.push(state);
+    const run = (resumeFrom) =>
+      new Importer(
+        { send },
+        new KindDeclarationResolver(async () => ({})),
+        { concurrency: 1 },
+        { onProgress: ignore, onFailed: ignore, onState },
+        resumeFrom,
+      ).run(lines());
+    await expect(run(null)).rejects.toThrow('no reply');
+    const stopped = states.at(-1);
+    expect(stopped).toMatchObject({ lines: 9, uncertainSince: expect.any(String) });
+    expect(stopped.uncertainThrough).toBeLessThan(12);
+    const earlier = { uncertainSince: new Date(0).toISOString(), uncertainThrough: 20 };
+    await expect(run({ ...stopped, ...earlier })).rejects.toThrow('no reply');
+    expect(states.at(-1)).toMatchObject(earlier);
+  });
+
   it('hashes its input as earlier releases do', () => {
     expect(addLineToImportInputHash('a', 'Århus')).toBe(
       'fG2m8K3uysjIIrUpiQI_etvQjeAXHr3q3QY4qXdNXqk',

@@ -12,6 +12,7 @@ import {
   initialInputHashes,
   emptyImportCounts,
   saltImportInputHash,
+  unsavedLinesMax,
 } from './import-state.js';
 import { ConcurrencyWindow } from './concurrency-window.js';
 import type { ImportCounts, ImportState, InputHashes } from './import-state.js';
@@ -50,6 +51,8 @@ interface ImportEvents {
 
 interface Pending extends InputHashes {
   readonly number: number;
+  /** The line's commands were not sent before this time. */
+  readonly takenAt: number;
   outcome: keyof ImportCounts | 'unsent' | null;
   next: Pending | null;
 }
@@ -108,6 +111,8 @@ export class Importer {
   private isStopped = false;
   /** The highest number of a line that has been sent. */
   private lastSentLine = 0;
+  /** The highest number of a line that may be sent under the saved state. */
+  private announcedLine = 0;
   private readonly repeatedKeys = new RepeatedKeyDetector();
 
   constructor(
@@ -121,6 +126,7 @@ export class Importer {
     this.window = new ConcurrencyWindow(options.concurrency);
     this.head = this.tail = {
       number: resumeFrom?.lines ?? 0,
+      takenAt: 0,
       // A resumed import learns its hashes when it has read the lines that it skips.
       ...initialInputHashes,
       outcome: null,
@@ -152,8 +158,8 @@ export class Importer {
           Object.assign(start, hashes);
           await this.skip(line);
         } else {
-          // The state file must be writable, and must hold the parts of the command ids, before a line is sent.
-          if (this.tail === start) await this.events.onState(this.state('running'));
+          // The state file must hold the parts of the command ids, and announce a line, before that line is sent.
+          if (line.number > this.announcedLine) await this.saveRunningState();
           await this.take(line, hashes);
         }
         if (this.mustStop()) break;
@@ -201,6 +207,7 @@ export class Importer {
   private async take(given: ImportLine, { digest, commandDigest }: InputHashes): Promise<void> {
     const pending: Pending = {
       number: given.number,
+      takenAt: Date.now(),
       digest,
       commandDigest,
       outcome: null,
@@ -233,8 +240,13 @@ export class Importer {
     const now = sent.startedAt || performance.now();
     if (now - this.savedAt > saveIntervalMs) {
       this.savedAt = now;
-      await this.events.onState(this.state('running'));
+      await this.saveRunningState();
     }
+  }
+
+  private saveRunningState(): Promise<void> {
+    this.announcedLine = this.tail.number + unsavedLinesMax;
+    return this.events.onState(this.state('running'));
   }
 
   /**
@@ -385,14 +397,24 @@ export class Importer {
     return this.resumeFrom === null || this.resumeFrom.commandDigest !== undefined;
   }
 
+  private describeUncertainLines(
+    sentThrough: number,
+  ): Pick<ImportState, 'uncertainSince' | 'uncertainThrough'> {
+    const { number: lines, next } = this.head;
+    const { uncertainSince, uncertainThrough = 0 } = this.resumeFrom ?? {};
+    // This run may not have reached all the lines that the earlier run had in flight.
+    if (lines < uncertainThrough)
+      return { uncertainSince, uncertainThrough: Math.max(uncertainThrough, sentThrough) };
+    if (sentThrough <= lines) return {};
+    const since = new Date(next?.takenAt ?? Date.now()).toISOString();
+    return { uncertainSince: since, uncertainThrough: sentThrough };
+  }
+
   private state(phase: 'running' | 'stopped' | 'finished'): ImportState {
     const { number: lines, digest, commandDigest } = this.head;
     const { salt } = this.options;
     const finished = phase === 'finished';
-    const isUncertain = phase === 'running' || this.lastSentLine > lines;
-    // This run may not have reached all the lines that the earlier run had in flight.
-    const uncertainSince =
-      this.resumeFrom?.uncertainSince ?? (isUncertain ? new Date().toISOString() : undefined);
+    const sentThrough = phase === 'running' ? this.announcedLine : this.lastSentLine;
     return {
       version: 3,
       salt,
@@ -400,7 +422,7 @@ export class Importer {
       digest: saltImportInputHash(digest, salt),
       counts: { ...this.savedCounts },
       finished,
-      ...(!finished && { uncertainSince }),
+      ...(!finished && this.describeUncertainLines(sentThrough)),
       ...(this.knowsCommands() && { commandDigest: saltImportInputHash(commandDigest, salt) }),
     };
   }

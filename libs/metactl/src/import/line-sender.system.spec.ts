@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { isMemoryProbeId, MetadError } from '@metad/contract';
 import { requireValidMeta } from '../sending/send.js';
 import { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import { parseImportLine } from './import-line.js';
@@ -28,4 +29,27 @@ it("attributes a line to the flags' actor and reason, unless it has its own", as
 it('names the flag whose value the server would reject', () => {
   expect(() => requireValidMeta({ actor: 'token:ci' }, '--as')).toThrow(/^--as: /);
   expect(() => requireValidMeta({ reason: 'a\nb' })).toThrow(/^--reason: must not contain/);
+});
+
+it.each([
+  ['refuses a line that the partition may have forgotten', 5, 'command-id-forgotten', false],
+  ['sends a line that the partition would remember', 5, 'check', true],
+  ['sends a line that the earlier run has not reached', 6, 'command-id-forgotten', true],
+])('a resumed import %s', async (_name, number, rule, isSent) => {
+  const content = { namespace: 'prod', command: 'Credit', data: { amount: 1 } };
+  const sent = [];
+  const command = async (_namespace, _command, { commandId, dryRun }) => {
+    if (dryRun && isMemoryProbeId(commandId))
+      throw new MetadError(rule === 'check' ? 'RULE_VIOLATED' : 'OUTCOME_UNKNOWN', '', { rule });
+    sent.push(commandId);
+    return { outcome: 'applied' };
+  };
+  const resumeFrom = { lines: 2, uncertainSince: '2027-01-01T00:00:00Z', uncertainThrough: 5 };
+  const options = { label: '', dryRun: false, isCumulative: true, resumeFrom };
+  const line = parseImportLine(number, JSON.stringify(content), 'prod');
+  const outcome = await new LineSender({ command }, null, options)
+    .send(line, content, [], 'first')
+    .catch(({ message }) => message);
+  expect(outcome).toMatch(isSent ? 'applied' : 'no longer remembers');
+  expect(sent).toHaveLength(isSent ? 1 : 0);
 });

@@ -1,5 +1,11 @@
 import { randomUUID } from 'node:crypto';
-import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
+import {
+  isForgottenCommandError,
+  memoryProbeId,
+  MetadError,
+  type CommandMeta,
+  type CommandReply,
+} from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import {
@@ -11,7 +17,7 @@ import {
   type KindDeclaration,
 } from '@metad/kinds';
 import { withOmittedCommandsOnly } from '@metad/kinds/rules';
-import { UsageError } from '@metad/terminal/errors.js';
+import { isPermanentRejection, isTransientError, UsageError } from '@metad/terminal/errors.js';
 import { rejectingTargetOf, type TargetReader } from '../planner/conditions.js';
 import {
   convertedData,
@@ -28,10 +34,15 @@ import {
 } from '../session/kind-declaration-resolver.js';
 import { describeOverrides, type BypassReport, type Overwrite } from './bypass-report.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
+import { forgottenLinesError } from './import-plan.js';
+import type { ImportState } from './import-state.js';
 import type { ImportRequest, ImportTarget } from './import-target.js';
 import { commandsToRecreateRecord, type RecordCommand } from './record-commands.js';
 
 type Outcome = CommandReply['outcome'];
+
+/** The time by which the clock of `metactl` may be ahead of the cluster's. */
+const clockAheadMsMax = 5_000;
 
 interface LineSenderOptions {
   /**
@@ -45,6 +56,8 @@ interface LineSenderOptions {
   readonly isFirstRun?: boolean;
   /** True if a line may have a further effect each time it is sent. */
   readonly isCumulative?: boolean;
+  /** The progress of the run that this one resumes. */
+  readonly resumeFrom?: ImportState | null;
   /** Hashed into the command ids of the lines that may hold a secret. */
   readonly salt: string;
   readonly dryRun: boolean;
@@ -122,10 +135,31 @@ export class LineSender {
       dryRun: this.options.dryRun || attempt === 'probe',
       isProbe: attempt === 'probe',
     };
+    if (attempt !== 'probe' && 'command' in content && this.mayBeAppliedTwice(line))
+      await this.requireRemembered(content);
     const outcome = await this.sendLine(origin, line, content);
     if (outcome === 'duplicate' && this.options.isFirstRun === true && !origin.dryRun)
       await this.requireNoEffect(origin, line, content);
     return outcome;
+  }
+
+  private mayBeAppliedTwice({ number }: ImportLine): boolean {
+    const { isCumulative, resumeFrom } = this.options;
+    return isCumulative === true && number <= (resumeFrom?.uncertainThrough ?? 0);
+  }
+
+  /** Throws unless the command's partition remembers all commands since the interruption. */
+  private async requireRemembered({ namespace, command, data }: ImportCommand): Promise<void> {
+    const { resumeFrom } = this.options;
+    if (resumeFrom?.uncertainSince === undefined) return;
+    const commandId = memoryProbeId(Date.parse(resumeFrom.uncertainSince) - clockAheadMsMax);
+    try {
+      await this.target.command(namespace, command, { commandId, data, dryRun: true });
+    } catch (error) {
+      if (isForgottenCommandError(error)) throw forgottenLinesError(resumeFrom);
+      // A line that the earlier run has applied may now break a rule.
+      if (!isPermanentRejection(error) || isTransientError(error)) throw error;
+    }
   }
 
   /**

@@ -1,5 +1,5 @@
 import { MetadError, type CommandReply, type MetadClient } from '@metad/client';
-import type { CommandRequest } from '@metad/contract';
+import { isForgottenCommandError, type CommandRequest } from '@metad/contract';
 import { commandEnvelopeSchema } from '@metad/contract/requests';
 import {
   NoRespondersError,
@@ -68,6 +68,7 @@ export async function sendCommand(
  * that the library raises itself, which distinguishes them from errors that a node returned.
  */
 export function toCliError(error: MetadError, commandId: string): Error {
+  if (isForgottenCommandError(error)) return error;
   if (error.code === 'OUTCOME_UNKNOWN') {
     return new OutcomeUnknown(
       `the outcome of command ${commandId} is unknown (${error.message}); sending it again with ` +

@@ -134,6 +134,11 @@ export class DeduplicationQueue {
     return this.first < this.next && this.rows.ageOf(this.first & ROW_NUMBER_WRAP_MASK) <= age;
   }
 
+  /** Returns true if the queue has a command that was applied before the log time `time`. */
+  hasCommandAppliedBefore(time: number): boolean {
+    return this.size > 0 && this.rows.outcomeOf(this.first & ROW_NUMBER_WRAP_MASK).time < time;
+  }
+
   /**
    * Evicts the oldest command. If its id is a UUIDv7, the id's timestamp is recorded in the set of
    * evicted ids (`forgotten`), so that a late retry of the command can be detected.

@@ -110,6 +110,19 @@ export class DeduplicationTable {
   }
 
   /**
+   * Returns true if a command of a namespace that was applied at the log time `time` or later may have
+   * been evicted from a full table. Only the longest queue loses a command in that way, and it keeps
+   * at least its share of the table until later commands expire.
+   */
+  mayHaveEvictedSince(namespace: string, time: number, settings: StateMachineSettings): boolean {
+    return [0, queueNumberOf(this.forgotten.knownNumberOf(namespace))].some((at) => {
+      const queue = this.queues[at];
+      if (queue === undefined || queue.hasCommandAppliedBefore(time)) return false;
+      return (queue.size + 1) * this.queues.length > settings.commandsRememberedMax;
+    });
+  }
+
+  /**
    * Discards the events, records and messages from the stored results of a namespace's commands,
    * and from those of the namespaces that share its queues. Retries are still recognized.
    */

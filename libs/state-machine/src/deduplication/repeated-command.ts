@@ -1,4 +1,4 @@
-import type { CommandRequest } from '@metad/contract';
+import { isMemoryProbeId, type CommandRequest } from '@metad/contract';
 import {
   formatIsoTime,
   hashContent,
@@ -10,6 +10,7 @@ import {
 import { firstReleaseContentOf } from '../carried/first-release-hash.js';
 import type { ApplyResult, CommandOutcome } from '../outcome.js';
 import type { EntryExecution } from '../state/entry-execution.js';
+import type { UserPartitionState } from '../state/machine-state.js';
 import { commandIdTimestamp } from './command-id.js';
 import type { EvictedCommandIds } from './evicted-command-ids.js';
 import type { DeduplicationEntry } from './deduplication-row-store.js';
@@ -102,6 +103,10 @@ export function answerDuplicateCommand(
   };
 }
 
+interface ExecutionTime {
+  readonly context: Pick<EntryExecution['context'], 'index' | 'now'>;
+}
+
 /**
  * Detects a possible retry of a command that was evicted from the deduplication table. Returns
  * OUTCOME_UNKNOWN if ids with the same UUIDv7 timestamp may have been evicted, and null otherwise.
@@ -111,10 +116,25 @@ export function answerDuplicateCommand(
 export function detectRetryOfEvictedCommand(
   { namespace, request: { commandId } }: DeduplicatedRequest,
   forgotten: EvictedCommandIds,
-  { context }: { readonly context: Pick<EntryExecution['context'], 'index' | 'now'> },
+  execution: ExecutionTime,
 ): ApplyResult | null {
   const madeAt = commandIdTimestamp(commandId);
   if (madeAt === null || !forgotten.mayContain(namespace, madeAt)) return null;
+  return answerForgotten(madeAt, execution);
+}
+
+/** Answers a dry run that has a `memoryProbeId`. No log entry may depend on this answer. */
+export function detectEvictionsSinceProbe(
+  { namespace, request: { commandId } }: DeduplicatedRequest,
+  { remembered, settings }: Pick<UserPartitionState, 'remembered' | 'settings'>,
+  execution: ExecutionTime,
+): ApplyResult | null {
+  const since = isMemoryProbeId(commandId) ? commandIdTimestamp(commandId) : null;
+  if (since === null || !remembered.mayHaveEvictedSince(namespace, since, settings)) return null;
+  return answerForgotten(since, execution);
+}
+
+function answerForgotten(madeAt: number, { context }: ExecutionTime): ApplyResult {
   const made = formatIsoTime(madeAt);
   const message =
     `this commandId was made at ${made}, and commands of that time are no longer remembered: ` +
