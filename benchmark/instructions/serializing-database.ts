@@ -1,6 +1,6 @@
 import pg from 'pg';
 import type { SqlDatabase, SqlResult, SqlSession, SqlStatement } from '@metad/projection';
-import { CopyFromStdinQuery } from '../../libs/projection/src/postgres/copy-from-stdin-query.js';
+import { CopyQuery } from '../../libs/projection/src/postgres/copy-query.js';
 import { PreparedQuery } from '../../libs/projection/src/postgres/prepared-query.js';
 
 /** Serializes parameters as a connection does that has prepared every statement. */
@@ -18,7 +18,7 @@ export class SerializingDatabase implements SqlDatabase {
   async run<R extends object>({ text, values = [], rows }: SqlStatement): Promise<SqlResult<R>> {
     const { connection, writes } = this;
     const prepared = { name: 's', text, columns: [], nullRow: {} };
-    if (rows) new CopyFromStdinQuery(text, rows).handleCopyInResponse(connection as never);
+    if (rows) new CopyQuery(text, rows).handleCopyInResponse(connection as never);
     else new PreparedQuery(prepared, values).submit(connection);
     const table = /^(?:COPY|INSERT INTO) "(\w+)"/.exec(text)?.[1];
     if (table !== undefined) writes.set(table, (writes.get(table) ?? 0) + 1);

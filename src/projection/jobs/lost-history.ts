@@ -5,10 +5,10 @@ import {
   sqlStateOf,
   type ProjectionJobThrottle,
   type ProjectionVersion,
+  type RangeChecksums,
   type SqlDatabase,
 } from '@metad/projection';
 import type { ProjectionJobOptions } from './job-store.js';
-import { indexesPerStatement } from './retained-history.js';
 
 /** The SQLSTATE codes for an undefined table and an undefined column. */
 const UNDEFINED = new Set(['42P01', '42703']);
@@ -30,6 +30,7 @@ export async function countLostHistoryRows(
   source: ProjectionJobOptions['source'],
   throttle: ProjectionJobThrottle,
   horizonOf: (partition: PartitionId) => number,
+  checksums: RangeChecksums,
 ): Promise<number | null> {
   const [before] = live.tables;
   const [after] = rebuilt.tables;
@@ -53,10 +54,10 @@ export async function countLostHistoryRows(
   let count = 0;
   try {
     for (const { partition, index } of rebuilt.cursors.values()) {
-      for (let from = horizonOf(partition); from < index; from += indexesPerStatement) {
-        await throttle.turn();
-        const to = Math.min(from + indexesPerStatement, index);
-        const values = [partition, from, to, HISTORY_START_EVENT_TYPE];
+      const all = { partition, after: horizonOf(partition), to: index };
+      const unequal = checksums.findUnequal(database, before.name, all, () => throttle.turn());
+      for await (const span of unequal) {
+        const values = [partition, span.after, span.to, HISTORY_START_EVENT_TYPE];
         const { rows } = await database.run<{ readonly count: number }>({ text, values });
         count += rows[0]?.count ?? 0;
       }

@@ -3,6 +3,7 @@ import {
   describeFailure,
   IndexBuildFailed,
   ProjectionRebuilder,
+  RangeChecksums,
   RejectedRows,
   repairFurtherViews,
   VerificationFailed,
@@ -82,7 +83,8 @@ export class RebuildTask implements JobTask {
   private async attempt(): Promise<JobOutcome> {
     await this.rebuilder.build();
     const live = this.lookup.findLive(this.job.projection);
-    const findings = await this.check(live);
+    const checksums = new RangeChecksums(this.rebuilder.version);
+    const findings = await this.check(live, checksums);
 
     const refusal = this.findReasonToRefuse(findings);
     const report = { ...findings, activated: false };
@@ -94,8 +96,11 @@ export class RebuildTask implements JobTask {
 
     const replaced = live?.version ?? null;
     const areCheckpointsEqual = await this.activate(replaced, findings);
-    const { hasCopiedDamage, ...comparison } = await this.compareWithReplaced(areCheckpointsEqual);
-    const notice = await this.dropOlderVersions(replaced);
+    const { hasCopiedDamage, ...comparison } = await this.compareWithReplaced(
+      areCheckpointsEqual,
+      checksums,
+    );
+    const notice = await this.dropOlderVersions(replaced, checksums);
     return {
       state: 'done',
       reason: hasCopiedDamage ? COPIED_DAMAGE : notice,
@@ -108,11 +113,14 @@ export class RebuildTask implements JobTask {
     return lostIndexes.length > 0 ? { lostIndexes } : {};
   }
 
-  private async check(live: ProjectionVersion | undefined): Promise<Findings> {
+  private async check(
+    live: ProjectionVersion | undefined,
+    checksums: RangeChecksums,
+  ): Promise<Findings> {
     // Skip verification for a projection's first tables, because they were just built directly from
     // the state machine's records.
     const verification = live ? await this.verify() : null;
-    const lostHistoryRows = live ? await this.countLostHistory(live) : null;
+    const lostHistoryRows = live ? await this.countLostHistory(live, checksums) : null;
     await this.rebuilder.checkForLostCommits();
     return { verification, ...(lostHistoryRows !== null && { lostHistoryRows }) };
   }
@@ -130,7 +138,10 @@ export class RebuildTask implements JobTask {
     return report;
   }
 
-  private countLostHistory(live: ProjectionVersion): Promise<number | null> {
+  private countLostHistory(
+    live: ProjectionVersion,
+    checksums: RangeChecksums,
+  ): Promise<number | null> {
     const { ports, rebuilder, throttle } = this;
     const { source } = this.job.options;
     const horizonOf = (partition: PartitionId): number => ports.source.horizon(partition).index;
@@ -143,6 +154,7 @@ export class RebuildTask implements JobTask {
         source,
         throttle,
         horizonOf,
+        checksums,
       );
     });
   }
@@ -177,12 +189,15 @@ export class RebuildTask implements JobTask {
     return areCheckpointsEqual;
   }
 
-  private async compareWithReplaced(areCheckpointsEqual: boolean | null): Promise<{
+  private async compareWithReplaced(
+    areCheckpointsEqual: boolean | null,
+    checksums: RangeChecksums,
+  ): Promise<{
     readonly equalsLive: boolean | null;
     readonly differingRows: number | null;
     readonly hasCopiedDamage: boolean;
   }> {
-    const differingRows = await this.countDifferingRows();
+    const differingRows = await this.countDifferingRows(checksums);
     // If the differing rows were not counted, different checkpoints still prove that the old and
     // new tables differed. Equal checkpoints do not prove that the tables were equal.
     const uncounted = areCheckpointsEqual === false ? false : null;
@@ -196,9 +211,9 @@ export class RebuildTask implements JobTask {
    * Returns the number of rows in which the replaced tables differed, or null if it is unknown. The
    * switch has already happened, so neither an error nor a cancellation here fails the job.
    */
-  private async countDifferingRows(): Promise<number | null> {
+  private async countDifferingRows(checksums: RangeChecksums): Promise<number | null> {
     try {
-      return await this.rebuilder.countDifferingRows();
+      return await this.rebuilder.countDifferingRows(checksums);
     } catch (error) {
       const reason = `the replaced tables of ${this.job.projection} were not compared: ${describeFailure(error)}`;
       this.ports.onTrouble(reason, null);
@@ -211,10 +226,13 @@ export class RebuildTask implements JobTask {
    * kept for a rollback, unless it was too unreliable to compare the new tables with. Returns a
    * message for the operator if history rows were retained.
    */
-  private dropOlderVersions(replaced: number | null): Promise<string | null> {
+  private dropOlderVersions(
+    replaced: number | null,
+    checksums: RangeChecksums,
+  ): Promise<string | null> {
     const { projection, options } = this.job;
     const kept = options.compareWithLive ? replaced : null;
-    return this.cleaner.dropPrevious(projection, kept, () => this.throttle.turn());
+    return this.cleaner.dropPrevious(projection, kept, () => this.throttle.turn(), checksums);
   }
 
   private createRebuilder(version: ProjectionVersion, group?: JobGroupMember): ProjectionRebuilder {

@@ -1,7 +1,10 @@
 import type { PartitionId } from '@metad/foundation';
 import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
 import {
+  indexesPerStatement,
   quoteIdentifier,
+  type IndexSpan,
+  type RangeChecksums,
   type RebuildRecordSource,
   type SqlDatabase,
   type SqlSession,
@@ -26,9 +29,6 @@ import {
  * No kind or custom projection can have this name, because it contains two consecutive underscores.
  */
 export const RETAINED_HISTORY_TABLE = 'history__retained';
-
-/** Number of log indexes that one statement examines, so that it ends within its timeout. */
-export const indexesPerStatement = 20_000;
 
 const rowsPerDelete = 10_000;
 
@@ -95,12 +95,13 @@ const historyTableName = (version: number): string => quoteIdentifier(`history_v
  * `RETAINED_HISTORY_TABLE`, and returns the number of rows added. The replaced table can then be
  * dropped without losing the last copy of a change. Such rows predate the archive, or were written
  * after the time to which the cluster was restored. Rows up to the horizon are not copied. The copy
- * can be interrupted and repeated.
+ * can be interrupted and repeated. `checksums` belong to the job that has built the live table.
  */
 export async function retainHistoryRows(
   ports: RetainedHistoryDependencies,
   versions: { readonly replaced: number; readonly live: number },
   turn: () => Promise<void>,
+  checksums?: RangeChecksums,
 ): Promise<number> {
   const { database, source } = ports;
   const [replaced, live] = [historyTableName(versions.replaced), historyTableName(versions.live)];
@@ -110,7 +111,12 @@ export async function retainHistoryRows(
   const erasing = findLayoutWithMissedErasure(ports, table);
   const lacking = selectLackingRows(replaced, live);
   let count = 0;
-  for await (const [partition, first, last] of indexRangesOf(database, replaced)) {
+  async function* findUnequal(): AsyncGenerator<IndexSpan> {
+    const name = `history_v${versions.replaced}`;
+    for await (const span of indexRangesOf(database, replaced))
+      yield* checksums?.findUnequal(database, name, span, turn) ?? [span];
+  }
+  for await (const { partition, after, to } of findUnequal()) {
     await turn();
     const origin = { incarnation, partition };
     await source.refresh?.(partitionsOf(ports, origin));
@@ -119,7 +125,7 @@ export async function retainHistoryRows(
       { index: restoredIndex(ports, incarnation, partition), at: 0 },
       erasing ? cutoffAtEndOf(erasing, origin) : NO_CUTOFF,
     ]);
-    const values = [partition, Math.max(first, index + 1), last, at, HISTORY_START_EVENT_TYPE];
+    const values = [partition, Math.max(after, index) + 1, to, at, HISTORY_START_EVENT_TYPE];
     const copy = async (session: SqlSession): Promise<number> => {
       if ((await session.run({ text: `${lacking} LIMIT 1`, values })).rows.length === 0) return 0;
       if (!(await exists(session, RETAINED_HISTORY_TABLE))) await createTable(session, live);
@@ -200,10 +206,8 @@ async function deleteRetainedRows(
   return count;
 }
 
-type IndexRange = readonly [partition: PartitionId, first: number, last: number];
-
 /** Yields ranges of log indexes that together cover all rows of a history table, in key order. */
-async function* indexRangesOf(database: SqlDatabase, table: string): AsyncGenerator<IndexRange> {
+async function* indexRangesOf(database: SqlDatabase, table: string): AsyncGenerator<IndexSpan> {
   const text = `SELECT partition, valid_from_index::float8 AS first FROM ${table}
     WHERE (partition, valid_from_index) > ($1, $2) ORDER BY partition, valid_from_index LIMIT 1`;
   for (let values = [-1, 0]; ;) {
@@ -214,7 +218,7 @@ async function* indexRangesOf(database: SqlDatabase, table: string): AsyncGenera
     if (rows[0] === undefined) return;
     const { partition, first } = rows[0];
     const last = first + indexesPerStatement - 1;
-    yield [partition, first, last];
+    yield { partition, after: first - 1, to: last };
     values = [partition, last];
   }
 }

@@ -3,6 +3,7 @@ import {
   listProjectionVersions,
   dropProjectionVersion,
   typeOrmRepositoryForSession,
+  type RangeChecksums,
   type SqlSession,
   ProjectionVersionEntity,
 } from '@metad/projection';
@@ -98,6 +99,7 @@ export class VersionCleaner {
     projection: string,
     kept: number | null,
     turn: () => Promise<void>,
+    checksums?: RangeChecksums,
   ): Promise<string | null> {
     const { database } = this.ports;
     const all = await listProjectionVersions(database);
@@ -109,7 +111,12 @@ export class VersionCleaner {
       if (state !== 'previous' && state !== 'outdated') continue;
       try {
         if (projection === 'history')
-          retained += await retainHistoryRows(this.ports, { replaced: version, live }, turn);
+          retained += await retainHistoryRows(
+            this.ports,
+            { replaced: version, live },
+            turn,
+            checksums,
+          );
       } catch (error) {
         const reason = `version ${version} of history is kept until the next rebuild, because the rows that only this version has could not be copied`;
         this.ports.onTrouble(reason, error);

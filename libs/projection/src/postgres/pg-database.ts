@@ -1,7 +1,7 @@
 import { Client, Pool, TypeOverrides, types } from 'pg';
 import type { ClientConfig, CustomTypesConfig, DatabaseError, PoolClient, QueryResult } from 'pg';
 import { parseJson } from '@metad/foundation';
-import { CopyFromStdinQuery } from './copy-from-stdin-query.js';
+import { CopyQuery } from './copy-query.js';
 import { markAndRethrow } from './database-outage.js';
 import { quoteIdentifier } from '../table/statements.js';
 import {
@@ -226,6 +226,7 @@ export class PgDatabase implements SqlDatabase {
         isExclusive,
         run: <R extends object>(statement: SqlStatement) =>
           this.runOn<R>(client, statement).catch(markAndRethrow),
+        ...(!isExclusive && { copyOut: (text) => copyOut(client, text).catch(markAndRethrow) }),
       });
       await client.query('COMMIT').catch(markAndRethrow);
       return result;
@@ -243,8 +244,7 @@ export class PgDatabase implements SqlDatabase {
   ): Promise<SqlResult<R>> {
     if (asInsert && this.servers.get(client)?.backend === 'pglite')
       return this.runOn(client, asInsert());
-    if (copied)
-      return { rows: [], count: await client.query(new CopyFromStdinQuery(text, copied)).done };
+    if (copied) return { rows: [], count: await client.query(new CopyQuery(text, copied)).done };
     const prepared = this.prepared.get(client);
     const query = { text, query_timeout: replyTimeoutMs, values: [...values] };
     if (!name || !prepared) {
@@ -409,3 +409,9 @@ const isStalePreparedStatement = (error: unknown): boolean =>
 const mayBeStaleStatement = (error: unknown): boolean =>
   isStalePreparedStatement(error) ||
   /^(22P02|2200[378]|42804|42883)$/.test(sqlStateOf(error) ?? '');
+
+async function copyOut(client: PoolClient, text: string): Promise<readonly string[]> {
+  const query = client.query(new CopyQuery(text));
+  await query.done;
+  return query.lines;
+}

@@ -28,6 +28,11 @@ export interface SqlSession {
    */
   readonly isExclusive?: boolean;
   run<R extends object = Record<string, unknown>>(statement: SqlStatement): Promise<SqlResult<R>>;
+  /**
+   * Runs `COPY … TO STDOUT`, and returns the lines. Only a transaction has this method, and not on
+   * PGlite.
+   */
+  copyOut?(text: string): Promise<readonly string[]>;
 }
 
 export interface TransactionOptions {

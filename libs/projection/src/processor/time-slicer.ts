@@ -1,10 +1,10 @@
 import type { Clock } from '@metad/foundation';
 
 /**
- * How long work may run before it yields the event loop. The value is much shorter than a Raft
- * election timeout, but long enough that yielding adds little overhead.
+ * How long work may run before it yields the event loop. A command needs several turns of the loop,
+ * and waits for one slice in each.
  */
-const defaultSliceMs = 4;
+const defaultSliceMs = 1;
 
 /**
  * Splits long work into time slices and yields the event loop between them, so that Raft is not

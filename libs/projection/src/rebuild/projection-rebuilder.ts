@@ -3,6 +3,7 @@ import { DeferredIndexes } from './deferred-indexes.js';
 import { IndexCopier } from './index-copier.js';
 import type { LostIndex } from './index-copy-plan.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
+import type { RangeChecksums } from './range-checksums.js';
 import { RebuildLoader } from './rebuild-loader.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
 import { RebuildSwitcher } from './rebuild-switcher.js';
@@ -117,8 +118,8 @@ export class ProjectionRebuilder {
     return this.switcher.activate();
   }
 
-  countDifferingRows(): Promise<number | null> {
-    return this.switcher.countDifferingRows();
+  countDifferingRows(checksums: RangeChecksums): Promise<number | null> {
+    return this.switcher.countDifferingRows(checksums);
   }
 
   withRetry<T>(work: () => Promise<T>): Promise<T> {

@@ -1,5 +1,6 @@
 import { delay, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { ProjectionVersion } from '../processor/projection-version.js';
+import { TimeSlicer } from '../processor/time-slicer.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import { PassSeries, shrinkFactor } from './pass-series.js';
 import { LOAD_PHASE } from './rebuild-phase.js';
@@ -229,6 +230,7 @@ export class RebuildLoader {
       createBatch: () => this.writer.createBatch(partition),
       write: (batch) => this.writer.write(batch, LOAD_PHASE),
       turn: () => this.throttle.turn(),
+      slices: new TimeSlicer(this.ports.clock),
     });
     this.incompleteLoads.delete(partition);
   }

@@ -6,6 +6,7 @@ import { ProjectionVersion } from '../processor/projection-version.js';
 import type { DeferredIndexes } from './deferred-indexes.js';
 import type { IndexCopier } from './index-copier.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
+import type { RangeChecksums } from './range-checksums.js';
 import type { RebuildLoader } from './rebuild-loader.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
 import type { RebuildTargets } from './rebuild-targets.js';
@@ -89,13 +90,18 @@ export class RebuildSwitcher {
    * Returns the number of rows in which the tables that `activate` replaced differ from the rebuilt
    * tables, or null if the two cannot be compared.
    */
-  async countDifferingRows(): Promise<number | null> {
+  async countDifferingRows(checksums: RangeChecksums): Promise<number | null> {
     const { comparison } = this;
     if (comparison === null) return null;
     const { source, database, clock } = this.ports;
     const horizonOf = (partition: PartitionId): number => source.horizon(partition).index;
     return this.throttle.runScan((turn) =>
-      countDifferingRows({ source, database, clock, turn }, comparison.tables, horizonOf),
+      countDifferingRows(
+        { source, database, clock, turn },
+        comparison.tables,
+        horizonOf,
+        checksums,
+      ),
     );
   }
 

@@ -60,6 +60,8 @@ const maxPollsWhileBlocking = 25;
 const replyWhileBlockingMsMax = 2_000;
 /** Maximum number of times that a rebuild reloads its checkpoints after a write conflict. */
 const fencedMax = 10;
+/** The handlers process the entries of one read without yielding, so a read is small. */
+const readEntriesMax = 64;
 
 /** Applies log entries to the new tables of a rebuild, in every phase, and retries what fails. */
 export class RebuildWriter {
@@ -285,7 +287,7 @@ export class RebuildWriter {
     };
     const batch = this.ports.processor.createBatch();
     for (const [partition, target] of this.findUnfinished(targets)) {
-      const limits = { changesMax, readEntriesMax: 512, limit: () => target };
+      const limits = { changesMax, readEntriesMax, limit: () => target };
       this.omitErasedRows(batch, partition);
       while (await readPartitionIntoBatch(source, partition, [version], batch, limits)) {
         if (batch.erasure || batch.changes >= changesMax || batch.entries >= changesMax * 4)

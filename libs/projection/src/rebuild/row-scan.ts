@@ -5,14 +5,20 @@ import type { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
 import { canonicalRowText, parseRowText, rowTextSql } from '../table/row-text.js';
 import { quoteIdentifier } from '../table/statements.js';
-import type { Row } from '../table/table-shape.js';
+import type { ColumnType, Row } from '../table/table-shape.js';
 import type { RangeDigests } from './range-digests.js';
 
 const FETCH_ROWS = 2_000;
+/** Number of a table's pages that one COPY reads. */
+const COPY_PAGES = 32;
+/** The types whose values COPY returns from an append-only table as they were written. */
+const COPIED_TYPES: ReadonlySet<ColumnType> = new Set(['text', 'integer', 'bigint', 'json']);
+/** COPY escapes three characters that `encodeCopyRow` leaves as they are. */
+const ALSO_ESCAPED: Readonly<Record<string, string>> = { '\\b': '\b', '\\f': '\f', '\\v': '\v' };
 
 interface ScannedRow {
   readonly partition: PartitionId;
-  /** The value of `rowTextSql`. */
+  /** The value of `rowTextSql`, or the row's line in COPY's text format. */
   readonly text: string;
 }
 
@@ -87,6 +93,48 @@ export async function* readAppendedRows(
 }
 
 /**
+ * Reads an append-only table with COPY, which costs a third of a cursor's CPU time. Each row has the
+ * text in which it was written and hashed. Returns null if the table must be read with a cursor.
+ */
+async function copyTableRows(
+  session: SqlSession,
+  { name, shape: { columns, writes } }: VersionedTable,
+): Promise<AsyncIterable<readonly ScannedRow[]> | null> {
+  const copyOut = session.copyOut?.bind(session);
+  if (!copyOut || writes !== 'append' || !columns.every(({ type }) => COPIED_TYPES.has(type)))
+    return null;
+  const table = quoteIdentifier(name);
+  // Before PostgreSQL 14, a condition on a range of pages reads the whole table.
+  const { rows } = await session.run<{ readonly pages: number }>({
+    text: `SELECT (pg_relation_size($1::regclass) / current_setting('block_size')::integer)::float8 AS pages
+      WHERE current_setting('server_version_num')::integer >= 140000`,
+    values: [table],
+  });
+  if (!rows[0]) return null;
+  const { pages } = rows[0];
+  const names = columns.map((column) => quoteIdentifier(column.name)).join(', ');
+  const copy = (page: number): Promise<readonly string[]> =>
+    copyOut(`COPY (SELECT partition, ${names} FROM ${table}
+      WHERE ctid >= '(${page},0)' AND ctid < '(${page + COPY_PAGES},0)') TO STDOUT`);
+  return (async function* () {
+    for (let page = 0, next = copy(0); page === 0 || page < pages; page += COPY_PAGES) {
+      const lines = await next;
+      // PostgreSQL reads the next pages while the caller processes these.
+      if (page + COPY_PAGES < pages) (next = copy(page + COPY_PAGES)).catch(() => undefined);
+      yield lines.map(parseCopiedLine);
+    }
+  })();
+}
+
+function parseCopiedLine(line: string): ScannedRow {
+  const text = line.slice(line.indexOf('\t') + 1);
+  return {
+    partition: Number.parseInt(line, 10) as PartitionId,
+    text: /\\[bfv]/.test(text) ? text.replace(/\\./g, (one) => ALSO_ESCAPED[one] ?? one) : text,
+  };
+}
+
+/**
  * Computes each partition's digest from the rows that are stored in the tables. Pass `ranges` only for
  * append-only tables.
  */
@@ -99,13 +147,14 @@ export async function digestStoredRows(
   const digests = new Map<PartitionId, RowDigest>();
   for (const table of tables) {
     const { columns, writes } = table.shape;
-    for await (const rows of scanTableRows(session, table, null)) {
+    const copied = await copyTableRows(session, table);
+    for await (const rows of copied ?? scanTableRows(session, table, null)) {
       for (const { partition, text } of rows) {
         let digest = digests.get(partition);
         if (!digest) digests.set(partition, (digest = new RowDigest()));
         const range = ranges?.at(partition, Number.parseInt(text, 10));
         if (writes === 'sum') digest.include(table, parseRowText(columns, text));
-        else digest.addText(table.seed, canonicalRowText(columns, text), range);
+        else digest.addText(table.seed, copied ? text : canonicalRowText(columns, text), range);
         if (slices.isOver) await slices.next();
       }
     }

@@ -9,6 +9,7 @@ import {
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { ProjectionBatch } from '../processor/projection-batch.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
+import type { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier } from '../table/statements.js';
 import type { ProjectionTableDefinition, Row } from '../table/table-shape.js';
@@ -28,6 +29,7 @@ export type RebuildStart = PartitionRecordsAtLogIndex | InheritedRows;
 
 interface SnapshotLoadPorts {
   readonly changesMax: number;
+  readonly slices: TimeSlicer;
   /** Returns the start of the partition's rebuild, or null if it starts with the first entry. */
   findStart(): Promise<RebuildStart | null>;
   /** Returns the partition's replicated horizon. */
@@ -63,23 +65,32 @@ export async function loadPartitionRows(
   }
   if (start === null) return;
   let batch = ports.createBatch();
+  let writing = Promise.resolve();
+  // The next batch is filled while PostgreSQL writes this one.
   const flush = async (): Promise<void> => {
+    await writing;
     await ports.turn();
-    await ports.write(batch);
+    writing = ports.write(batch);
+    writing.catch(() => undefined);
     batch = ports.createBatch();
   };
-  if ('rows' in start) {
-    for await (const rows of start.rows) {
-      for (const row of rows) batch.copy(version, cursor, start.table, row);
-      if (batch.changes >= ports.changesMax) await flush();
-    }
-  } else {
-    for await (const page of recordPages(start.records)) {
-      for (const record of page) {
-        batch.load(version, cursor, record);
+  try {
+    if ('rows' in start) {
+      for await (const rows of start.rows) {
+        for (const row of rows) batch.copy(version, cursor, start.table, row);
         if (batch.changes >= ports.changesMax) await flush();
       }
+    } else {
+      for await (const page of recordPages(start.records)) {
+        for (const record of page) {
+          batch.load(version, cursor, record);
+          if (batch.changes >= ports.changesMax) await flush();
+          else if (ports.slices.isOver) await ports.slices.next();
+        }
+      }
     }
+  } finally {
+    await writing;
   }
   batch.touch(cursor);
   cursor.index = start.index;
